@@ -22,9 +22,7 @@ export interface StoreOptions {
   readonly catchUpMax: LogSize;
   /** The size of a chunk. A single key always fits. */
   readonly chunkBytes: number;
-  /** How much the log may grow after the base of a copy. */
-  readonly pinBytesMax: number;
-  /** A reader that gets no further for this long loses its pin. */
+  /** A reader that gets no further for this long loses its pin. So does a leader that is not heard. */
   readonly pinIdleMsMax: number;
 }
 
@@ -37,6 +35,5 @@ export const defaultStoreOptions: StoreOptions = {
   replayAsleepMax: { rows: 160, bytes: 262_144 },
   catchUpMax: { rows: 1_200_000, bytes: 1_073_741_824 },
   chunkBytes: 524_288,
-  pinBytesMax: 268_435_456,
   pinIdleMsMax: 60_000,
 };

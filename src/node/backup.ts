@@ -52,7 +52,7 @@ export function backupPart(
     ...(!isWhole(slots) && { isWanted: isInheritedBy(slots, map) }),
     apply,
   });
-  store.pinLog(part.changes.to.index, now);
+  store.pins.addBackup(part.changes.to.index, now);
   return part;
 }
 

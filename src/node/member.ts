@@ -145,15 +145,18 @@ export class Member {
       storageLimit.gauge.written(persist);
     }
     storage.commit(raft.state.commitIndex);
-    const messages = afterPersist.messages.map((message) =>
-      message.type === "AppendEntries"
-        ? { ...message, slowestIndex: storage.store.lagging.announce(raft.state) }
-        : message,
-    );
-    this.#output.add(
-      { messages: messages.map((one) => sickness.withGossip(one)), reads: afterPersist.reads },
-      reply,
-    );
+    const messages = afterPersist.messages.map((message) => sickness.withGossip(this.#withHostFields(message)));
+    this.#output.add({ messages, reads: afterPersist.reads }, reply);
+  }
+
+  /** Adds what travels with Raft's messages, although consensus has no use for it. */
+  #withHostFields(message: Message): Message {
+    const { raft, storage, replica } = this.deps;
+    if (message.type === "AppendEntries")
+      return { ...message, slowestIndex: storage.store.lagging.announce(raft.state) };
+    if (message.type !== "AppendEntriesAccepted") return message;
+    const { writeRateMax } = replica.backupRate;
+    return writeRateMax === undefined ? message : { ...message, writeRateMax };
   }
 
   /**
@@ -208,6 +211,7 @@ export class Member {
         if (message === null) continue;
         if (message.type === "AppendEntriesAccepted") storageLimit.heard(message.from, message.storageBytes);
         sickness.received(message);
+        if (message.type === "AppendEntriesAccepted") this.deps.writeThrottle.heard(message);
         raft.step(message, now());
         // This precedes the write, which may be the last one before a sleep.
         if (message.type === "AppendEntries" && message.from === raft.state.leader && message.slowestIndex)

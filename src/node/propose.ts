@@ -3,7 +3,6 @@
 
 import { batchOf, encodeLogEntry } from "../core/log/entry-codec.ts";
 import { formatOf } from "../core/log/format-of.ts";
-import { SHARDS_LOG } from "../core/log/limits.ts";
 import { holds } from "../core/log/slot.ts";
 import type { LogEntry } from "../core/log/types.ts";
 import type { Incarnation } from "../core/log/view.ts";
@@ -43,7 +42,7 @@ export interface NewEntry {
  * The entry's index and term, or why it was not appended. `moved` means that a task's entry was dropped
  * because its log now belongs to another shard.
  */
-export type ProposeResult = ReturnType<Raft["propose"]> | "moved";
+export type ProposeResult = ReturnType<Raft["propose"]> | "waits-for-checkpoint" | "moved";
 
 /** Whether Raft rejected the entry for now, so that the caller has to try again later. */
 export const mustProposeAgain = (result: ProposeResult): boolean =>
@@ -60,8 +59,7 @@ export function proposeEntry(deps: Deps, proposal: NewEntry): ProposeResult {
 
   const { role, lastIndex, currentTerm: term } = raft.state;
   if (role.name !== "leader") return "not-leader";
-  // A split holds the log until one of its own steps releases it.
-  if (transactions.mustWait && name !== SHARDS_LOG) return "busy";
+  if (transactions.mustWait) return "waits-for-checkpoint";
   const id = { index: toIndex(lastIndex + 1), term };
   const whole = withBookkeeping(withDerived(entry, id, logs.map), id, logs.map);
   const result = transactions.propose(encodeLogEntry(whole), formatOf(entry), continues);

@@ -1,7 +1,17 @@
 import { membersOf, suffrageOf } from "../core/raft/configuration.ts";
+import { SCAN_START } from "../core/raft/copy.ts";
 import { NEWEST_FORMAT } from "../core/raft/format.ts";
+import type { Progress } from "../core/raft/progress.ts";
+import { toIndex } from "../core/raft/types.ts";
 import { softInvariants } from "../core/soft-invariant.ts";
-import type { LoadStatus, MemberMeasures, PeerStatus, Status } from "../protocol/transport/status.ts";
+import type {
+  CatchUpStatus,
+  HeldWrites,
+  LoadStatus,
+  MemberMeasures,
+  PeerStatus,
+  Status,
+} from "../protocol/transport/status.ts";
 import type { Boot } from "./storage/storage.ts";
 import type { MemberDeps } from "./wiring.ts";
 
@@ -14,6 +24,8 @@ type Deps = Pick<
   | "load"
   | "waiting"
   | "storage"
+  | "storageLimit"
+  | "writeThrottle"
   | "placement"
   | "compaction"
   | "sickness"
@@ -32,6 +44,7 @@ export function statusOf(boot: Boot, member: Deps | null, clock: number): Status
   const { configuration, configurationIndex } = state ?? identity;
   const { lastIndex, lastTerm, snapshot } = state ?? boot;
   const { alarms = 0, calls = 0 } = member?.counters ?? {};
+  const writes = member && heldWritesOf(member);
   // The fields are listed one by one because spreads are slow, and the simulator calls this after every step.
   const status: Status = {
     identity,
@@ -54,6 +67,7 @@ export function statusOf(boot: Boot, member: Deps | null, clock: number): Status
     corruptEntries: member?.raft.corruptEntries ?? 0,
     asleep: state !== undefined && state.sleepState !== null,
     counters: { alarms, calls, rows: member?.storage.writes ?? 0 },
+    ...(writes && { writes }),
   };
   const overload = member?.growth.overload ?? null;
   const isRemoved = state?.isRemoved === true;
@@ -81,8 +95,33 @@ function peersOf(member: Deps): readonly PeerStatus[] {
     const appendShare = member.placement.shareOf(id);
     const sickness = member.sickness.of(id);
     const lag = lastIndex - matchIndex;
-    return { id, region, suffrage, matchIndex, lag, silentMs, mode, caughtUp, appendShare, sickness };
+    const catchUp = progress && catchUpOf(member, progress);
+    const peer = { id, region, suffrage, matchIndex, lag, silentMs, mode, caughtUp, appendShare, sickness };
+    return catchUp ? { ...peer, catchUp } : peer;
   });
+}
+
+function catchUpOf({ storage, storageLimit }: Deps, progress: Progress): CatchUpStatus | null {
+  const { mode, copy, backlog, matchIndex, storageBytes, isAbsent } = progress;
+  const { log } = storage.store;
+  if (mode === "snapshot" && copy !== null) {
+    // Before the first chunk, the member's size is that of its old map.
+    const doneBytes = copy.next === SCAN_START ? 0 : storageBytes;
+    const allBytes = storageLimit.gauge.bytes - log.sizeOf(log.compacted.index, copy.baseIndex).bytes;
+    return { by: "snapshot", doneBytes, leftBytes: Math.max(0, allBytes - doneBytes) };
+  }
+  if (backlog === null || isAbsent) return null;
+  const left = log.sizeOf(toIndex(Math.max(matchIndex, log.compacted.index)), log.lastIndex);
+  return { by: "log", doneBytes: backlog.sentBytes, leftBytes: left.bytes };
+}
+
+function heldWritesOf({ raft, storage, storageLimit, writeThrottle }: Deps): HeldWrites | null {
+  if (raft.state.role.name !== "leader") return null;
+  if (storageLimit.isFull)
+    return { state: "refused", reason: storageLimit.lack === "waits-for-copy" ? "copy" : "storage-full" };
+  if (storage.store.isBacklogged) return { state: "refused", reason: "checkpoint" };
+  if (writeThrottle.isSlowing) return { state: "slowed", reason: "copy" };
+  return storage.store.lacksMemory ? { state: "slowed", reason: "checkpoint" } : null;
 }
 
 function loadOf({ raft, load, waiting }: Deps): LoadStatus {

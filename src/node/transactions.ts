@@ -25,9 +25,9 @@ export class Transactions {
     this.#write = write;
   }
 
-  /** Whether the store has no room for the next entry. A transaction that has begun always ends. */
+  /** Whether the store has no memory for the next entry. A transaction that has begun always ends. */
   get mustWait(): boolean {
-    return !this.#isOpen && !this.#store.takesEntries(this.#raft);
+    return !this.#isOpen && this.#store.isBacklogged;
   }
 
   /** See `NodeDeps.transaction`. */

@@ -17,6 +17,7 @@ import { Quotas } from "./requests/quotas.ts";
 import { RecentRequests } from "./requests/recent-requests.ts";
 import { RoundTrips } from "./requests/round-trips.ts";
 import { type CoalescingAppend, Waiting, WaitingReaders } from "./requests/waiting.ts";
+import { WriteThrottle } from "./requests/write-throttle.ts";
 import { SharedCycles } from "./shared-cycles.ts";
 import { SicknessMonitor } from "./sickness/monitor.ts";
 import { Splitter } from "./splits/splitter.ts";
@@ -51,7 +52,7 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
   const splits = new Splits(identity, raft, storage);
   // A leader that can't read its steps must not resume its term.
   if (raft.state.role.name === "leader") splits.slotsAt(boot.lastIndex);
-  storage.store.holdFrom(() => splits.heldIndex);
+  storage.store.pins.holdFrom(() => splits.heldIndex);
   const logs = storage.latest;
   const counters = new NodeCounters(() => host.now());
   // A node that starts asleep knows its leader already.
@@ -122,6 +123,7 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
     detector,
     sickness,
     roundTrips,
+    writeThrottle: new WriteThrottle({ ...node, storageLimit, backupRate: replica.backupRate }),
     queue: new RequestQueue(),
     recent: new RecentRequests(),
     /** The appends that are waiting to be coalesced at the end of the current cycle. */

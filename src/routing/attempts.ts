@@ -57,10 +57,15 @@ export function failureProblem(
   if (reason === "outcome-unknown") return withLimit(outcomeUnknown(), limit);
   const noLeader = `No leader of the cluster ${cluster} answered in time. Check the status of its nodes.`;
   const full = `The storage of the cluster ${cluster} has no room for this. Trim or delete logs.`;
+  const copying =
+    "Writes are held back so that a copy can end: a node's snapshot, a split or a backup. " +
+    "Check the cluster's status.";
   const older = "Some nodes don't run the new version yet, or don't answer, so their version is not known.";
   const problems: Record<typeof reason, readonly [ProblemName, string]> = {
     overloaded: ["too-many-requests", `The cluster ${cluster} gets more requests than it can serve.`],
-    busy: ["too-many-requests", "The leader is too busy to accept more writes from this tenant."],
+    busy: ["too-many-requests", "The node has too many writes in flight, from this tenant or from all."],
+    "waits-for-copy": ["too-many-requests", copying],
+    "waits-for-checkpoint": ["too-many-requests", "Writes are held back until the leader's checkpoint ends."],
     "too-many-requests": ["too-many-requests", "The node has too many requests from this tenant right now."],
     "too-many-readers": ["too-many-requests", "The nodes have too many readers from this tenant right now."],
     "too-many-calls": ["too-many-requests", "Too many calls wait for this log, handler or tenant."],
@@ -238,6 +243,8 @@ export function isFinal({ reason, limit }: Failure): boolean {
 
 const finalReasons: ReadonlySet<Failure["reason"]> = new Set([
   "busy",
+  "waits-for-copy",
+  "waits-for-checkpoint",
   "storage-full",
   "appends-limit",
   "bytes-limit",

@@ -8,10 +8,10 @@ test.each([
     "a chunk is doubled, and either end crashes",
     "needs-copy",
     { heartbeats: 1, duplicates: 1, crashes: 1 },
-    27_782,
+    243_844,
   ],
-  ["the map changes, and the log is compacted", "needs-copy", { proposals: 1, compactions: 1 }, 736],
-  ["a new leader continues it, or begins again", "half-copied", { terms: 2, timeouts: 1 }, 22_347],
+  ["the map changes, and the log is compacted", "needs-copy", { proposals: 1, compactions: 1 }, 3_822],
+  ["a new leader continues it, or begins again", "half-copied", { terms: 2, timeouts: 1 }, 18_099],
 ])("a copy is right if %s", (_, start, given, states) => {
   const bounds = { ...none, terms: 1, timeouts: 0, ...given };
   const report = explore(startOf(start, 3), bounds, { depth: 1_000, states: 1_000_000 });

@@ -19,10 +19,9 @@ export const isComplete = (image: Image): boolean =>
 
 /** Compacts all that is committed and not pinned. */
 export function compactAll(raft: Raft): void {
-  const { role, commitIndex } = raft.state;
+  const { role, commitIndex, pinnedIndex } = raft.state;
   if (role.name !== "leader") return;
-  const pins = Array.from(role.peers.values(), ({ copy }) => copy?.baseIndex ?? Infinity);
-  raft.compact(toIndex(Math.min(commitIndex, ...pins)));
+  raft.compact(toIndex(Math.min(commitIndex, pinnedIndex ?? Infinity)));
 }
 
 /** Throws `Violation`. */

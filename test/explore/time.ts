@@ -1,5 +1,5 @@
 import type { State } from "../../src/core/raft/state.ts";
-import type { Options } from "../../src/core/raft/types.ts";
+import { type Options, toIndex } from "../../src/core/raft/types.ts";
 import { defaults } from "../core/raft/harness/cluster.ts";
 
 /**
@@ -44,10 +44,14 @@ export function rebase(core: Core, now: number): void {
     progress.ackedAt = recent(progress.ackedAt);
     // Only a change of members asks for it.
     progress.answeredAt = progress.ackedAt;
-    const { copy } = progress;
+    const { copy, backlog } = progress;
+    // To ignore a rejection during a burst is the same as to lose it. The size is only for the status.
+    if (backlog !== null) Object.assign(backlog, { sentAt: longAgo, sentBytes: 0 });
+    // Only the host reads it.
+    progress.lastBase = toIndex(0);
     if (copy === null) continue;
     // A pin does not expire, but `rest` ends that of an absent peer. After `silence`, a chunk counts as lost.
     copy.advancedAt = 0;
-    if (copy.sentAt !== null) copy.sentAt = recent(copy.sentAt);
+    if (copy.sent !== null) copy.sent.at = recent(copy.sent.at);
   }
 }

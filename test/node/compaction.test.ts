@@ -3,10 +3,10 @@ import { createCommand } from "../../src/core/log/state.ts";
 import { defaultStoreOptions } from "../../src/core/store-options.ts";
 import { OrderedMap } from "../../src/node/store/ordered-map.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
-import { eagerStore, testOptions } from "../simulation/scripted/world.ts";
+import { eagerStore } from "../simulation/scripted/world.ts";
 import { hasHadCopy, ids, run, shardWith, storeAt, times } from "./compacting.ts";
 import { page } from "./leader.ts";
-import { asking, doing, stepOf } from "./splitting.ts";
+import { asking, doing } from "./splitting.ts";
 import { appendTo, forkOf } from "./storage/fixture.ts";
 import { isPage, storedEntries, storedRows } from "./storage/stored.ts";
 
@@ -123,32 +123,10 @@ it("a deposed leader can't tell what became of its entry, once a copy covers it"
   expect([hasHadCopy(cluster, 1), answers]).toMatchObject([true, [{ reason: "outcome-unknown" }]]);
 });
 
-it("while the pin of a split is full, the leader takes only the steps of that split", () => {
-  const cluster = shardWith({ store: { ...defaultStoreOptions, pinBytesMax: 10_000 } });
-  cluster.isolate("main~8/3");
-  cluster.ask(1, { kind: "split" });
-  run(cluster, appendTo("a", { bytes: 11_000 }));
-  expect(cluster.ask(1, doing(appendTo("a")))).toMatchObject({ reason: "busy" });
-  expect(cluster.node(1).deps?.transaction(() => {})).toBe(false);
-  cluster.heal();
-  cluster.until(() => stepOf(cluster) === undefined);
-  expect(cluster.node(1).status()?.splitPoints).toHaveLength(1);
-});
-
-it("a split that stalls with a full pin is cancelled soon, so that writes go on", () => {
-  const store = { ...defaultStoreOptions, pinBytesMax: 10_000 };
-  const cluster = shardWith({ store, split: { ...testOptions.split, afterMs: 180_000 } });
-  cluster.isolate("main~8/3");
-  cluster.ask(1, { kind: "split" });
-  run(cluster, appendTo("a", { bytes: 11_000 }));
-  cluster.pass(11 * cluster.options.electionTimeoutMs);
-  run(cluster, appendTo("a"));
-});
-
 it("a backup that is abandoned loses its pin, even in a sleep", () => {
   const cluster = shardWith({ store: eagerStore, sleepAfterMs: 200 });
   const store = storeAt(cluster, 1);
-  store.pinLog(store.appliedIndex, cluster.node(1).deps?.now() ?? 0);
+  store.pins.addBackup(store.appliedIndex, cluster.node(1).deps?.now() ?? 0);
   run(cluster, ...times(30, appendTo("a")));
   cluster.pass(eagerStore.pinIdleMsMax - 1_000);
   expect(store.log.compacted.index).toBeLessThan(4);

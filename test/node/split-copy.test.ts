@@ -154,7 +154,8 @@ describe("a new node that stays away after the step `split`", () => {
   });
 
   test("is not awaited once the pin is full", () => {
-    const cluster = filled({ ...patient, store: { ...options.store, pinBytesMax: 5_000 } });
+    const cluster = filled(patient);
+    storeOf(cluster, "main/1").pins.limitBy((bytes) => bytes >= 5_000);
     splitWithout(cluster, ["main~8/3"]);
     cluster.pass(5_000);
     expect(stepOf(cluster)).toBe("bootstrapping");

@@ -60,12 +60,18 @@ export function onRejected(state: State, leader: Leader, message: AppendEntriesR
   }
   const afterMatch = progress.matchIndex + 1;
   if (progress.mode === "replicate") {
+    // A heartbeat is small, and overtakes the burst before it. That is no reason to send megabytes again.
+    if (progress.backlog !== null && now - progress.backlog.sentAt < state.options.heartbeatMs) return;
     // A rejection at or below `matchIndex` is stale, because the peer has accepted that entry since.
     if (message.prevIndex > progress.matchIndex) probeFrom(progress, toIndex(afterMatch), false);
     return;
   }
-  // Only the answer to the current probe counts.
-  if (message.prevIndex !== progress.nextIndex - 1) return;
+  // Only the answer to the current probe counts, unless a compaction has moved the probe. A busy leader may
+  // compact during each round trip, and would never begin the copy.
+  const probed = progress.nextIndex - 1;
+  const isCompactedSince =
+    probed === state.snapshot.index && progress.matchIndex < message.prevIndex && message.prevIndex < probed;
+  if (message.prevIndex !== probed && !isCompactedSince) return;
   const hint = toIndex(Math.min(message.hintIndex, message.prevIndex - 1));
   if (Math.max(hint, progress.matchIndex) < state.snapshot.index) {
     beginCopy(state, progress, state.map.baseIndex(), now);

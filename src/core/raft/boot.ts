@@ -38,6 +38,7 @@ export interface RaftInit {
   readonly log: LogReader;
   readonly map: MapReader;
   readonly incomingCopy: IncomingCopy | null;
+  readonly pinnedIndex: Index | null;
   /** Whether an entry must only commit together with the next one (decision 42). */
   readonly continues: (entry: Entry) => boolean;
   /** Returns a uniformly distributed number in [0, 1). */
@@ -67,6 +68,7 @@ export function boot(init: RaftInit, now: number): State {
     electionDeadline: 0,
     isRemoved: hardState.isRemoved === true,
     sleepState: null,
+    pinnedIndex: sleepState === null ? init.pinnedIndex : null,
     hasReaders: false,
     storageBytes: 0,
     effects: noEffects(),

@@ -72,6 +72,6 @@ function endScan(state: State, base: CopyBase, readableIndex: Index, data: Uint8
  * the old log. If this node took them, it could become the most up-to-date member, with half a map.
  */
 export function reportCopy(state: State, { baseIndex, next }: IncomingCopy, to: NodeId, round: number): void {
-  const { id: from, currentTerm: term } = state;
-  state.effects.messages.push({ type: "CopyProgress", from, to, term, round, baseIndex, next });
+  const { id: from, currentTerm: term, storageBytes } = state;
+  state.effects.messages.push({ type: "CopyProgress", from, to, term, round, baseIndex, next, storageBytes });
 }

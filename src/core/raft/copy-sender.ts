@@ -1,13 +1,14 @@
 /**
  * The leader's side of a copy. `copy.ts` explains B and E.
  *
- * One chunk is in flight at a time, and the receiver says where the next one starts. The leader stores
- * nothing. If a chunk is lost, it scans that place again.
+ * One burst of chunks is in flight at a time, and the receiver says where the next one starts. The leader
+ * keeps no chunk. If one is lost, it scans that place again.
  */
-import { SCAN_START } from "./copy.ts";
+import { BURST_BYTES, burstAfter } from "./burst.ts";
+import { type OutgoingCopy, SCAN_START } from "./copy.ts";
 import { type CopyProgress, copyChecksum } from "./messages.ts";
 import { type Progress, probeFrom } from "./progress.ts";
-import { type State, termAt } from "./state.ts";
+import { type Leader, type State, termAt } from "./state.ts";
 import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
 /** A copy loses its pin after this many election timeouts in which the peer has stored nothing. */
@@ -24,7 +25,31 @@ export function beginCopy(state: State, progress: Progress, baseIndex: Index, no
   state.commitIndex = toIndex(Math.max(state.commitIndex, baseIndex, state.snapshot.readableIndex));
   progress.mode = "snapshot";
   progress.inflight = [];
-  progress.copy = { baseIndex, next: SCAN_START, sentAt: null, advancedAt: now };
+  progress.backlog = null;
+  progress.copy = copyFrom(baseIndex, now);
+  progress.lastBase = baseIndex;
+}
+
+function copyFrom(baseIndex: Index, now: number): OutgoingCopy {
+  return { baseIndex, next: SCAN_START, sent: null, burst: 1, advancedAt: now };
+}
+
+/**
+ * A new leader does not know whom its predecessor's pin was for. So each peer gets it, and loses it in the
+ * usual ways. Otherwise this leader could compact its log just before the receiver first answers.
+ */
+export function inheritPin({ pinnedIndex, snapshot }: State, { peers }: Leader, now: number): void {
+  if (pinnedIndex === null) return;
+  const baseIndex = toIndex(Math.max(pinnedIndex, snapshot.index));
+  for (const progress of peers.values()) progress.copy = copyFrom(baseIndex, now);
+}
+
+/** The base of the leader's oldest copy, or null if it has none. */
+export function oldestBase({ peers }: Leader): Index | null {
+  let oldest: Index | null = null;
+  for (const { copy } of peers.values())
+    if (copy !== null && copy.baseIndex < (oldest ?? Infinity)) oldest = copy.baseIndex;
+  return oldest;
 }
 
 /** The peer is in the middle of a scan, which an earlier leader may have begun. */
@@ -34,9 +59,17 @@ export function advanceCopy(state: State, progress: Progress, report: CopyProgre
   if (baseIndex <= progress.matchIndex) return;
   if (progress.mode !== "snapshot" || baseIndex > (progress.copy?.baseIndex ?? 0))
     beginCopy(state, progress, baseFor(state, progress, baseIndex), now);
-  if (progress.copy?.baseIndex === baseIndex && next > progress.copy.next)
-    progress.copy = { baseIndex, next, sentAt: null, advancedAt: now };
+  const { copy } = progress;
+  progress.storageBytes = report.storageBytes;
+  if (copy?.baseIndex === baseIndex && next > copy.next) storedUpTo(copy, next, now);
   else resendIfLost(state, progress, now);
+}
+
+function storedUpTo(copy: OutgoingCopy, next: string, now: number): void {
+  copy.next = next;
+  copy.advancedAt = now;
+  const until = copy.sent?.until ?? null;
+  if (until !== null && next >= until) copy.sent = null;
 }
 
 /**
@@ -51,13 +84,14 @@ function baseFor({ snapshot, map }: State, { stalledBase }: Progress, reported: 
 
 /** The peer has answered without progress. Only an answer causes a resend, so a silent peer gets none. */
 export function resendIfLost({ options }: State, { copy }: Progress, now: number): void {
-  if (copy === null || copy.sentAt === null) return;
-  if (now - copy.sentAt >= options.electionTimeoutMs) copy.sentAt = null;
+  if (copy === null || copy.sent === null || now - copy.sent.at < options.electionTimeoutMs) return;
+  copy.sent = null;
+  copy.burst = 1;
 }
 
-/** Sends the next chunk, if it is due. */
-export function sendCopyChunk(state: State, to: NodeId, { copy }: Progress, now: number): void {
-  if (copy === null || copy.sentAt !== null) return;
+/** Sends the next burst, if it is due. */
+export function sendChunks(state: State, to: NodeId, { copy }: Progress, now: number): void {
+  if (copy === null || copy.sent !== null) return;
   // The map may lag behind the commit index, for example while the host waits for memory.
   if (state.map.appliedIndex() < Math.max(copy.baseIndex, state.snapshot.readableIndex)) return;
   const baseTerm = termAt(state, copy.baseIndex);
@@ -67,11 +101,18 @@ export function sendCopyChunk(state: State, to: NodeId, { copy }: Progress, now:
     term: baseTerm,
     configuration: state.log.configuration(copy.baseIndex),
   };
-  const chunk = state.map.chunkAt(copy.next);
-  const checksum = copyChecksum(base, chunk);
   const { id: from, currentTerm: term, configurationIndex, effects } = state;
-  effects.messages.push({ type: "CopyChunk", from, to, term, configurationIndex, base, chunk, checksum });
-  copy.sentAt = now;
+  let until: string | null = copy.next;
+  let count = 0;
+  for (let bytes = 0; until !== null && count < copy.burst && bytes < BURST_BYTES; count += 1) {
+    const chunk = state.map.chunkAt(until);
+    const checksum = copyChecksum(base, chunk);
+    effects.messages.push({ type: "CopyChunk", from, to, term, configurationIndex, base, chunk, checksum });
+    bytes += chunk.data.length;
+    until = chunk.next;
+  }
+  copy.sent = { at: now, until };
+  copy.burst = burstAfter(count, state.options);
 }
 
 /**

@@ -12,7 +12,7 @@
  * such entry decides, because applying reads nothing. If none does, the scan saw the right value.
  *
  * That holds for any chunk that was scanned at B or later, by any node. So B is all the id that a copy needs,
- * and a new leader can continue it.
+ * and a new leader can continue it. For that, the leader announces its pin, and every member keeps it too.
  */
 import type { Entry, Index, Term } from "./types.ts";
 
@@ -74,8 +74,10 @@ export interface OutgoingCopy {
   readonly baseIndex: Index;
   /** The peer has stored the keys before this place. */
   next: string;
-  /** When the chunk at `next` was sent. Null if it is due. */
-  sentAt: number | null;
+  /** When the burst in flight was sent, and the `next` of its last chunk. Null if a burst is due. */
+  sent: { at: number; readonly until: string | null } | null;
+  /** The most chunks in the next burst. */
+  burst: number;
   /** When the peer last stored a chunk or an entry. */
   advancedAt: number;
   /** The commit index when the peer first had all committed entries on their way. */

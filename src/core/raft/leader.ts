@@ -5,6 +5,7 @@
  * figure 3).
  */
 import { membersOf } from "./configuration.ts";
+import { inheritPin } from "./copy-sender.ts";
 import { createEntry } from "./messages.ts";
 import {
   absentProgress,
@@ -33,6 +34,7 @@ export function becomeLeader(state: State, now: number): void {
   const termStart = toIndex(state.lastIndex + 1);
   const role = leaderFrom(state, termStart, now, () => createProgress(termStart, now));
   takeRole(state, role, "votes-won");
+  inheritPin(state, role, now);
   state.leader = state.id;
   appendNoop(state);
 }

@@ -88,6 +88,8 @@ export interface AppendEntries extends RequestEnvelope {
   readonly slowestIndex?: Index | undefined;
   /** What the hosts tell each other to find sick nodes. Opaque to consensus. */
   readonly gossip?: string | undefined;
+  /** The base of the leader's oldest copy, if it has one. Whoever leads next needs the entries after it. */
+  readonly pinnedIndex?: Index | undefined;
 }
 
 export interface AppendEntriesAccepted extends Envelope {
@@ -105,6 +107,8 @@ export interface AppendEntriesAccepted extends Envelope {
   readonly format: number;
   /** As in `AppendEntries`. */
   readonly gossip?: string | undefined;
+  /** The bytes a second that a backup at the follower can keep up with. The host adds and reads it. */
+  readonly writeRateMax?: number | undefined;
 }
 
 export interface AppendEntriesRejected extends Envelope {
@@ -136,6 +140,8 @@ export interface CopyProgress extends Envelope {
   /** The follower's copy, and where its next chunk must start. */
   readonly baseIndex: Index;
   readonly next: string;
+  /** The size of the follower's storage, which shows an operator how far the copy is. */
+  readonly storageBytes: number;
 }
 
 /** Whether only a leader sends this request. */

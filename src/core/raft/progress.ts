@@ -26,8 +26,12 @@ export interface Progress {
   paused: boolean;
   /** The last index of each unanswered AppendEntries that has entries. */
   inflight: Index[];
+  /** Set while the peer lacks more committed entries than were sent. It then gets them in bursts. */
+  backlog: Backlog | null;
   /** The copy to this peer. It outlasts the mode `snapshot`, until the peer has caught up. */
   copy: OutgoingCopy | null;
+  /** The base of the last copy, or 0. A peer that went down during its scan can go on from there. */
+  lastBase: Index;
   /** The base of the last copy that lost its pin for lack of progress, or 0. */
   stalledBase: Index;
   /** When the leader last sent the peer an AppendEntries. */
@@ -65,6 +69,19 @@ export interface Progress {
   fault: Fault | null;
 }
 
+/** How a peer catches up from the log: see `burst.ts`. */
+interface Backlog {
+  /** The most messages in the next burst. */
+  burst: number;
+  /** When the last burst was sent. */
+  sentAt: number;
+  /** The size of all bursts so far, for the status. */
+  sentBytes: number;
+}
+
+/** Whether the peer is far behind, so that the calls to it are large and slow. */
+export const isCatchingUp = ({ mode, backlog }: Progress): boolean => mode === "snapshot" || backlog !== null;
+
 /**
  * A peer that a new leader knows nothing about. The leader assumes that their logs are the same (paper §5.3).
  */
@@ -75,7 +92,9 @@ export function createProgress(nextIndex: Index, now: number): Progress {
     nextIndex,
     paused: false,
     inflight: [],
+    backlog: null,
     copy: null,
+    lastBase: toIndex(0),
     stalledBase: toIndex(0),
     sentAt: Number.NEGATIVE_INFINITY,
     sentRound: 0,
@@ -115,10 +134,11 @@ export function absentProgress(lastIndex: Index, ackedAt: number, now: number): 
 
 /**
  * Whether a heartbeat, sent now, lets the peer commit more than the last message did. Never during a
- * scan, when the peer accepts none.
+ * scan, when the peer accepts none, or between bursts, whose entries are all committed.
  */
-export function lacksCommit({ mode, sentCommit, nextIndex }: Progress, commitIndex: Index): boolean {
-  return mode !== "snapshot" && sentCommit < Math.min(commitIndex, nextIndex - 1);
+export function lacksCommit(progress: Progress, commitIndex: Index): boolean {
+  const { sentCommit, nextIndex } = progress;
+  return !isCatchingUp(progress) && sentCommit < Math.min(commitIndex, nextIndex - 1);
 }
 
 /** The peer holds everything up to `matchIndex`. From now on entries are sent without waiting for answers. */
@@ -140,6 +160,7 @@ export function probeFrom(progress: Progress, nextIndex: Index, paused: boolean)
   progress.nextIndex = nextIndex;
   progress.paused = paused;
   progress.inflight = [];
+  if (progress.backlog !== null) progress.backlog.burst = 1;
 }
 
 /** The voters of each half of a joint configuration, or of the only one (paper §6). */

@@ -264,6 +264,8 @@ function onAppendEntries(state: State, message: AppendEntries): void {
   if (message.sleep && lastNewIndex === state.lastIndex) {
     fallAsleep(state, { term, leader, index: lastNewIndex, round });
   }
+  // No copy runs while a shard sleeps. If a late message set a pin then, no later one would end it.
+  state.pinnedIndex = state.sleepState === null ? (message.pinnedIndex ?? null) : null;
   accept(state, leader, round, lastNewIndex);
 }
 

@@ -3,8 +3,10 @@
  *
  * Proposals and answers only update the leader's state. `replicate` then works out what each peer lacks, so
  * many proposals share one message. Messages are pipelined, up to `inflightMax` per peer (thesis §10.2.2).
+ * A peer that is far behind gets bursts instead (`burst.ts`).
  */
-import { releasePin, sendCopyChunk } from "./copy-sender.ts";
+import { BURST_BYTES, burstAfter } from "./burst.ts";
+import { oldestBase, releasePin, sendChunks } from "./copy-sender.ts";
 import { appendNoop } from "./leader.ts";
 import { lacksCommit, type Progress, probeFrom } from "./progress.ts";
 import { openRound, readsNeedEntry, settleReads } from "./reads.ts";
@@ -13,7 +15,7 @@ import { committedConfiguration, type Leader, type State, termAt } from "./state
 import { type Entry, type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
 /** The maximum number of entries per message. It bounds what is read for a peer that is far behind. */
-const ENTRIES_MAX = 1_024;
+const ENTRIES_MAX = 4_096;
 
 /**
  * Releases the reads that are confirmed by now. Then sends each peer what it lacks, within `inflightMax`. If
@@ -27,11 +29,13 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
     ({ sentAt }) => now - sentAt >= state.options.heartbeatMs,
   );
   openRound(leader.reads, heartbeatDue);
+  for (const progress of leader.peers.values()) releasePin(state, progress, now);
+  state.pinnedIndex = oldestBase(leader);
   for (const [peer, progress] of leader.peers) {
-    releasePin(state, progress, now);
+    if (progress.matchIndex >= state.commitIndex) progress.backlog = null;
     probeIfCompacted(state, progress);
     const getsData = !isTentative(state, peer);
-    if (getsData && progress.mode === "snapshot") sendCopyChunk(state, peer, progress, now);
+    if (getsData && progress.mode === "snapshot") sendChunks(state, peer, progress, now);
     const hasNewCommit = progress.hasReaders && lacksCommit(progress, state.commitIndex);
     const isDue = heartbeatDue || hasNewCommit || progress.sentRound < leader.reads.round;
     const isProbeDue = progress.mode === "probe" && !progress.paused;
@@ -39,11 +43,38 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
     if (!isDue && !isProbeDue && entries.length === 0) continue;
     send(state, leader, peer, progress, entries, now);
     recordSent(progress, entries.length);
+    if (progress.mode === "replicate" && entries.length > 0)
+      completeBurst(state, leader, peer, progress, entries, now);
   }
   sendTimeoutNow(state, leader, heartbeatDue);
   // The no-op is sent by the next `replicate`, because only written entries can be sent.
   if (markAbsent(state, leader, now) || readsNeedEntry(state, leader, now)) appendNoop(state);
 }
+
+/** Adds messages to the one with the entries `first`, if the peer lacks more that are committed. */
+function completeBurst(
+  state: State,
+  leader: Leader,
+  to: NodeId,
+  progress: Progress,
+  first: readonly Entry[],
+  now: number,
+): void {
+  const { burst = 1, sentBytes = 0 } = progress.backlog ?? {};
+  const isBehind = (): boolean => progress.nextIndex <= state.commitIndex;
+  let bytes = bytesOf(first);
+  while (isBehind() && progress.inflight.length < burst && bytes < BURST_BYTES) {
+    const more = nextEntries(state, progress);
+    send(state, leader, to, progress, more, now);
+    recordSent(progress, more.length);
+    bytes += bytesOf(more);
+  }
+  const next = burstAfter(progress.inflight.length, state.options);
+  progress.backlog = isBehind() ? { burst: next, sentAt: now, sentBytes: sentBytes + bytes } : null;
+}
+
+const bytesOf = (entries: readonly Entry[]): number =>
+  entries.reduce((sum, { data }) => sum + data.length, 0);
 
 /**
  * A learner gets only heartbeats until its addition is committed. Suppose that it copied the log, and a new
@@ -65,17 +96,16 @@ export function probeAbsent(state: State, leader: Leader, now: number): void {
 }
 
 /**
- * The entries for the next message to a peer. A peer that is far behind still gets just one message per
- * `replicate`, so that each call is small enough to arrive in time.
+ * The entries for the next message to a peer. A burst waits until the one before it is stored.
  *
  * The entries of a rejected probe are wasted. So a probe only carries entries on its first attempt, and only
  * if they are from the leader's own term, when the logs are likely to match.
  */
 function entriesFor(state: State, leader: Leader, progress: Progress): readonly Entry[] {
-  const { mode, paused, nextIndex, inflight } = progress;
+  const { mode, paused, nextIndex, inflight, backlog } = progress;
   if (mode === "snapshot") return [];
   const isLikelyToMatch = !paused && nextIndex >= leader.termStart;
-  const hasRoom = inflight.length < state.options.inflightMax;
+  const hasRoom = backlog === null ? inflight.length < state.options.inflightMax : inflight.length === 0;
   return (mode === "probe" ? isLikelyToMatch : hasRoom) ? nextEntries(state, progress) : [];
 }
 
@@ -135,7 +165,7 @@ function send(
   const prevIndex = progress.mode === "snapshot" ? state.snapshot.index : toIndex(progress.nextIndex - 1);
   const prevTerm = termAt(state, prevIndex);
   invariant(prevTerm !== null, `the log has no entry ${prevIndex}`);
-  const { id: from, currentTerm: term, commitIndex, configurationIndex } = state;
+  const { id: from, currentTerm: term, commitIndex, configurationIndex, pinnedIndex } = state;
   const { round } = leader.reads;
   state.effects.messages.push({
     type: "AppendEntries",
@@ -149,6 +179,7 @@ function send(
     commitIndex,
     round,
     sleep: leader.sleepRound !== null && !progress.isAbsent,
+    ...(pinnedIndex !== null && { pinnedIndex }),
   });
   progress.sentAt = now;
   progress.sentRound = round;

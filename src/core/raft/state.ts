@@ -56,6 +56,11 @@ export interface State {
   snapshot: SnapshotMetadata;
   /** Set while this node has half a map. Its log does not change meanwhile. */
   incomingCopy: IncomingCopy | null;
+  /**
+   * The base of the oldest copy that the last known leader was sending. The host keeps the entries after it,
+   * and stores it in the background. If it is lost or stale, a copy may begin again, but nothing worse.
+   */
+  pinnedIndex: Index | null;
 
   role: Role;
   /** The leader of `currentTerm`, if known. */

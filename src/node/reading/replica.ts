@@ -18,6 +18,7 @@ import type { BlocksMissing } from "../archive/reading.ts";
 import { backupPart } from "../backup.ts";
 import type { NodeDeps } from "../host.ts";
 import { isFault } from "../store/errors.ts";
+import { BackupRate } from "./backup-rate.ts";
 import { changedIn, type WatchKey } from "./changes.ts";
 import { answerPull } from "./pulls.ts";
 import { resultOf } from "./queries.ts";
@@ -25,6 +26,7 @@ import { resultOf } from "./queries.ts";
 type Deps = Pick<NodeDeps, "now" | "raft" | "storage" | "splits" | "options">;
 
 export class Replica {
+  readonly backupRate: BackupRate;
   /** Shares the node's time between its readers. */
   readonly limiter: RateLimiter;
   /** How many live readers a log has here. The node's `FanOut` sets this, if there is one. */
@@ -35,6 +37,7 @@ export class Replica {
   constructor(deps: Deps, cache: BlockCache, limiter: RateLimiter) {
     this.limiter = limiter;
     this.#deps = deps;
+    this.backupRate = new BackupRate(deps);
     this.#cache = cache;
   }
 
@@ -106,6 +109,7 @@ export class Replica {
       const { storage, now } = this.#deps;
       const range = query.withMoved ? query : { ...query, slots: this.slots };
       const part = backupPart(storage.store, range, now());
+      if (part !== null) this.backupRate.served(part);
       return part && { kind: "backup", ...part, slots: this.slots, storedBytes: storage.size() };
     }
     try {

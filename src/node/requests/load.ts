@@ -73,7 +73,7 @@ export class Load {
       return "too-many-readers";
     const call = callIn(request);
     if (call !== null && !this.#callBytes.hasRoom(call.holders, call.bytes)) return "too-many-calls";
-    const bytes = bytesOf(request);
+    const bytes = commandBytesOf(request);
     // An empty pool admits any request. Otherwise one that is larger than the pool could never get in.
     return bytes > 0 && this.bytes.total > 0 && !this.bytes.hasRoom(tenant, bytes) ? "busy" : null;
   }
@@ -81,7 +81,7 @@ export class Load {
   admit(request: Request): Admitted {
     const { tenant = "" } = request;
     const readers = isReader(request) ? 1 : 0;
-    const bytes = bytesOf(request);
+    const bytes = commandBytesOf(request);
     this.requests.take(tenant, 1);
     this.readers.take(tenant, readers);
     this.bytes.take(tenant, bytes);
@@ -119,7 +119,7 @@ function callIn(request: Request): { readonly holders: Holders; readonly bytes: 
   const { tenant = "", call, command } = request;
   return {
     holders: [`tenant ${tenant}`, `handler ${call.handler}`, `log ${command.name}`],
-    bytes: Math.max(CALL_BYTES_MIN, bytesOf(request)),
+    bytes: Math.max(CALL_BYTES_MIN, commandBytesOf(request)),
   };
 }
 
@@ -137,12 +137,15 @@ export function requestCostMs(request: Request): number {
   const readBytes =
     request.kind === "command" && request.command.kind === "snapshot" ? APP_SNAPSHOT_BYTES_MAX : 0;
   return (
-    costMs.write + commands * costMs.item + bytesOf(request) * costMs.byteTaken + readBytes * costMs.byteSent
+    costMs.write +
+    commands * costMs.item +
+    commandBytesOf(request) * costMs.byteTaken +
+    readBytes * costMs.byteSent
   );
 }
 
 /** The bytes of a request's commands. Other requests are small, and bounded by their number. */
-function bytesOf(request: Request): number {
+export function commandBytesOf(request: Request): number {
   if (request.kind === "command") return queuedBytesOf(request.command);
   if (request.kind !== "commands") return 0;
   return request.commands.reduce((sum, command) => sum + queuedBytesOf(command), 0);

@@ -12,7 +12,8 @@ import { awaitTurn, failure, type MemberRequest } from "./context.ts";
 import { type ServeDeps, serve } from "./serve.ts";
 import { withConsistency } from "./serve-query.ts";
 
-type Deps = ServeDeps & Pick<MemberDeps, "load" | "alarm" | "queue" | "enqueue" | "roundTrips">;
+type Deps = ServeDeps &
+  Pick<MemberDeps, "load" | "alarm" | "queue" | "enqueue" | "roundTrips" | "writeThrottle">;
 
 /** Admits or refuses a request. Returns a function that cancels it when the caller disconnects. */
 export function admit(
@@ -47,10 +48,10 @@ export function admit(
     admitted.answered();
     measured.answer(given);
   };
-  const pending = new PendingRequest(finish, () => failure(deps, "timeout"));
+  const pending = new PendingRequest(finish, () => failure(deps, holdUpOf(deps, request) ?? "timeout"));
   const cancel = (): void => pending.answer(pending.ifLate());
   pending.atEnd(host.after(timeoutMs, cancel));
-  enterInTurn(deps, request, pending, (waitedMs) => {
+  enterInTurn(deps, request, pending, timeoutMs, (waitedMs) => {
     const { role } = raft.state;
     if (request.asker) waiting.forFollower({ follower: request.asker.id, pending, give: reply });
     // A follower answers a query from its own map, even if it asks the leader for a read index first.
@@ -77,9 +78,16 @@ function withRoutingNews({ splits, sickness }: Deps, given: Answer): Answer {
 function refusalOf(deps: Deps, request: Request): FailureReason | null {
   // A removed node learns of no more commits, so it can't serve reads.
   if (deps.replica.isRemoved) return "not-leader";
-  return (
-    deps.load.refusal(request, deps.waiting.unconfirmed) ?? (mustShed(deps, request) ? "overloaded" : null)
-  );
+  const refusal = deps.load.refusal(request, deps.waiting.unconfirmed);
+  if (refusal === "busy" || refusal === "too-many-requests") return holdUpOf(deps, request) ?? refusal;
+  return refusal ?? (mustShed(deps, request) ? "overloaded" : null);
+}
+
+/** What keeps a leader's writes waiting, if anything. They then pile up through no fault of their tenant. */
+function holdUpOf({ raft, storage, writeThrottle }: Deps, { kind }: Request): FailureReason | null {
+  if (raft.state.role.name !== "leader" || (kind !== "command" && kind !== "commands")) return null;
+  if (writeThrottle.isSlowing) return "waits-for-copy";
+  return storage.store.lacksMemory ? "waits-for-checkpoint" : null;
 }
 
 /**
@@ -87,9 +95,10 @@ function refusalOf(deps: Deps, request: Request): FailureReason | null {
  * forwarding skips this wait, and is limited later, when it reads.
  */
 function enterInTurn(
-  deps: Pick<MemberDeps, "raft" | "limiter" | "enter" | "enqueue" | "now">,
+  deps: Pick<MemberDeps, "raft" | "limiter" | "writeThrottle" | "enter" | "enqueue" | "now">,
   request: Request,
   pending: PendingRequest,
+  timeoutMs: number,
   input: (waitedMs: number) => void,
 ): void {
   const { limiter } = deps;
@@ -97,7 +106,11 @@ function enterInTurn(
   const leads = deps.raft.state.role.name === "leader";
   const enter = (waitedMs: number): void => {
     if (!pending.isAnswered) limiter.charge(tenant, leads ? requestCostMs(request) : costMs.request);
-    deps.enqueue(() => input(waitedMs));
+    const enqueue = (slowedMs: number): void => deps.enqueue(() => input(waitedMs + slowedMs));
+    if (!pending.isAnswered && deps.writeThrottle.admit(request, timeoutMs - waitedMs, enqueue)) return;
+    pending.answer(failure(deps, "waits-for-copy"));
+    // Even a request that has its answer only returns its permits in a cycle.
+    enqueue(0);
   };
   const isOwnQuery = request.kind === "query" && (leads || request.consistency === "local");
   // A `leader` request is a liveness probe. If it had to wait, a healthy node would appear to hang.

@@ -128,7 +128,7 @@ function serveAs(
 function serveHandlerStep(deps: CommandDeps, command: Command, outcome: Outcome): FailureReason | null {
   const isIncomplete = outcome.kind === "restored" && !outcome.whole;
   if (command.kind !== "restore" || !isHandlerStep(command.step) || !isIncomplete) return null;
-  if (deps.storageLimit.isFull) return "storage-full";
+  if (deps.storageLimit.isFull) return deps.storageLimit.lack;
   const { store } = deps.handlers;
   return store !== null && restoreHandler(store, command.name, command.step) ? null : "busy";
 }
@@ -140,7 +140,7 @@ const entryBytes = (entry: LogEntry): number =>
 /** Returns why the entry of a dry run would not fit, or null if it would. */
 function lackOfSpace(deps: CommandDeps, entry: LogEntry, quotas: readonly Quota[]): FailureReason | null {
   const fits = deps.storageLimit.takes(entry, entryBytes(entry), deps.logs);
-  return deps.quotas.exceeded(quotas, entry) ?? (fits ? null : "storage-full");
+  return deps.quotas.exceeded(quotas, entry) ?? (fits ? null : deps.storageLimit.lack);
 }
 
 /**
@@ -158,7 +158,7 @@ function serveProposal(
   if (limit !== null) return failAll(deps, limit, recipients);
   const proposal = deps.storageLimit.takes(entry, entryBytes(entry), deps.logs)
     ? deps.propose({ by: "request", name, entry, writes: recipients.length })
-    : "storage-full";
+    : deps.storageLimit.lack;
   if (typeof proposal === "string") return failAll(deps, proposal, recipients);
   const { index, term } = proposal;
   const isAppend = entry.kind !== "create" && batchOf(entry) !== null;

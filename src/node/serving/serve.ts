@@ -290,7 +290,7 @@ function serveSetState(
   const { lastIndex } = deps.raft.state;
   if (deps.splits.hasMoved(request, lastIndex))
     confirmLeadership(deps, lastIndex, pending, () => pending.answer(failure(deps, "moved")));
-  else if (deps.storageLimit.isFull) pending.answer(failure(deps, "storage-full"));
+  else if (deps.storageLimit.isFull) pending.answer(failure(deps, deps.storageLimit.lack));
   else serveHandler(deps, request, pending);
 }
 

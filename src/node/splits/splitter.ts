@@ -210,7 +210,7 @@ export class Splitter implements BackgroundTask {
   }
 
   /**
-   * Suppose that a new node is cut off for days. If this shard waited, its log would fill the pin, and then
+   * Suppose that a new node is cut off for days. If this shard waited, its log would fill the disk, and then
    * it could accept no write. So in the end a majority will do, from which that node can catch up.
    */
   #mayRelease(): boolean {
@@ -222,7 +222,7 @@ export class Splitter implements BackgroundTask {
   /** How long a split waits for a node. While it holds writes back, that is only some election timeouts. */
   #waitMsMax(timeouts: number): number {
     const { raft, storage, options } = this.#deps;
-    const heldMs = storage.store.waitsForCopy(raft) ? timeouts * options.electionTimeoutMs : Infinity;
+    const heldMs = storage.store.pins.isFull(raft.state) ? timeouts * options.electionTimeoutMs : Infinity;
     return Math.min(heldMs, options.split.afterMs);
   }
 

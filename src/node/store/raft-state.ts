@@ -90,6 +90,13 @@ export interface RaftMetadata {
   readonly incomingCopy: IncomingCopy | null;
   /** The E of the last copy that this node received, or 0. */
   readonly readableIndex: Index;
+  readonly pins: StoredPins;
+}
+
+/** After a restart, the log must still keep the entries after these indexes: see `pins.ts`. */
+export interface StoredPins {
+  readonly snapshot: Index | null;
+  readonly backup: Index | null;
 }
 
 export const raftMetadataCodec = tuple<RaftMetadata>({
@@ -98,6 +105,7 @@ export const raftMetadataCodec = tuple<RaftMetadata>({
     tuple<IncomingCopy>({ baseIndex: toRaftIndex, next: toText, readableIndex: toRaftIndex }),
   ),
   readableIndex: toRaftIndex,
+  pins: tuple<StoredPins>({ snapshot: nullable(toRaftIndex), backup: nullable(toRaftIndex) }),
 });
 
 /** Throws `StorageError`. */

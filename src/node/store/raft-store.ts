@@ -8,17 +8,16 @@
 import type { MapView } from "../../core/map/keys.ts";
 import type { RaftInit } from "../../core/raft/boot.ts";
 import { type CopyWrite, type MapReader, SCAN_START } from "../../core/raft/copy.ts";
-import type { Progress } from "../../core/raft/progress.ts";
 import { Raft } from "../../core/raft/raft.ts";
 import type { Persist } from "../../core/raft/ready.ts";
 import { type Entry, type Index, type LogReader, toIndex } from "../../core/raft/types.ts";
 import { defaultStoreOptions, type StoreOptions } from "../../core/store-options.ts";
-import { BackupPins } from "./backup-pins.ts";
 import { withChecksum } from "./checksums.ts";
 import { firstEntries, itemsOfChunk, scanChunk } from "./chunks.ts";
 import { column, type Database, type Sql } from "./database.ts";
 import { LaggingMembers } from "./lagging-members.ts";
 import type { StoreMemory } from "./memory.ts";
+import { Pins } from "./pins.ts";
 import {
   decodeRowExtras,
   decodeRowState,
@@ -50,19 +49,15 @@ type RaftSettings = Pick<RaftInit, "id" | "options" | "base" | "continues" | "ra
 
 type Consensus = Pick<Raft, "state" | "compact">;
 
-const peersOf = ({ state: { role } }: Consensus): readonly Progress[] =>
-  role.name === "leader" ? [...role.peers.values()] : [];
-
 export class RaftStore {
   readonly lagging: LaggingMembers;
+  readonly pins: Pins;
   readonly #database: Database;
   readonly #options: StoreOptions;
   readonly #store: Store;
-  readonly #backups = new BackupPins();
   #metadata: RaftMetadata;
   #rowState: RowState;
   readonly #extras: RowExtras;
-  #heldIndex = (): Index | null => null;
 
   /** Writes nothing. Throws `StorageError`. */
   constructor(database: Database, machine: StateMachine, memory: StoreMemory, options = defaultStoreOptions) {
@@ -73,10 +68,12 @@ export class RaftStore {
     this.#rowState = decodeRowState(this.#store.log.state);
     this.#extras = decodeRowExtras(this.#store.log.state);
     this.lagging = new LaggingMembers(this.#store, this.#extras);
+    this.pins = new Pins(this.#store.log, options.pinIdleMsMax);
   }
 
   static create(database: Database): void {
-    const metadata = { configurations: [], incomingCopy: null, readableIndex: toIndex(0) };
+    const pins = { snapshot: null, backup: null };
+    const metadata = { configurations: [], incomingCopy: null, readableIndex: toIndex(0), pins };
     const state = { hardState: { currentTerm: 0, votedFor: null }, sleepState: null, hints: null };
     database.transactionSync(() => {
       Store.create(database, encodeRowState(state, { slowestIndex: toIndex(0), records: 0, recordBytes: 0 }));
@@ -110,7 +107,9 @@ export class RaftStore {
   /** Starts the core from what is stored. A host that delays writes passes a `log` that shows them. */
   boot(settings: RaftSettings, now: number, log = this.logReader): Raft {
     const { hints: _, ...stored } = this.stored;
-    return new Raft({ ...stored, ...settings, log, map: this.#mapReader() }, now);
+    const { pins } = this.#metadata;
+    this.pins.start(pins, now);
+    return new Raft({ ...stored, ...settings, pinnedIndex: pins.snapshot, log, map: this.#mapReader() }, now);
   }
 
   /** Like `map`, for a reader who applies the rest of the log on top. So the log only has to reach E. */
@@ -202,14 +201,16 @@ export class RaftStore {
    * core, which learns how far the log is compacted.
    */
   step(raft: Consensus, now: number, erasureWaitsFor: ErasureWait = "members-up"): boolean {
-    this.#backups.expire(now, (index) => index < this.log.compacted.index || this.#isFull(index));
+    const pinned = this.pins.review(raft.state, now);
+    const pins = this.pins.changeOf(this.#metadata.pins, raft.state);
+    if (pins !== null) this.#writeMetadata({ pins });
     const { incomingCopy } = this.#metadata;
     const { stepBytes } = this.#options;
     // No checkpoint may run during a scan. It would write changes of the old map into the new one.
     if (incomingCopy !== null)
       return incomingCopy.next === SCAN_START && this.#store.copyTarget.dropSome(stepBytes);
     const members = this.lagging.members(raft.state);
-    const copy = toIndex(Math.min(this.#store.appliedIndex, this.#backups.index, ...this.#pins(raft)));
+    const copy = toIndex(Math.min(this.#store.appliedIndex, pinned));
     const hasWorked = this.#store.step({ copy, members, erasureWaitsFor });
     raft.compact(this.#store.log.compacted.index);
     return hasWorked;
@@ -218,53 +219,6 @@ export class RaftStore {
   /** Like `step`, for a node that has a copy but is no member yet. Nobody needs its entries. */
   stepAlone(): void {
     this.#store.step();
-  }
-
-  /**
-   * Adds a pin that follows from the replicated state, and so outlasts restarts and elections. Copies to
-   * members begin there too. Otherwise the held entries could be lost, as each member in turn got a copy.
-   */
-  holdFrom(index: () => Index | null): void {
-    this.#heldIndex = index;
-  }
-
-  /** A restart can go back to before the end of a hold, when the log is compacted already. */
-  get #held(): readonly Index[] {
-    const index = this.#heldIndex();
-    return index === null || index < this.#store.log.compacted.index ? [] : [index];
-  }
-
-  /** Whether a leader may propose. Otherwise its log, or its view of that log, would grow without a limit. */
-  takesEntries(raft: Consensus): boolean {
-    return !this.isBacklogged && !this.waitsForCopy(raft);
-  }
-
-  /**
-   * Whether a leader must refuse commands until a copy has ended. Suppose that it dropped the pin instead.
-   * Under the same load, each later attempt would fail at the same point, and no member could be replaced.
-   */
-  waitsForCopy(raft: Consensus): boolean {
-    return this.#pins(raft).some((index) => this.#isFull(index));
-  }
-
-  /** Keeps the entries after `index` for a while, for a backup. */
-  pinLog(index: Index, now: number): void {
-    this.#backups.add(index, now, this.#options.pinIdleMsMax);
-  }
-
-  /** When `step` is next due to end such a pin, even in a sleep. Infinity if there is none. */
-  get pinExpiresAt(): number {
-    return this.#backups.expiresAt;
-  }
-
-  #pins(raft: Consensus): readonly Index[] {
-    const sent = peersOf(raft).flatMap(({ copy }) => copy ?? []);
-    return sent.map(({ baseIndex }) => baseIndex).concat(this.#held);
-  }
-
-  #isFull(pin: Index): boolean {
-    const { log } = this.#store;
-    return log.sizeOf(pin, log.lastIndex).bytes >= this.#options.pinBytesMax;
   }
 
   #writeLog(write: Write): void {
@@ -331,7 +285,7 @@ export class RaftStore {
   #mapReader(): MapReader {
     return {
       appliedIndex: () => this.#store.appliedIndex,
-      baseIndex: () => toIndex(Math.min(this.#store.appliedIndex, ...this.#held)),
+      baseIndex: () => toIndex(Math.min(this.#store.appliedIndex, this.pins.held)),
       isEmpty: () => this.#store.copyTarget.isEmpty(),
       chunkAt: (start) => scanChunk(this.#store, start, this.#options.chunkBytes),
     };

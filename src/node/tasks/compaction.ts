@@ -107,7 +107,7 @@ export class Compaction implements BackgroundTask {
       store.log.limitErasures(host.now() + ERASURE_WAIT_MS);
     if (hasWorked) this.#limit.stepped(now());
     const pauseMs = store.lacksMemory ? 0 : options.heartbeatMs * STEP_PAUSE;
-    this.#continueAt(hasWorked ? now() + pauseMs : store.pinExpiresAt);
+    this.#continueAt(hasWorked ? now() + pauseMs : store.pins.expiresAt);
   }
 
   #planErasure(isIdle: boolean): void {

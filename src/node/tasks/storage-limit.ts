@@ -67,6 +67,9 @@ export class StorageLimit implements BackgroundTask {
     this.highWaterMark = options.storageBytesMax - this.#reserveBytes;
     this.#keeper = ballast && new BallastKeeper(ballast, ballastBytesMax(this.#reserveBytes));
     this.gauge = new Gauge(storage, this.#reserveBytes / 16);
+    // A small pin is not to blame for a full shard, which must still be able to give a backup.
+    const slackBytes = this.#reserveBytes / 8;
+    this.#store.pins.limitBy((bytes) => bytes >= slackBytes && (this.#isFull || this.freeBytes < slackBytes));
   }
 
   /** Whether the platform has no more space for this node, whatever its size. */
@@ -131,7 +134,7 @@ export class StorageLimit implements BackgroundTask {
   /** Whether there is space for an entry of this size. `logs` must not include the entry yet. */
   takes(entry: LogEntry, bytes: number, logs: LogView): boolean {
     if (freesSpace(entry)) return true;
-    const after = this.#usedBytes + bytes;
+    const after = this.usedBytes + bytes;
     // A consumer's position, a fencing token or a close only replaces a value. Such entries may use half of
     // the reserve.
     if (after > this.#limit && !isGrowth(entry, logs))
@@ -142,12 +145,22 @@ export class StorageLimit implements BackgroundTask {
 
   /** Whether the leader currently refuses new records and new logs. */
   get isFull(): boolean {
-    return this.#usedBytes > this.#limit;
+    return this.usedBytes > this.#limit;
+  }
+
+  /** What records may still take. It is negative in the reserve. */
+  get freeBytes(): number {
+    return this.#limit - this.usedBytes;
+  }
+
+  /** Why there is no room for a write. The room that a copy has pinned comes back without an operator. */
+  get lack(): "waits-for-copy" | "storage-full" {
+    return this.#store.pins.isFull(this.#raft.state) ? "waits-for-copy" : "storage-full";
   }
 
   /** Whether a full shard can still afford a write that lets it free space afterwards. */
   get hasReserve(): boolean {
-    return this.#usedBytes <= this.highWaterMark + this.#reserveBytes / 4;
+    return this.usedBytes <= this.highWaterMark + this.#reserveBytes / 4;
   }
 
   /** Whether this node is close to refusing records. */
@@ -182,7 +195,8 @@ export class StorageLimit implements BackgroundTask {
     return this.highWaterMark - (this.#isFull ? this.#reserveBytes / 8 : 0);
   }
 
-  get #usedBytes(): number {
+  /** The size of the fullest member that this node knows of. */
+  get usedBytes(): number {
     const { role } = this.#raft.state;
     const peers = role.name === "leader" ? [...role.peers] : [];
     // Ignore peers that aren't keeping up. A member that is silent, or is receiving a copy, must not stop

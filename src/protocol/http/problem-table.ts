@@ -473,7 +473,8 @@ export const problemTable = {
     status: 429,
     title: "There are too many requests",
     description:
-      "The shard gets more requests than it can serve. Or the tenant has reached one of its quotas on a " +
+      "The shard gets more requests than it can serve, or holds writes back for a copy or a checkpoint. " +
+      "Or the tenant has reached one of its quotas on a " +
       "node or in the Worker: requests, uncommitted bytes, waiting reads, sockets, live readers, memory, " +
       "time, or appends per second. `detail` says which. Nothing was written. Try again.",
     retryAfterS: 1,

@@ -31,12 +31,12 @@ const fault: Codec<Fault> = {
   write: (given) => Number(given === "damaged"),
   read: (field) => (field === 1 ? "damaged" : "storage-lost"),
 };
-const gossip: Codec<string | undefined> = {
-  write: (given) => given ?? null,
-  read: (field) => nullable(toText).read(field) ?? undefined,
-};
 const entry = { write: packEntry, read: unpackEntry };
 const entries = listOf(entry);
+const optional = <T>(read: (field: unknown) => T): Codec<T | undefined> => ({
+  write: (given) => given ?? null,
+  read: (field) => nullable(read).read(field) ?? undefined,
+});
 
 /**
  * A message is a list: the position of its type in this table, `from`, `to`, `term`, and then these fields.
@@ -60,11 +60,9 @@ const layouts: Layouts = {
     entries,
     configurationIndex: index,
     sleep: flag,
-    slowestIndex: {
-      write: (given) => given ?? null,
-      read: (field) => nullable(index).read(field) ?? undefined,
-    },
-    gossip,
+slowestIndex: optional(index),
+gossip: optional(toText),
+pinnedIndex: optional(index),
   },
   AppendEntriesAccepted: {
     round: number,
@@ -73,7 +71,8 @@ const layouts: Layouts = {
     hasReaders: flag,
     storageBytes: number,
     format: number,
-    gossip,
+gossip: optional(toText),
+writeRateMax: optional(number),
   },
   AppendEntriesRejected: {
     round: number,
@@ -92,7 +91,7 @@ const layouts: Layouts = {
     chunk: tuple<Chunk>({ start: toText, next: nullable(toText), asOf: index, data: toBytes }),
     checksum: number,
   },
-  CopyProgress: { round: number, baseIndex: index, next: toText },
+  CopyProgress: { round: number, baseIndex: index, next: toText, storageBytes: number },
 };
 
 const types = Object.keys(layouts) as Message["type"][];

@@ -600,6 +600,10 @@ export const failureReasons = [
   "superseded",
   /** Too many bytes are in flight, from this tenant or from all tenants together. */
   "busy",
+  /** Writers have outrun a snapshot, a split or a backup, or its pinned log fills the storage. */
+  "waits-for-copy",
+  /** The leader has no memory for more changes until a checkpoint has written the earlier ones. */
+  "waits-for-checkpoint",
   /** The leader is behind with the requests that it has, and has shed this one. */
   "overloaded",
   /** The storage of a member has no room for more records or logs. */

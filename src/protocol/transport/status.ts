@@ -57,10 +57,28 @@ export interface Status {
    * stops waiting at `until`, in ms since the epoch.
    */
   readonly erasure?: { readonly waitsFor: readonly NodeId[]; readonly until: number };
+  /** Only a leader reports it. Absent while it takes writes at full speed. */
+  readonly writes?: HeldWrites;
   /** Only a leader reports them. */
   readonly handlers?: readonly ShardHandlerStatus[];
   /** Only a node that runs in a Durable Object has measures. */
   readonly measures?: Measures;
+}
+
+/** Why a leader holds writes back. */
+export interface HeldWrites {
+  /** While writes are `slowed`, those that would have to wait for seconds are refused too. */
+  readonly state: "slowed" | "refused";
+  /** A `copy` is a member's snapshot, a split or a backup. Only `storage-full` does not end by itself. */
+  readonly reason: "copy" | "checkpoint" | "storage-full";
+}
+
+/** The progress of a member that is far behind. Both sizes are estimates. */
+export interface CatchUpStatus {
+  /** The log follows each snapshot, and counts from 0 again. */
+  readonly by: "snapshot" | "log";
+  readonly doneBytes: number;
+  readonly leftBytes: number;
 }
 
 /** A split that is in progress. */
@@ -100,6 +118,8 @@ export interface PeerStatus {
   readonly mode: "probe" | "replicate" | "snapshot" | null;
   readonly appendShare: number;
   readonly sickness?: Sickness | undefined;
+  /** Absent if the member only lags by what is in flight, or if the shard has given up waiting for it. */
+  readonly catchUp?: CatchUpStatus;
 }
 
 /** How a member does much worse than the others (decision 52). Frequent restarts count as failing calls. */

@@ -3,7 +3,6 @@
 import { expect, test } from "vitest";
 import { isCopyStart } from "../../../src/core/backup/changes.ts";
 import { contentsOf } from "../../../src/core/backup/contents.ts";
-import { defaultStoreOptions } from "../../../src/core/store-options.ts";
 import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
 import { appendTo } from "../../node/storage/fixture.ts";
 import { Harness, newNodes } from "../../worker/api/harness.ts";
@@ -13,16 +12,16 @@ const logs = { main: nameIn(0, "low"), "main~8": nameIn(3, "high") };
 
 /** Each part takes four seconds, and the second shard needs several minutes. */
 async function slowBackup(beforePart = (_api: Harness, _number: number): void => {}) {
-  // The scan outlasts both limits of a pin.
-  const store = { ...defaultStoreOptions, pinBytesMax: 5_000 };
   const api = new Harness(
     { TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "2" },
-    newNodes({ store, sleepAfterMs: 200 }),
+    newNodes({ sleepAfterMs: 200 }),
   );
   const { cluster, nodes } = api;
   for (const name of Object.values(logs)) await done(api.send("PUT", `/v1/logs/${name}`));
   for (let at = 0; at < 40; at += 1)
     await done(api.appendRecords(logs["main~8"], { data: "x".repeat(3_000) }));
+  // The scan outlasts both limits of a pin.
+  for (const { storage } of cluster.machines) storage.store.pins.limitBy((bytes) => bytes >= 5_000);
   const ask = nodes.ask.bind(nodes);
   let parts = 0;
   nodes.ask = (to, request, terms) => {

@@ -25,6 +25,8 @@ test("an unknown peer is probed at once", () => {
     paused: false,
     inflight: [],
     copy: null,
+    backlog: null,
+    lastBase: 0,
     stalledBase: 0,
     sentAt: Number.NEGATIVE_INFINITY,
     sentRound: 0,

@@ -5,7 +5,7 @@ import { lastIndexWithTermAtMost, termAt } from "../../../src/core/raft/state.ts
 import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
 import { Cluster } from "./harness/cluster.ts";
 import { entriesOf, times } from "./harness/entries.ts";
-import { SECOND_PART } from "./harness/map.ts";
+import { partStarts, SECOND_PART, THIRD_PART } from "./harness/map.ts";
 import { between } from "./harness/messages.ts";
 import type { TestNode } from "./harness/node.ts";
 
@@ -63,8 +63,8 @@ function follower(terms: readonly number[], commitIndex: number): TestNode {
 
 const { chunk } = between(1, 2).in(3);
 
-/** Both chunks of the copy that stands for these entries. */
-const copyOf = (entries: readonly Entry[]) => [chunk(entries), chunk(entries, SECOND_PART)];
+/** All chunks of the copy that stands for these entries. */
+const copyOf = (entries: readonly Entry[]) => partStarts.map((start) => chunk(entries, start));
 
 describe("a follower that lacks compacted entries", () => {
   test("gets a copy, and then entries", () => {
@@ -77,12 +77,12 @@ describe("a follower that lacks compacted entries", () => {
     expect(peer.log).toEqual(leader.log);
   });
 
-  test("gets one chunk at a time", () => {
+  test("gets one burst at a time", () => {
     const { cluster, leader } = sending();
     for (let round = 0; round < 6; round++) leader.wake();
     expect(startsFrom(cluster, 1)).toEqual([""]);
     cluster.run();
-    expect(startsFrom(cluster, 1)).toEqual(["", SECOND_PART]);
+    expect(startsFrom(cluster, 1)).toEqual(partStarts);
   });
 
   test("is told of no commit between chunks, although readers wait there", () => {
@@ -101,6 +101,16 @@ describe("a follower that lacks compacted entries", () => {
     cluster.run();
     cluster.heartbeat();
     expect(peer.state).toMatchObject({ commitIndex: 11, snapshot: { index: 10, term: 2 } });
+  });
+
+  test("gets one from a leader that compacts during each probe", () => {
+    const { cluster, leader } = behind();
+    cluster.clock.now += cluster.options.heartbeatMs;
+    leader.wake();
+    leader.compact(10);
+    leader.wake();
+    cluster.run();
+    expect(startsFrom(cluster, 1)).toEqual(partStarts);
   });
 
   test("counts for a commit with the entries of the snapshot", () => {
@@ -161,7 +171,7 @@ describe("a conflicting suffix is dropped, a matching one kept", () => {
     const entries = entriesOf([1, 1, 1, 3]);
     node.step(chunk(entries));
     expect(node.state).toMatchObject({ lastIndex: 5, lastTerm: 2, commitIndex: 2 });
-    node.step(chunk(entries, SECOND_PART));
+    node.step(...copyOf(entries).slice(1));
     expect(node.state).toMatchObject({ lastIndex: 4, lastTerm: 3, commitIndex: 4 });
     expect(node.log).toEqual(entries);
   });
@@ -192,6 +202,16 @@ describe("loss and crashes during a snapshot", () => {
     expect(peer.log).toEqual(leader.log);
   });
 
+  test("a chunk that overtakes another is refused, and sent again", () => {
+    const { cluster, leader, peer } = sending();
+    cluster.deliver(...cluster.take("CopyChunk"));
+    cluster.deliver(...cluster.take("CopyProgress"));
+    cluster.deliver(...cluster.take("CopyChunk").toReversed());
+    expect(peer.state.incomingCopy?.next).toBe(THIRD_PART);
+    cluster.pass(2 * cluster.options.electionTimeoutMs);
+    expect([startsFrom(cluster, 1), peer.log]).toEqual([[...partStarts, THIRD_PART], leader.log]);
+  });
+
   test("a follower that can't be reached gets no chunks until it answers a heartbeat", () => {
     const { cluster, leader, peer } = sending();
     cluster.partition([1, 3]);
@@ -208,7 +228,7 @@ describe("loss and crashes during a snapshot", () => {
     peer.restart();
     cluster.heartbeat();
     expect(peer.log).toEqual(leader.log);
-    expect(startsFrom(cluster, 1)).toEqual(["", SECOND_PART]);
+    expect(startsFrom(cluster, 1)).toEqual(partStarts);
   });
 
   test("a crash before a chunk is durable leaves the node as it was, and sends nothing", () => {
@@ -238,9 +258,9 @@ describe("loss and crashes during a snapshot", () => {
 
 describe("a new leader completes a snapshot that the old one began", () => {
   test.each([
-    ["with the rest, although it could send entries", 0, 10, [SECOND_PART]],
-    ["with the rest, if its log goes back to the base", 10, 10, [SECOND_PART]],
-    ["from the start, if it has compacted more", 11, 11, ["", SECOND_PART]],
+    ["with the rest, although it could send entries", 0, 10, [SECOND_PART, THIRD_PART]],
+    ["with the rest, if its log goes back to the base", 10, 10, [SECOND_PART, THIRD_PART]],
+    ["from the start, if it has compacted more", 11, 11, partStarts],
   ])("%s", (_, compacted, index, starts) => {
     const { cluster, leader, peer } = halfCopied();
     cluster.partition([1, 3]);

@@ -16,8 +16,8 @@ test.each([1, 4, 6])("a message of %i bytes grows to the end of its transaction,
 
 test("a transaction may have more entries than a message usually does", () => {
   const cluster = new Cluster({ size: 3, options: { appendBytesMax: 1_000_000 } });
-  cluster.elect(1).propose(...Array.from({ length: 2_499 }, () => "+"), "end", "other");
-  expect(sentTo(cluster, 2)[0]).toHaveLength(2_500);
+  cluster.elect(1).propose(...Array.from({ length: 8_999 }, () => "+"), "end", "other");
+  expect(sentTo(cluster, 2)[0]).toHaveLength(9_000);
 });
 
 test("a follower that got one message commits the whole transaction as the next leader, and sends it whole", () => {

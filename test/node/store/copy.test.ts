@@ -8,7 +8,7 @@ import { backupPart } from "../../../src/node/backup.ts";
 import { column } from "../../../src/node/store/database.ts";
 import { defaults } from "../../core/raft/harness/cluster.ts";
 import { put, remove } from "./changes.ts";
-import { StoreShard, storeOptions } from "./shard.ts";
+import { PIN_ROOM_BYTES, StoreShard, storeOptions } from "./shard.ts";
 
 const isLaterChunk = (message: Message): boolean => message.type === "CopyChunk" && message.chunk.start > "";
 const chunksOf = ({ sent }: StoreShard) => sent.filter((message) => message.type === "CopyChunk");
@@ -112,7 +112,8 @@ describe("a sender", () => {
   test("repeats a lost chunk once in an election timeout", () => {
     const { shard } = halfCopied();
     shard.pass(3_000);
-    expect(chunksOf(shard).filter(isLaterChunk)).toHaveLength(4);
+    const lost = chunksOf(shard).filter(isLaterChunk);
+    expect(lost.map(({ chunk }) => chunk.start)).toEqual(["k113", "k126", "k113", "k113", "k113"]);
   });
 
   test("that has received a copy applies its E first, and needs no majority for that", () => {
@@ -130,7 +131,7 @@ describe("a sender", () => {
     shard.deliver({ ...answer, type: "PreVoteResponse", granted: true });
     shard.deliver({ ...answer, type: "RequestVoteResponse", granted: true });
     const { raft } = receiver;
-    raft.step({ ...answer, type: "CopyProgress", round: 0, baseIndex, next: "" }, shard.now);
+    raft.step({ ...answer, type: "CopyProgress", round: 0, baseIndex, next: "", storageBytes: 0 }, shard.now);
     raft.replicate(shard.now);
     expect(raft.ready().afterPersist.messages).toEqual([]);
     receiver.endCycle();
@@ -153,10 +154,10 @@ describe("a pin", () => {
     const { shard, leader, receiver, baseIndex } = halfCopied();
     // The log is not compacted in the moment between two pins.
     leader.isWorking = false;
-    shard.write(put("large", "v".repeat(storeOptions.pinBytesMax)));
-    expect(leader.storage.waitsForCopy(leader.raft)).toBe(true);
+    shard.write(put("large", "v".repeat(PIN_ROOM_BYTES)));
+    expect(leader.storage.pins.isFull(leader.raft.state)).toBe(true);
     shard.pass(10_000);
-    expect(leader.storage.waitsForCopy(leader.raft)).toBe(false);
+    expect(leader.storage.pins.isFull(leader.raft.state)).toBe(false);
     expect(receiver.raft.state.incomingCopy?.baseIndex).toBe(baseIndex + 1);
   });
 
@@ -190,11 +191,44 @@ describe("a pin", () => {
     expect(leader.storage.isErasing).toBe(false);
   });
 
+  test("is not brought back by a late message to a node that sleeps", () => {
+    const { shard, other } = halfCopied(500);
+    const late = shard.sent.findLast(({ to }) => to === other.id);
+    expect(late).toHaveProperty("pinnedIndex");
+    shard.isolate(null);
+    shard.pass(3_000);
+    if (late) shard.deliver(late);
+    expect(other.raft.state).toMatchObject({ sleepState: { leader: 1 }, pinnedIndex: null });
+  });
+
+  test("ends at a follower that hears no leader", () => {
+    const { shard, other } = halfCopied();
+    shard.write(put("name", "new"));
+    shard.isolate(other.id);
+    other.compact();
+    expect(other.storage.isErasing).toBe(true);
+    shard.pass(storeOptions.pinIdleMsMax);
+    expect(other.storage.isErasing).toBe(false);
+  });
+
+  test.each([true, false])("of a backup survives restarts while its reader comes back: %s", (isRead) => {
+    const { shard, other, baseIndex } = behind();
+    const isKept = [true, isRead].map((asks) => {
+      if (asks) other.storage.pins.addBackup(baseIndex, shard.now);
+      shard.write(put("name", "new"));
+      other.restart();
+      shard.pass(200);
+      other.compact();
+      return other.storage.log.compacted.index <= baseIndex;
+    });
+    expect(isKept).toEqual([true, isRead]);
+  });
+
   test("of a backup that is full gives way, and holds no writes back", () => {
     const { shard, leader, baseIndex } = behind();
-    leader.storage.pinLog(baseIndex, shard.now);
-    shard.write(put("large", "v".repeat(storeOptions.pinBytesMax)));
-    expect(leader.storage.waitsForCopy(leader.raft)).toBe(false);
+    leader.storage.pins.addBackup(baseIndex, shard.now);
+    shard.write(put("large", "v".repeat(PIN_ROOM_BYTES)));
+    expect(leader.storage.pins.isFull(leader.raft.state)).toBe(false);
     leader.compact();
     expect(leader.storage.log.compacted.index).toBeGreaterThan(baseIndex);
   });

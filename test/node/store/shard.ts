@@ -13,7 +13,10 @@ import { defaults } from "../../core/raft/harness/cluster.ts";
 import { NodeDatabase } from "../storage/node-database.ts";
 import { changesIn, contents, tiny } from "./changes.ts";
 
-export const storeOptions = { ...tiny, chunkBytes: 400, pinBytesMax: 2_000, pinIdleMsMax: 3_000 };
+export const storeOptions = { ...tiny, chunkBytes: 400, pinIdleMsMax: 3_000 };
+
+/** The free space for pins. */
+export const PIN_ROOM_BYTES = 2_000;
 
 const machine: StateMachine = {
   apply: (entry) => (entry.kind === "command" ? changesIn(entry) : []),
@@ -44,6 +47,7 @@ class StoreNode {
 
   #open(): [RaftStore, Raft] {
     const storage = new RaftStore(this.database, machine, new StoreMemory(), storeOptions);
+    storage.pins.limitBy((bytes) => bytes >= PIN_ROOM_BYTES);
     const options = { ...defaults, sleepAfterMs: this.#shard.sleepAfterMs };
     const settings = { id: this.id, base, options, continues: machine.continues, random: () => this.id / 4 };
     return [storage, storage.boot(settings, this.#shard.now)];

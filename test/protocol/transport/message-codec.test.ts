@@ -17,6 +17,7 @@ const accepted: Message = {
   storageBytes: 9_900_000_000,
   format: FIRST_FORMAT + 1,
   gossip: "{}",
+  writeRateMax: 6,
 };
 
 test("a follower's answer says how large its storage is, and which entries it understands", () => {
@@ -46,10 +47,11 @@ test.each<[message: Message, packed: readonly unknown[]]>([
       entries: [entry],
       sleep: true,
       slowestIndex: toIndex(9),
+      pinnedIndex: toIndex(8),
     },
-    [4, 1, 2, 3, 14, 17, 15, 16, entries, 10, 1, 9, null],
+    [4, 1, 2, 3, 14, 17, 15, 16, entries, 10, 1, 9, null, 8],
   ],
-  [accepted, [5, 2, 1, 3, 4, 5, 0, 1, 9_900_000_000, FIRST_FORMAT + 1, "{}"]],
+  [accepted, [5, 2, 1, 3, 4, 5, 0, 1, 9_900_000_000, FIRST_FORMAT + 1, "{}", 6]],
   [
     {
       type: "AppendEntriesRejected",
@@ -75,7 +77,10 @@ test.each<[message: Message, packed: readonly unknown[]]>([
     },
     [11, 1, 2, 3, 10, [14, 13, ...entries], ["a", null, 15, entry.data], 18],
   ],
-  [{ type: "CopyProgress", ...envelope, round, baseIndex: prevIndex, next: "a" }, [12, 1, 2, 3, 16, 14, "a"]],
+  [
+    { type: "CopyProgress", ...envelope, round, baseIndex: prevIndex, next: "a", storageBytes: 17 },
+    [12, 1, 2, 3, 16, 14, "a", 17],
+  ],
 ])("$type keeps its form on the wire", (message, packed) => {
   expect(encodeMessages([message])).toEqual(pack([packed]));
   expect(decodeMessages(pack([packed]))).toEqual([message]);
@@ -88,6 +93,6 @@ test("fields that a later version adds are ignored", () => {
 });
 
 test("a message that lacks a field, or is of an unknown type, is refused", () => {
-  expect(() => decodeMessages(pack([fields.slice(0, -2)]))).toThrow(CodecError);
+  expect(() => decodeMessages(pack([fields.slice(0, -3)]))).toThrow(CodecError);
   expect(() => decodeMessages(pack([fields.with(0, 99)]))).toThrow(CodecError);
 });

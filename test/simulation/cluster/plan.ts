@@ -66,7 +66,7 @@ function drawPlainPlan(seed: number): SplitPlan {
   const nodes = random.pick([1, 3, 3, 3, 3, 3, 3, 3, 3, 5]);
   const { network, disk, clock, nemesis, clients, options } = plan;
   // A real client's batch alone could fill the smallest pin, or need hundreds of chunks.
-  const store = { ...options.store, chunkBytes: 8 * options.store.chunkBytes, pinBytesMax: 400_000 };
+  const store = { ...options.store, chunkBytes: 8 * options.store.chunkBytes };
   return {
     ...plan,
     nodes,

@@ -42,28 +42,36 @@ export class CopyCluster extends BaseNetwork<NodeId> {
     return this.machines.filter(({ running }) => running?.raft.state.role.name === "leader");
   }
 
-  send(message: Message): void {
-    const { from, to, type } = message;
+  /** The messages to a peer mostly share a call, as between real nodes. Safety must not depend on that. */
+  send(messages: readonly Message[]): void {
+    for (const together of Map.groupBy(messages, ({ to }) => to).values()) {
+      const isTorn = together.length > 1 && strikes(this.world, 0.25, "burst torn apart");
+      for (const call of isTorn ? together.map((message) => [message]) : [together]) this.#call(call);
+    }
+  }
+
+  #call(messages: readonly Message[]): void {
+    if (messages[0] === undefined) return;
+    const { from, to, type } = messages[0];
     const { plan, scheduler } = this.world;
-    const carry = (): void => this.travel(from, to, () => this.#deliver(message));
+    const carry = (): void => this.travel(from, to, () => this.#deliver(to, messages));
     this.sendOnceOrTwice(carry);
     this.maybeReplay(type === "CopyChunk" || type === "CopyProgress" ? 30 : 5, carry);
     if (strikes(this.world, plan.network.lostResponse / 4, "call seems to fail"))
       scheduler.after(TIMEOUT_MS, () => this.machines[from - 1]?.cycle(({ raft }) => raft.unreachable(to)));
   }
 
-  #deliver(message: Message): void {
-    const { trace, scheduler } = this.world;
-    trace.mix(scheduler.now * 1_000 + message.to);
-    trace.say(scheduler.now, () => describe(message));
-    const receiver = this.machines[message.to - 1];
-    if (message.type !== "CopyChunk") {
-      receiver?.receive(message);
-      return;
-    }
-    for (const arrived of decodeMessages(encodeMessages([this.#maybeDamaged(message)])))
-      receiver?.receive(arrived);
-    this.afterChunk(message);
+  #deliver(to: NodeId, messages: readonly Message[]): void {
+    const { trace, scheduler, coverage } = this.world;
+    trace.mix(scheduler.now * 1_000 + to);
+    for (const message of messages) trace.say(scheduler.now, () => describe(message));
+    const arrived = messages.flatMap((message) =>
+      message.type === "CopyChunk" ? decodeMessages(encodeMessages([this.#maybeDamaged(message)])) : message,
+    );
+    this.machines[to - 1]?.receive(arrived);
+    const chunks = messages.filter((message) => message.type === "CopyChunk");
+    if (chunks.length > 1) coverage.count("reached: several chunks in one cycle");
+    for (const chunk of chunks) this.afterChunk(chunk);
   }
 
   #maybeDamaged(message: CopyChunk): CopyChunk {

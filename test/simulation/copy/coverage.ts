@@ -7,6 +7,7 @@ import { simulateCopies } from "./simulate.ts";
 /** Every few seeds have these. */
 export const commonCases = [
   "reached: a backup ends",
+  "reached: a chunk comes too early",
   "reached: a chunk for a node that has B",
   "reached: a later copy replaces half a map",
   "reached: a new leader continues a copy",
@@ -14,9 +15,11 @@ export const commonCases = [
   "reached: a receiver's write fails",
   "reached: a restart between B and E",
   "reached: a restart during the scan",
+  "reached: a restart with a pin",
   "reached: a scan ends with E after B",
   "reached: a vote during the scan",
   "reached: a write waits for a copy",
+  "reached: several chunks in one cycle",
   "reached: the recovery begins with half a map",
   "fault: storage lost",
 ];

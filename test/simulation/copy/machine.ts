@@ -46,7 +46,7 @@ export interface Running {
 interface Neighborhood {
   readonly world: CopyWorld;
   readonly oracle: CopyOracle;
-  send(message: Message): void;
+  send(messages: readonly Message[]): void;
 }
 
 export class CopyMachine {
@@ -105,18 +105,21 @@ export class CopyMachine {
     const { world, oracle } = this.#cluster;
     const { plan, random } = world;
     const storage = new RaftStore(this.#disk.database, machine, new StoreMemory(plan.memory), plan.store);
+    storage.pins.limitBy((bytes) => bytes >= plan.pinRoomBytes);
     const settings = { id: this.id, base: this.#base, options: plan.raft, continues: machine.continues };
     const raft = storage.boot({ ...settings, random: () => random.float() }, this.#now);
     this.running = { raft, storage, watch: new CopyWatch(world, oracle, raft.state, storage) };
     this.cycle(() => this.#sync(raft));
   }
 
-  receive(message: Message): void {
-    if (this.hasLostStorage)
-      for (const answer of faultyAnswers([message], "storage-lost")) this.#cluster.send(answer);
-    this.cycle(({ raft, watch }) => {
-      watch.receives(message);
-      raft.step(message, this.#now);
+  receive(messages: readonly Message[]): void {
+    if (this.hasLostStorage) this.#cluster.send(faultyAnswers(messages, "storage-lost"));
+    this.cycle((running) => {
+      for (const message of messages) {
+        running.watch.receives(message);
+        running.raft.step(message, this.#now);
+        this.#takeEffects(running);
+      }
     });
   }
 
@@ -126,7 +129,7 @@ export class CopyMachine {
       const { raft, storage, watch } = running;
       const { role } = raft.state;
       if (role.name !== "leader" || !raft.admitsTransaction || storage.lacksMemory) return;
-      if (storage.waitsForCopy(raft)) {
+      if (storage.pins.isFull(raft.state)) {
         this.#cluster.world.coverage.count("reached: a write waits for a copy");
         return;
       }
@@ -169,11 +172,10 @@ export class CopyMachine {
     const { persist, afterPersist } = running.raft.ready();
     if (persist !== null) this.#write(running, persist);
     const mayLeave = running.raft.state.role.name === "leader" && this.#disk.durableUnit >= this.#awaitedUnit;
-    for (const message of afterPersist.messages) {
-      running.watch.sends(message);
-      if (mayLeave) this.#cluster.send(message);
-      else this.#gate.leave(() => this.#cluster.send(message));
-    }
+    const { messages } = afterPersist;
+    for (const message of messages) running.watch.sends(message);
+    if (mayLeave) this.#cluster.send(messages);
+    else if (messages.length > 0) this.#gate.leave(() => this.#cluster.send(messages));
   }
 
   #write({ raft, storage }: Running, persist: Persist): void {
@@ -192,7 +194,7 @@ export class CopyMachine {
   }
 
   #setAlarm({ raft, storage }: Running): void {
-    const at = Math.min(raft.wakeAt() ?? Infinity, storage.pinExpiresAt);
+    const at = Math.min(raft.wakeAt() ?? Infinity, storage.pins.expiresAt);
     this.#alarm?.cancel();
     if (at === Infinity) return;
     const tick = (): void => this.cycle(() => raft.tick(this.#now));

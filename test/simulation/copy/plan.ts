@@ -14,6 +14,8 @@ export const TIMEOUT_MS = 100;
 export interface CopyPlan extends Plan {
   readonly raft: Options;
   readonly store: StoreOptions;
+  /** The free space for pins. */
+  readonly pinRoomBytes: number;
   /** How many different keys there are. */
   readonly keys: number;
   readonly writeEveryMs: number;
@@ -62,9 +64,9 @@ export function drawCopyPlan(seed: number): CopyPlan {
       replayAsleepMax: logSize(3),
       catchUpMax: logSize(1, 10, 100),
       chunkBytes: random.pick([100, 200, 600]),
-      pinBytesMax: random.pick([1_500, 6_000]),
       pinIdleMsMax: 5 * TIMEOUT_MS,
     },
+    pinRoomBytes: random.pick([1_500, 6_000]),
     memory: { cacheBytes: random.pick([20_000, 1_000_000]), changeBytes: random.pick([8_000, 1_000_000]) },
     keys: random.pick([30, 100]),
     writeEveryMs: TIMEOUT_MS * random.pick([0.25, 0.6]),

@@ -41,6 +41,7 @@ export class CopyWatch {
     const { incomingCopy: copy, map } = state;
     this.#reached("a restart while the old map is dropped", copy?.next === SCAN_START && !map.isEmpty());
     this.#reached("a restart during the scan", copy !== null && copy.next !== SCAN_START);
+    this.#reached("a restart with a pin", state.pinnedIndex !== null);
     this.#reached("a restart between B and E", copy === null && storage.map === null);
   }
 
@@ -93,8 +94,7 @@ export class CopyWatch {
     for (const { copy } of peers.values()) {
       const pinned = copy === null ? [] : [...log.entries(toIndex(copy.baseIndex + 1), log.lastIndex)];
       const bytes = pinned.reduce((sum, { data }) => sum + data.length, 0);
-      require(bytes < this.#world.plan.store.pinBytesMax, "a pin is limited in bytes", () =>
-        `${bytes} bytes`);
+      require(bytes < this.#world.plan.pinRoomBytes, "a pin is limited in bytes", () => `${bytes} bytes`);
     }
   }
 
@@ -126,6 +126,7 @@ export class CopyWatch {
     this.#reached("a chunk for a sleeping node", sleepState !== null);
     if (copy === null) return;
     const fits = base.index === copy.baseIndex && chunk.start === copy.next;
+    this.#reached("a chunk comes too early", base.index === copy.baseIndex && chunk.start > copy.next);
     this.#reached("a chunk of an earlier copy", base.index < copy.baseIndex);
     this.#reached(
       "a later copy replaces half a map",

@@ -2,6 +2,7 @@ import type { Mutant, TestedMutant } from "./mutant.ts";
 
 const receiver = "src/core/raft/copy-receiver.ts";
 const sender = "src/core/raft/copy-sender.ts";
+const pins = "src/node/store/pins.ts";
 const raftStore = "src/node/store/raft-store.ts";
 
 /** Faults that break rules 1 to 5 of decision 50. The simulation of copies must find them. */
@@ -122,15 +123,15 @@ export const copyMutants: readonly Mutant[] = [
   },
   {
     name: "copy, rule 5: a copy does not pin the log",
-    file: raftStore,
-    original: "sent.map(({ baseIndex }) => baseIndex)",
-    fault: "[]",
+    file: pins,
+    original: "Math.min(snapshot, ",
+    fault: "Math.min(",
   },
   {
     name: "copy, rule 5: a pin has no limit on bytes",
-    file: raftStore,
-    original: ".some((index) => this.#isFull(index))",
-    fault: ".some(() => false)",
+    file: pins,
+    original: "this.#lacksRoomFor(this.copyBytes(state))",
+    fault: "false",
   },
   {
     name: "copy, rule 5: a member's pin never expires",
@@ -140,7 +141,7 @@ export const copyMutants: readonly Mutant[] = [
   },
   {
     name: "copy, rule 5: a backup's pin never expires",
-    file: "src/node/store/backup-pins.ts",
+    file: pins,
     original: "now < expiresAt && ",
     fault: "",
   },
@@ -232,15 +233,15 @@ export const testedCopyMutants: readonly TestedMutant[] = [
   },
   {
     name: "copy, rule 5: a backup does not pin the log",
-    file: raftStore,
-    original: "this.#backups.index, ",
+    file: pins,
+    original: ", ...this.#backups.map(({ index }) => index)",
     fault: "",
     tests,
     named: "gets further",
   },
   {
     name: "copy, rule 5: a backup's pin has no limit on bytes",
-    file: "src/node/store/backup-pins.ts",
+    file: pins,
     original: " && !isTooFarBehind(index)",
     fault: "",
     tests,

@@ -4,25 +4,9 @@ import type { TestedMutant } from "./mutant.ts";
 export const diskMutants: readonly TestedMutant[] = [
   // Rule 5.
   {
-    name: "disk: a leader proposes although a pin is full",
-    file: "src/node/store/raft-store.ts",
-    original: " && !this.waitsForCopy(raft)",
-    fault: "",
-    tests: "test/node/compaction.test.ts",
-    named: "pin of a split",
-  },
-  {
-    name: "disk: a split waits for its own pin",
-    file: "src/node/propose.ts",
-    original: " && name !== SHARDS_LOG",
-    fault: "",
-    tests: "test/node/compaction.test.ts",
-    named: "pin of a split",
-  },
-  {
     name: "disk: a pin outlasts its time in a sleep",
     file: "src/node/tasks/compaction.ts",
-    original: "store.pinExpiresAt",
+    original: "store.pins.expiresAt",
     fault: "Infinity",
     tests: "test/node/compaction.test.ts",
     named: "loses its pin",
@@ -153,9 +137,9 @@ export const diskMutants: readonly TestedMutant[] = [
   },
   {
     name: "disk: a leader takes entries that it can't apply",
-    file: "src/node/store/raft-store.ts",
-    original: "!this.isBacklogged && ",
-    fault: "",
+    file: "src/node/transactions.ts",
+    original: "this.#store.isBacklogged",
+    fault: "false",
     tests: "test/node/compaction.test.ts",
     named: "lets requests wait",
   },

@@ -1,5 +1,6 @@
 import { backupMutants } from "./backup-mutants.ts";
 import { expiryMutants } from "./bank-mutants.ts";
+import { catchUpMutants } from "./catch-up-mutants.ts";
 import { testedCopyMutants } from "./copy-mutants.ts";
 import { cursorMutants } from "./cursor-mutants.ts";
 import { diskMutants } from "./disk-mutants.ts";
@@ -120,7 +121,7 @@ export const testedMutants: readonly TestedMutant[] = [
   {
     name: "split: a member's copy begins after the plan",
     file: "src/node/store/raft-store.ts",
-    original: "Math.min(this.#store.appliedIndex, ...this.#held)",
+    original: "Math.min(this.#store.appliedIndex, this.pins.held)",
     fault: "this.#store.appliedIndex",
     tests: "test/node/split-copy.test.ts",
     named: "ones that got a copy",
@@ -373,4 +374,5 @@ export const testedMutants: readonly TestedMutant[] = [
   ...outageMutants,
   ...backupMutants,
   ...testedCopyMutants,
+  ...catchUpMutants,
 ];

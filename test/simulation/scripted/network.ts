@@ -23,6 +23,8 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
   readonly down = new Set<string>();
   /** The one-way delay between nodes with different ids, which are in different regions. */
   latencyMs = 0;
+  /** What a call or an answer between such nodes takes on top of that. */
+  transferMs = (_: readonly Message[]): number => 0;
   /**
    * In a manual cluster, the calls and answers that wait for the test. A crash of their sender loses them.
    */
@@ -114,7 +116,8 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
       if (!this.isCut(from, to) && passes(from.name, to.name, messages)) arrive();
     };
     const { instance } = from;
+    const delayMs = from.id === to.id ? 0 : this.latencyMs + this.transferMs(messages);
     if (this.held !== null) this.held.push((passes) => from.instance === instance && deliver(passes));
-    else this.travel(from, to, () => deliver(this.passes), from.id === to.id ? 0 : this.latencyMs);
+    else this.travel(from, to, () => deliver(this.passes), delayMs);
   }
 }

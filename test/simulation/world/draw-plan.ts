@@ -227,7 +227,6 @@ function drawStore(random: Random, timeoutMs: number): StoreOptions {
     replayAsleepMax: logSize(3, 12),
     catchUpMax: isEager ? logSize(1, 4) : logSize(20, 200),
     chunkBytes: random.pick([200, 600, 4_000]),
-    pinBytesMax: random.pick([4_000, 40_000]),
     pinIdleMsMax: 10 * timeoutMs,
   };
 }

@@ -102,9 +102,7 @@ export class Discovery {
     const { raft, storage } = this.#deps;
     if (!this.#hasUnlisted || this.#control.isPaused) return false;
     if (!this.#isFull) return true;
-    return (
-      raft.admitsTransaction && raft.mayAllowFormat(TRANSACTION_FORMAT) && storage.store.takesEntries(raft)
-    );
+    return raft.admitsTransaction && raft.mayAllowFormat(TRANSACTION_FORMAT) && !storage.store.isBacklogged;
   }
 
   /** Queues the next logs from the stored list. This writes nothing. */

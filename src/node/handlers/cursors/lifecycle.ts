@@ -25,8 +25,9 @@ export function proposeWithHandlers(store: HandlerStore, proposal: NewEntry): Pr
   const rule = before && !before.deleted && store.owns(name) ? ruleFor(entry, before) : null;
   if (rule === null) return propose(proposal);
   const { role } = raft.state;
-  if (!raft.admitsTransaction || !store.deps.storage.store.takesEntries(raft))
+  if (!raft.admitsTransaction)
     return role.name === "leader" && role.transfer === null ? "busy" : "not-leader";
+  if (store.deps.storage.store.isBacklogged) return "waits-for-checkpoint";
   let result: ProposeResult = "upgrade-in-progress";
   store.transaction(() => {
     const changed = new Map<Cursors, readonly LetterChange[]>();

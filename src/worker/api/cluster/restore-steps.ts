@@ -110,7 +110,7 @@ async function sendToShard(
   for (const [at, answer] of answers.entries()) {
     // An error would make the client start over. Suppose that the first step restores a large timer that is
     // due. It fires, each retry restores it again, and the leader never has room for the later steps.
-    if (answer.kind === "failure" && answer.reason === "busy") return commands.slice(at);
+    if (answer.kind === "failure" && passingReasons.includes(answer.reason)) return commands.slice(at);
     if (answer.kind === "failure") throw failureProblem(answer.reason, shard.name, answer.limit);
     if (!isRefused(answer.outcome)) continue;
     const { refusal } = answer.outcome;
@@ -146,3 +146,6 @@ export async function restoreForgotten(ctx: RequestContext, command: RestoreComm
     }
   });
 }
+
+/** After these failures, the same step can succeed a moment later. */
+const passingReasons = ["busy", "waits-for-copy", "waits-for-checkpoint"];

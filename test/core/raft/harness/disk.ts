@@ -90,7 +90,7 @@ export class Disk implements LogReader {
   boot({ id, options, random, trace = null, configuration }: CoreSetup, now: number): Raft {
     const { hardState, sleepState, snapshot, incomingCopy, log } = this.written;
     const end = { lastIndex: toIndex(log.length), lastTerm: log.at(-1)?.term ?? 0 };
-    const stored = { hardState, sleepState, snapshot, incomingCopy, ...end };
+    const stored = { hardState, sleepState, snapshot, incomingCopy, pinnedIndex: null, ...end };
     const base = { configuration, index: toIndex(0) };
     let raft: Raft | undefined;
     const appliedIndex = (): Index => raft?.state.commitIndex ?? snapshot.index;

@@ -1,6 +1,9 @@
 /**
- * The map of a pure Raft node (`src/core/raft/copy.ts`). It has two parts, and each takes one chunk. Instead
- * of values, a part has the index as of which it was scanned. So the checks hold for any state machine.
+ * The map of a pure Raft node (`src/core/raft/copy.ts`). It has three parts, and each takes one chunk.
+ * The first is a burst of its own, and the others are in flight together.
+ *
+ * Instead of values, a part has the index as of which it was scanned. So the checks hold for any state
+ * machine.
  *
  * Tests compare whole logs. So a disk keeps its compacted entries, where the core can't see them, and a chunk
  * brings those that the copy replaces.
@@ -20,6 +23,8 @@ import {
 import { bytesOf } from "./entries.ts";
 
 export const SECOND_PART = "m";
+export const THIRD_PART = "t";
+export const partStarts = [SCAN_START, SECOND_PART, THIRD_PART];
 
 /** What a copy changes on a disk. */
 export interface MapImage {
@@ -41,7 +46,7 @@ interface Scanned {
 export function scan(entries: readonly Entry[], start: string): Chunk {
   const applied = entries.map(({ term, kind, data }) => [term, kind, [...data]] as const);
   const data = bytesOf(JSON.stringify({ start, applied } satisfies Scanned));
-  return { start, next: start === SCAN_START ? SECOND_PART : null, asOf: toIndex(entries.length), data };
+  return { start, next: partStarts.find((one) => one > start) ?? null, asOf: toIndex(entries.length), data };
 }
 
 /** Throws if a scan ends with a map that would not be right. */
@@ -61,7 +66,7 @@ export function afterCopyWrite(image: MapImage, write: CopyWrite): Partial<MapIm
 
 /** The entries from B to E make a map right if it has each part once, as of an index between the two. */
 function checkParts(parts: MapImage["parts"], base: Index, end: Index): void {
-  const isWhole = parts.map(({ start }) => start).join() === [SCAN_START, SECOND_PART].join();
+  const isWhole = parts.map(({ start }) => start).join() === partStarts.join();
   invariant(isWhole, "a copy ends with a part too many or too few");
   for (const { asOf } of parts)
     invariant(base <= asOf && asOf <= end, `a copy from ${base} to ${end} has a part as of ${asOf}`);

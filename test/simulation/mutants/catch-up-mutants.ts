@@ -1,0 +1,158 @@
+import type { TestedMutant } from "./mutant.ts";
+
+const sender = "src/core/raft/copy-sender.ts";
+const pins = "src/node/store/pins.ts";
+const throttle = "src/node/requests/write-throttle.ts";
+
+const bursts = "test/core/raft/bursts.test.ts";
+const copies = "test/node/store/copy.test.ts";
+const catchingUp = "test/node/catching-up.test.ts";
+const writes = "test/node/writes-during-copies.test.ts";
+
+/** Known faults in the bursts, pins and limits of decision 54. */
+export const catchUpMutants: readonly TestedMutant[] = [
+  {
+    name: "catch-up: one chunk is in flight",
+    file: sender,
+    original: "burstAfter(count, state.options)",
+    fault: "1",
+    tests: catchingUp,
+    named: "of a snapshot",
+  },
+  {
+    name: "catch-up: a chunk that overtakes another is stored",
+    file: "src/core/raft/copy-receiver.ts",
+    original: "chunk.start !== copy.next",
+    fault: "chunk.start < copy.next",
+    tests: "test/explore/copies.test.ts",
+    named: "the map changes",
+  },
+  {
+    name: "catch-up: a burst of chunks stays large after a loss",
+    file: sender,
+    original: "  copy.burst = 1;\n",
+    fault: "",
+    tests: copies,
+    named: "repeats a lost chunk",
+  },
+  {
+    name: "catch-up: bursts of entries overlap",
+    file: "src/core/raft/replicate.ts",
+    original: "inflight.length === 0",
+    fault: "inflight.length < state.options.inflightMax",
+    tests: bursts,
+    named: "one at a time",
+  },
+  {
+    name: "catch-up: an early heartbeat repeats a burst",
+    file: "src/core/raft/answers.ts",
+    original: "progress.backlog !== null &&",
+    fault: "false &&",
+    tests: bursts,
+    named: "overtakes",
+  },
+  {
+    name: "catch-up: compaction outdates every probe",
+    file: "src/core/raft/answers.ts",
+    original: " && !isCompactedSince",
+    fault: "",
+    tests: "test/core/raft/snapshot.test.ts",
+    named: "during each probe",
+  },
+  {
+    name: "catch-up: only the leader has the pin",
+    file: "src/core/raft/receive.ts",
+    original: "(message.pinnedIndex ?? null)",
+    fault: "null",
+    tests: catchingUp,
+    named: "node 2 leads next",
+  },
+  {
+    name: "catch-up: a restart forgets the pin",
+    file: "src/node/store/raft-store.ts",
+    original: "pinnedIndex: pins.snapshot",
+    fault: "pinnedIndex: null",
+    tests: catchingUp,
+    named: "node 1 leads next",
+  },
+  {
+    name: "catch-up: a new leader drops the pin",
+    file: "src/core/raft/leader.ts",
+    original: "  inheritPin(state, role, now);\n",
+    fault: "",
+    tests: catchingUp,
+    named: "node 2 leads next",
+  },
+  {
+    name: "catch-up: the log is not kept for a receiver that is down",
+    file: sender,
+    original: "  progress.lastBase = baseIndex;\n",
+    fault: "",
+    tests: catchingUp,
+    named: "down for a minute",
+  },
+  {
+    name: "catch-up: a follower that is cut off keeps the pin",
+    file: pins,
+    original: " && now - this.#ledAt < this.#idleMsMax",
+    fault: "",
+    tests: copies,
+    named: "hears no leader",
+  },
+  {
+    name: "catch-up: a late message pins the log of a sleeping node",
+    file: "src/core/raft/receive.ts",
+    original: "state.pinnedIndex = state.sleepState === null",
+    fault: "state.pinnedIndex = true",
+    tests: copies,
+    named: "late message",
+  },
+  {
+    name: "catch-up: a restart forgets a backup's pin",
+    file: pins,
+    original: "if (backup === null) return;",
+    fault: "return;",
+    tests: copies,
+    named: "survives restarts",
+  },
+  {
+    name: "catch-up: restarts renew an abandoned pin",
+    file: pins,
+    original: "!isRestored && index <",
+    fault: "index <",
+    tests: copies,
+    named: "survives restarts",
+  },
+  {
+    name: "catch-up: writers fill the room at full speed",
+    file: throttle,
+    original: "pinnedBytes === 0",
+    fault: "true",
+    tests: writes,
+    named: "slowed down",
+  },
+  {
+    name: "catch-up: a write overtakes those that wait",
+    file: throttle,
+    original: " && this.#waiting.length === 0",
+    fault: "",
+    tests: writes,
+    named: "overtake",
+  },
+  {
+    name: "catch-up: writers outrun a follower's backup",
+    file: throttle,
+    original: "rate = Math.min(rate, reported)",
+    fault: "void reported",
+    tests: writes,
+    named: "from node 2",
+  },
+  {
+    name: "catch-up: a full pin is reported as a full disk",
+    file: "src/node/tasks/storage-limit.ts",
+    original: '? "waits-for-copy"',
+    fault: '? "storage-full"',
+    tests: writes,
+    named: "for that reason",
+  },
+];
