@@ -145,7 +145,9 @@ export class Member {
       storageLimit.gauge.written(persist);
     }
     storage.commit(raft.state.commitIndex);
-    const messages = afterPersist.messages.map((message) => sickness.withGossip(this.#withHostFields(message)));
+    const messages = afterPersist.messages.map((message) =>
+      sickness.withGossip(this.#withHostFields(message)),
+    );
     this.#output.add({ messages, reads: afterPersist.reads }, reply);
   }
 

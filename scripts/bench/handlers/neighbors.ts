@@ -1,9 +1,8 @@
 /** What each of `noisy-tenants.ts` does to a neighbor's calls, to the isolate's memory, and to the leader. */
 
-import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { request } from "undici";
-import { connectInspector, exposeGc, heapBytes, type Inspector, inspectorTarget } from "../inspector.ts";
+import { connectInspector, exposeGc, inspectorTarget } from "../inspector.ts";
+import { liveMegabytes, peakDuring } from "../live-memory.ts";
 import { Client } from "../regions/client.ts";
 import { type DistantCluster, LEADER, setups, withDistantCluster } from "../regions/cluster.ts";
 import type { Row } from "../regions/row.ts";
@@ -68,23 +67,4 @@ async function watchNeighbor(cluster: DistantCluster, name: string, act: Case["a
   } finally {
     inspector.close();
   }
-}
-
-async function peakDuring(work: Promise<void>, pauseMs: number, sample: () => Promise<number>) {
-  const ended = work.then(() => false);
-  // It may fail during a sample, and is only awaited after that.
-  ended.catch(() => {});
-  let peak = await sample();
-  while (await Promise.race([ended, setTimeout(pauseMs, true)])) peak = Math.max(peak, await sample());
-  return peak;
-}
-
-async function liveMegabytes({ url }: DistantCluster, inspector: Inspector): Promise<number> {
-  // The debugger slows every promise down, so it is only on for a moment.
-  await inspector.call("Debugger.enable");
-  const [paused, resumed] = [inspector.next("Debugger.paused"), request(`${url}/gc`, { reset: true })];
-  await paused;
-  const bytes = await heapBytes(inspector);
-  await Promise.all([inspector.call("Debugger.disable"), resumed]);
-  return bytes / 1e6;
 }

@@ -2,6 +2,7 @@
 
 import { median } from "../statistics.ts";
 import { type BillName, billNames, type Figure } from "./figure.ts";
+import { measureReplacement, measureReturn } from "./live-catch-up.ts";
 import { peakMemory, type Remote, withTrial } from "./remote.ts";
 
 type Figures = Promise<readonly Figure[]>;
@@ -19,6 +20,8 @@ export const storageGoals: Record<string, (isQuick: boolean) => Figures> = {
   flood: () => withTrial(measureFloods),
   space: () => withAged(measureSpace),
   large: () => withAged(measureLarge),
+  "live-return": measureReturn,
+  "live-replacement": measureReplacement,
 };
 
 function withAged(measure: (trial: Remote) => Figures): Figures {

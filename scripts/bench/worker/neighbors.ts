@@ -1,22 +1,10 @@
-/** The Worker of the row `neighbors`. It needs V8's flag `--expose-gc`. */
-import { Hono } from "hono";
-import { timberline } from "../../../src/index.ts";
+/** The Worker of the row `neighbors`. */
 import { declareAccounts } from "./accounts.ts";
+import app from "./collecting.ts";
 
 export { TimberlineCache, TimberlineNode, TimberlineRunner } from "../../../src/index.ts";
 
-declare const gc: () => void;
-
 declareAccounts();
-
-const app = new Hono();
-app.get("/gc", (c) => {
-  gc();
-  // biome-ignore lint/suspicious/noDebugger: the inspector measures the heap while the isolate stands still.
-  debugger;
-  return c.body(null);
-});
-app.route("/", timberline());
 
 // biome-ignore lint/style/noDefaultExport: the entry point of a Worker is its default export.
 export default app;

@@ -65,6 +65,10 @@ export class LaggingMembers {
     if (role.name !== "leader") return [{ id: null, index: slowest, isUp: false }];
     const intact = [...role.peers].filter(([, { fault }]) => fault === null);
     // A leader that was just elected or restarted has no `matchIndex` for a member that is down.
-    return intact.map(([id, { matchIndex, lastBase, isAbsent }]) => ({ id, index: toIndex(Math.max(matchIndex, lastBase)) || slowest, isUp: !isAbsent }));
+    return intact.map(([id, { matchIndex, lastBase, isAbsent }]) => ({
+      id,
+      index: toIndex(Math.max(matchIndex, lastBase)) || slowest,
+      isUp: !isAbsent,
+    }));
   }
 }

@@ -162,6 +162,12 @@ describe("an append", () => {
     ]);
   });
 
+  test.each(["copy", "checkpoint"] as const)("says that it was held back for a %s", async (cause) => {
+    scene.instead = async () => ({ kind: "failure", reason: `waits-for-${cause}`, leader: null });
+    await say(append(0));
+    expect(wire.said.at(-1)).toMatchObject({ problem: { detail: expect.stringContaining(cause) } });
+  });
+
   describe("at a node that does not know its leader yet", () => {
     const unknown: Answer = { kind: "failure", reason: "not-leader", leader: null };
 
