@@ -11,30 +11,33 @@ groups:
           summary: Prometheus gets no metrics of any cluster, so look whether the Worker answers and the scrape's token is valid.
           runbook: docs/guides/incidents.md#no-metrics
 
-      - alert: TimberlineNoLeader
-        expr: count by (cluster, shard) (timberline_node_up) unless on (cluster, shard) timberline_node_leader == 1
+      # These three rules pass on the verdicts of `timberline status`.
+      # The cause of an outage can change from scrape to scrape, so the first one ignores it.
+      - alert: TimberlineDown
+        expr: max by (cluster, shard) (timberline_verdict{level="down"})
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The cluster {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} has no leader and takes no appends, so bring back a majority of its members.
-          runbook: docs/guides/incidents.md#no-leader
+          summary: The cluster {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} takes no appends, so run `timberline status` to see why.
+          runbook: docs/guides/incidents.md#verdicts
 
-      - alert: TimberlineMemberDown
-        expr: timberline_node_up == 0
+      - alert: TimberlineNeedsOperator
+        expr: max without (level, must_act) (timberline_verdict{must_act="true"})
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: The cluster {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} reports {{ $labels.kind }}{{ with $labels.reason }} ({{ . }}){{ end }}{{ with $labels.node }} at node {{ . }}{{ end }}{{ with $labels.handler }} in the handler {{ . }}{{ end }}, so do what `timberline status` says.
+          runbook: docs/guides/incidents.md#{{ $labels.runbook }}
+
+      - alert: TimberlineDegraded
+        expr: max without (level, must_act) (timberline_verdict{must_act="false"})
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} ({{ $labels.region }}) does not answer, so replace it if its region does not come back.
-          runbook: docs/guides/incidents.md#a-member-is-down
+          summary: The cluster {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} copes with {{ $labels.kind }}{{ with $labels.reason }} ({{ . }}){{ end }}{{ with $labels.node }} at node {{ . }}{{ end }}{{ with $labels.handler }} in the handler {{ . }}{{ end }}, so see `timberline status` if it goes on.
+          runbook: docs/guides/incidents.md#{{ $labels.runbook }}
 
-      - alert: TimberlineMemberBehind
-        expr: timberline_node_lag_entries > 5000 and on (cluster, shard, node) timberline_node_up == 1
-        for: 15m
-        labels: { severity: warning }
-        annotations:
-          summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} lacks {{ $value }} entries and does not catch up, so replace it if the lag grows.
-          runbook: docs/guides/incidents.md#a-member-is-down
-
+      # The other rules watch trends and past events, which one status can't show.
       - alert: TimberlineBrokenLink
         expr: |
           sum by (cluster, shard, node, peer) (increase(timberline_node_peer_call_failures_total[10m])) > 20
@@ -78,53 +81,6 @@ groups:
           summary: A shard of the cluster {{ $labels.cluster }} has split, so see whether you expect the load and the cost of {{ $value }} shards.
           runbook: docs/guides/incidents.md#a-shard-has-split
 
-      - alert: TimberlineSplitIsStuck
-        expr: timberline_shard_split_step_seconds{step="bootstrapping"} > 60 or timberline_shard_split_step_seconds{step=~"copying|clearing"} > 3600
-        for: 5m
-        labels: { severity: warning }
-        annotations:
-          summary: The split of shard {{ $labels.shard }} of {{ $labels.cluster }} has been {{ $labels.step }} for {{ $value | humanizeDuration }}, so see which node it waits for.
-          runbook: docs/guides/incidents.md#a-split-is-stuck
-
-      - alert: TimberlineCannotSplit
-        expr: timberline_shard_overloaded == 1
-        for: 15m
-        labels: { severity: warning }
-        annotations:
-          summary: Shard {{ $labels.shard }} of {{ $labels.cluster }} is over its {{ $labels.threshold }} threshold and does not split, so {{ if eq $labels.reason "uneven" }}spread what its largest or busiest log gets over more logs{{ else }}put new logs into the cluster of another Worker{{ end }}.
-          runbook: docs/guides/incidents.md#an-overloaded-shard-does-not-split
-
-      - alert: TimberlineHandlerFails
-        expr: timberline_handler_failing_logs > 0 unless timberline_handler_paused == 1
-        for: 5m
-        labels: { severity: warning }
-        annotations:
-          summary: The handler {{ $labels.handler }} in {{ $labels.cluster }} fails in {{ $value }} of its logs, so fix the cause before it gives records up.
-          runbook: docs/guides/incidents.md#a-handler-fails
-
-      - alert: TimberlineHandlerStopped
-        expr: timberline_handler_stopped_logs > 0 unless timberline_handler_paused == 1
-        labels: { severity: warning }
-        annotations:
-          summary: The handler {{ $labels.handler }} in {{ $labels.cluster }} has stopped in {{ $value }} of its logs, so fix the cause and resume it.
-          runbook: docs/guides/incidents.md#a-handler-fails
-
-      - alert: TimberlineHandlerBehind
-        expr: timberline_handler_lag_seconds > 300 unless timberline_handler_paused == 1
-        for: 5m
-        labels: { severity: warning }
-        annotations:
-          summary: The handler {{ $labels.handler }} in {{ $labels.cluster }} is {{ $value | humanizeDuration }} behind, so see which logs wait.
-          runbook: docs/guides/incidents.md#a-handler-is-behind
-
-      - alert: TimberlineHandlerBlocked
-        expr: timberline_handler_blocked == 1
-        for: 2m
-        labels: { severity: critical }
-        annotations:
-          summary: The handler {{ $labels.handler }} in {{ $labels.cluster }} is blocked and gets no records, so see why in its status.
-          runbook: docs/guides/incidents.md#a-handler-is-blocked
-
       - alert: TimberlineHandlerHoldsRetention
         expr: timberline_handler_held_back_records > 0
         for: 15m
@@ -132,13 +88,6 @@ groups:
         annotations:
           summary: The handler {{ $labels.handler }} in {{ $labels.cluster }} keeps {{ $value }} records of a log past their retention, so let it catch up before the log refuses appends.
           runbook: docs/guides/incidents.md#a-handler-holds-retention-back
-
-      - alert: TimberlineDeadLetters
-        expr: timberline_handler_dead_letters > 0
-        labels: { severity: warning }
-        annotations:
-          summary: The handler {{ $labels.handler }} in {{ $labels.cluster }} has open dead letters ({{ $value }}), so retry or dismiss them.
-          runbook: docs/guides/incidents.md#a-handler-has-dead-letters
 
       - alert: TimberlineCallsFail
         expr: time() - (timberline_handler_last_failed_call_timestamp_seconds > 0) < 900
@@ -155,35 +104,12 @@ groups:
           summary: The consumer {{ $labels.consumer }} of the log {{ $labels.log }} in {{ $labels.cluster }} lacks {{ $value }} records and does not move, so see whether its program works.
           runbook: docs/guides/incidents.md#a-consumer-is-stuck
 
-      - alert: TimberlineStorageFillsUp
-        expr: timberline_node_storage_bytes / timberline_node_storage_limit_bytes > 0.8
-        for: 15m
-        labels: { severity: warning }
-        annotations:
-          summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} has used {{ $value | humanizePercentage }} of its storage, so trim or delete logs.
-          runbook: docs/guides/incidents.md#storage-is-full
-
       - alert: TimberlineStorageAlmostFull
         expr: timberline_node_storage_bytes / timberline_node_storage_limit_bytes > 0.95
         labels: { severity: critical }
         annotations:
           summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} has used {{ $value | humanizePercentage }} of its storage, and at 100 % the cluster takes no more records, so trim or delete logs now.
           runbook: docs/guides/incidents.md#storage-is-full
-
-      - alert: TimberlineStorageFull
-        expr: max by (cluster, shard) (timberline_node_storage_full) > 0
-        labels: { severity: critical }
-        annotations:
-          summary: The storage of the cluster {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} is full and it refuses records, so trim or delete logs.
-          runbook: docs/guides/incidents.md#storage-is-full
-
-      - alert: TimberlineArchiveFails
-        expr: sum by (cluster) (increase(timberline_node_archive_failures_total[10m])) > 0
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: The cluster {{ $labels.cluster }} can't use its archive, so old records can't be read and the nodes fill up.
-          runbook: docs/guides/incidents.md#the-archive-fails
 
       - alert: TimberlineMemberReplaced
         expr: increase(timberline_replacements_total[1h]) > 0

@@ -26,8 +26,7 @@ function hastyRules(): string {
   const inMinutes = rules.replaceAll(/\b1h\b/g, "60m");
   return inMinutes
     .replaceAll(/\b([0-9]+)m\b/g, (_, minutes) => `${Number(minutes) * 2}s`)
-    .replaceAll("> 600", "> 20")
-    .replaceAll("lag_seconds > 300", "lag_seconds > 10");
+    .replaceAll("> 600", "> 20");
 }
 
 async function until(what: string, isThere: () => Promise<boolean>): Promise<void> {
@@ -59,12 +58,14 @@ const victim = new Victim(cluster.url);
 const metrics = new URL("/metrics?consumers=orders&timeout_ms=500", cluster.url);
 await using prometheus = await startPrometheus(metrics, hastyRules());
 
-/** Works, or tries to, until the alert fires. */
+/** Works, or tries to, until an alert fires that has this name, or this kind of verdict. */
 const fires = (name: string, meanwhile: () => Promise<unknown> = () => victim.append(1)): Promise<void> =>
   until(name, async () => {
     await meanwhile();
     const alerts = await prometheus.alerts();
-    return alerts.some(({ state, labels }) => state === "firing" && labels.alertname === name);
+    return alerts.some(
+      ({ state, labels }) => state === "firing" && [labels.alertname, labels.kind].includes(name),
+    );
   });
 
 try {
@@ -75,10 +76,9 @@ try {
         await victim.append(5);
         return (await prometheus.count(query)) > 0;
       });
-  await fires("TimberlineHandlerFails");
-  await fires("TimberlineHandlerStopped");
-  await fires("TimberlineHandlerBehind");
-  await fires("TimberlineDeadLetters");
+  await fires("handler-failing");
+  await fires("handler-stopped");
+  await fires("dead-letters");
   await fires("TimberlineCallsFail");
   await fires("TimberlineConsumerStandsStill");
   await fires("TimberlineUnsteadyLeadership", async () => {
@@ -99,12 +99,11 @@ try {
   const follower = (leader % nodes.length) + 1;
   await victim.fault(follower, "deaf");
   await fires("TimberlineBrokenLink");
-  for (let nth = 0; nth < 60; nth += 1) await victim.appendEntries(100);
-  await fires("TimberlineMemberBehind");
+  await fires("node-cut-off");
   await victim.fault(follower, "down");
-  await fires("TimberlineMemberDown");
+  await fires("node-down");
   for (const node of nodes) await victim.fault(node, "down");
-  await fires("TimberlineNoLeader", async () => undefined);
+  await fires("TimberlineDown", async () => undefined);
 } finally {
   await cluster.stop();
   await rm(data, { recursive: true, force: true });

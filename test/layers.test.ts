@@ -10,7 +10,7 @@ const places: Readonly<Record<string, readonly string[]>> = {
   routing: ["core", "isolate", "protocol"],
   node: ["core", "isolate", "protocol", "routing"],
   runner: ["core", "isolate", "protocol", "client"],
-  worker: ["core", "isolate", "protocol", "routing", "client"],
+  worker: ["core", "isolate", "protocol", "routing", "client", "wording"],
   client: ["core", "protocol"],
   wording: ["core", "client"],
   dashboard: ["core", "protocol", "client", "wording"],
@@ -50,7 +50,7 @@ const above: Readonly<Record<string, RegExp>> = {
 
 /** The folders and files of `node/`, from the bottom up. Each imports only from the rows before its own. */
 const nodeLayers = [
-  ["store", "alarm.ts", "measures.ts"],
+  ["store", "alarm.ts", "history.ts", "measures.ts"],
   ["storage"],
   ["backup.ts", "known-splits.ts", "transactions.ts"],
   ["propose.ts"],

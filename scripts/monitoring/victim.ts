@@ -32,15 +32,6 @@ export class Victim {
     await this.#send("GET", "/v1/logs/orders/records?consistency=local");
   }
 
-  /** Adds the given number of entries at the same time. Appends without a producer would share them. */
-  async appendEntries(count: number): Promise<void> {
-    const append = () => {
-      const producer = { "Producer-Id": crypto.randomUUID(), "Producer-Epoch": "0", "Producer-Seq": "0" };
-      return this.#send("POST", "/v1/logs/orders/records", { records: [{ json: "an order" }] }, producer);
-    };
-    await Promise.all(Array.from({ length: count }, append));
-  }
-
   /** Appends more at once than a node takes. */
   async flood(): Promise<void> {
     const records = [{ data: "x".repeat(1_000_000) }];

@@ -1,11 +1,14 @@
 // The types that `Cluster.status` returns. They mirror `GET /v1/cluster`, with names in camel case.
 
 import type { HandlerSummary } from "./handler-status.ts";
+import type { ClusterVerdict } from "./verdict.ts";
 
 /** The status of a cluster, as its nodes report it. */
 export interface ClusterStatus {
   /** The cluster's name: the variable `TIMBERLINE_CLUSTER` of its Worker. */
   readonly name: string;
+  /** All that is wrong, the worst first. Empty if all is well. */
+  readonly verdicts: readonly ClusterVerdict[];
   /** The jurisdiction in which the cluster's Durable Objects run and store their data, if it has one. */
   readonly jurisdiction?: "eu" | "us" | undefined;
   /** The id of the shard that this status describes. Present only if there are several shards. */
@@ -22,6 +25,12 @@ export interface ClusterStatus {
   readonly storageFull: boolean;
   /** Set if all nodes have lost their storage. The shard will never serve again. */
   readonly storageLost?: true | undefined;
+  /** Set while the leader holds all writes back. A `copy` is a snapshot, a split or a backup. */
+  readonly writes?:
+    | { readonly state: "slowed" | "refused"; readonly reason: "copy" | "checkpoint" | "storage-full" }
+    | undefined;
+  /** Set while erased data stays in the Raft log for members that are down, `until` a time in ms. */
+  readonly erasure?: { readonly waitsFor: readonly number[]; readonly until: number } | undefined;
   /** The split that is in progress, if any. */
   readonly split?: ShardSplit | undefined;
   /** Set if the shard has been over a threshold for minutes, but does not split automatically. */
@@ -47,6 +56,44 @@ export interface ClusterStatus {
   readonly shards?: readonly ShardSummary[] | undefined;
   /** The progress of each handler in the shards that this status covers. Absent without handlers. */
   readonly handlers?: readonly HandlerSummary[] | undefined;
+  /** How the scheduled backups are doing. Absent if the Worker has no bucket for them. */
+  readonly backup?: BackupStatus | undefined;
+}
+
+/** The state of the scheduled backups. */
+export interface BackupStatus {
+  /** `unknown` means that the bucket can't be read. */
+  readonly state: "ok" | "failed" | "overdue" | "unknown";
+  /** The age of the last good backup, or null if none is known. */
+  readonly ageMs: number | null;
+  /** Why the state is `failed` or `unknown`. */
+  readonly error: string | null;
+}
+
+/** The valid writes that a member has refused for one reason, in the last 40 seconds. */
+export interface RefusedWrites {
+  /** The incident guide explains each reason. */
+  readonly reason:
+    | "overloaded"
+    | "busy"
+    | "timeout"
+    | "outcome-unknown"
+    | "too-many-requests"
+    | "too-many-calls"
+    | "appends-limit"
+    | "bytes-limit"
+    | "logs-limit"
+    | "storage-full"
+    | "waits-for-copy"
+    | "waits-for-checkpoint"
+    | "upgrade-in-progress"
+    | "handler-behind"
+    | "handler-blocked"
+    | "log-incomplete";
+  /** The log of one of the last. */
+  readonly log: string;
+  /** At least how long the refusals went on, in steps of five seconds. */
+  readonly forMs: number;
 }
 
 /** One of the shards of a cluster. Each shard has its own leader and its own nodes. */
@@ -59,6 +106,8 @@ export interface ShardSummary
     | "asleep"
     | "storageFull"
     | "storageLost"
+    | "writes"
+    | "erasure"
     | "split"
     | "overload"
     | "configuration"
@@ -162,6 +211,24 @@ export interface ClusterMember {
   readonly corruptEntries?: number | undefined;
   /** Whether a call to the archive failed within the last minute. */
   readonly archiveFailing?: boolean | undefined;
+  /** The member's crashes in the last 40 seconds, and how many had an error. Evictions don't count. */
+  readonly crashes?:
+    | { readonly count: number; readonly errors: number; readonly lastError: string | null }
+    | undefined;
+  /** The new leaders that the member has seen in the last 40 seconds. */
+  readonly recentElections?: number | undefined;
+  /** Whether entries arrived damaged in the last 40 seconds. */
+  readonly receivedDamage?: boolean | undefined;
+  /** The valid writes that the member has refused in the last 40 seconds, by reason. */
+  readonly refusedWrites?: readonly RefusedWrites[] | undefined;
+  /** Whether the member has stopped answering the leader. */
+  readonly cutOff?: boolean | undefined;
+  /** How the member does much worse than the others, according to the leader. */
+  readonly sickness?: "failing-calls" | "slow-links" | "slow-writes" | undefined;
+  /** The estimated progress of a member that is far behind. The log follows each snapshot. */
+  readonly catchUp?:
+    | { readonly by: "snapshot" | "log"; readonly doneBytes: number; readonly leftBytes: number }
+    | undefined;
   /** The member's log matches the leader's up to this entry. */
   readonly matchIndex?: number | undefined;
   /** How many entries the member is behind, according to the leader. */
@@ -192,7 +259,7 @@ export interface ClusterConfiguration {
   readonly learners: readonly number[];
   /** Voters that leave when the learners become voters. */
   readonly leaving: readonly number[];
-  /** How many voters may fail while the others continue to serve. */
+  /** How many voters may fail while the others continue to serve, if all are healthy now. */
   readonly faultTolerance: number;
   /** The last automatic replacement of a member, if there has been one. */
   readonly lastReplacement?: MemberReplacement | undefined;

@@ -21,6 +21,8 @@ export interface HandlerSummary extends Pick<HandlerLog, "lag" | "lagAgeMs" | "l
   readonly deadLetters: number;
   /** How many timers are waiting. They don't count as lag. */
   readonly timers: number;
+  /** The oldest known timer that is at least 20 seconds late. */
+  readonly overdueTimer: OverdueTimer | null;
   /** The healthy log whose backlog will take longest, if that is at least ten seconds. */
   readonly slowLog: SlowLog | null;
   /** How many logs wait for a retry. */
@@ -51,6 +53,16 @@ export interface HandlerLog {
   readonly lagAgeMs: number;
   /** The newest failure that still holds up a log. */
   readonly lastError: HandlerError | null;
+}
+
+/** A timer that should have fired a while ago. */
+export interface OverdueTimer {
+  /** The log whose record set the timer. */
+  readonly log: string;
+  /** The log that the timer appends to. */
+  readonly target: string;
+  /** How long ago it was due. */
+  readonly lateMs: number;
 }
 
 /** A log that keeps records beyond its retention, because a handler still needs them. */

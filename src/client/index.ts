@@ -20,10 +20,12 @@ export type {
 } from "./cluster.ts";
 export type {
   AccountLimit,
+  BackupStatus,
   ClusterConfiguration,
   ClusterMember,
   ClusterStatus,
   MemberReplacement,
+  RefusedWrites,
   Region,
   ShardOverload,
   ShardSplit,
@@ -54,6 +56,7 @@ export type {
   HandlerStatus,
   HandlerSummary,
   HeldBack,
+  OverdueTimer,
   RecordActivity,
   SlowLog,
 } from "./handler-status.ts";
@@ -76,3 +79,4 @@ export type {
 export type { ListedState, SetStateOptions, StateSet, StatesOptions, UnmigratedState } from "./states.ts";
 export type { HandlerActivityOptions, LogsOptions, LogsPage, LogsPageOptions } from "./timberline.ts";
 export { Timberline } from "./timberline.ts";
+export type { ClusterVerdict, VerdictKind } from "./verdict.ts";

@@ -6,12 +6,19 @@ import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
 import type { ClusterStatus } from "../client/cluster-status.ts";
 import { isProblem } from "../client/errors.ts";
-import { handlerIssues } from "../wording/handlers.ts";
-import { down, type Health, healthOf, lacksMajority, shardsIn, warning, well } from "../wording/health.ts";
-import { count } from "../wording/text.ts";
-import { withElections } from "./cluster/changes.ts";
+import type { ClusterVerdict } from "../client/verdict.ts";
+import {
+  down,
+  type Health,
+  healthOf,
+  toleranceLines,
+  verdictLines,
+  warning,
+  well,
+} from "../wording/health.ts";
+import { lacksMajority, shardsIn } from "../wording/members.ts";
 import { type LagSample, useLagHistory } from "./handlers/lag.tsx";
-import { historyHook, type QueryState, useInterval, useQuery } from "./hooks.ts";
+import { type QueryState, useInterval, useQuery } from "./hooks.ts";
 import { handlerHref, messageOf, url, useSession } from "./session.ts";
 import { clockOf } from "./widgets.tsx";
 
@@ -31,8 +38,6 @@ interface ClusterState extends QueryState<ClusterStatus> {
   readonly isLeaderless: boolean;
   /** The overall health, or null while it is unknown. */
   readonly health: Health | null;
-  /** The health of the nodes alone, ignoring handlers. */
-  readonly nodeHealth: Health | null;
   /** The recent lag of the handlers, which is collected whichever view is open. */
   readonly lags: readonly LagSample[];
   /** The token is only for some logs, so it isn't allowed to read the status. */
@@ -49,8 +54,6 @@ export function useClusterState(): ClusterState {
   if (state === null) throw new Error("Nothing above this component watches the cluster.");
   return state;
 }
-
-const useElections = historyHook(withElections);
 
 interface PollerProps {
   /** The polling interval, or undefined to fetch only once. Polling does not wake a sleeping cluster. */
@@ -83,15 +86,14 @@ export function ClusterPoller({ everyMs, children }: PollerProps) {
   const isCurrent = status !== undefined && error === undefined && offlineSince === null && !isOld;
   const isLeaderless =
     isCurrent && (shardsIn(status).some(({ leader }) => leader === null) || lacksMajority(status));
-  const elections = useElections(status?.shards?.find(({ id }) => id === shard) ?? status, shard);
   const lags = useLagHistory(status, "");
-  const verdict = (handlers: ClusterStatus["handlers"] = []): Health | null => {
+  const currentHealth = (): Health | null => {
     if (offlineSince !== null)
       return down(`The API has not answered since ${clockOf(offlineSince)}. This page may be out of date.`);
     if (isForbidden) return isOld ? null : (readiness.value ?? null);
     if (error !== undefined) return warning(`The status is not known. ${messageOf(error)}`);
     if (!isCurrent) return null;
-    return healthOf({ ...status, handlers, ...(status.shards && { shard }) }, elections.length);
+    return healthOf(status);
   };
   return (
     <StateContext.Provider
@@ -100,8 +102,7 @@ export function ClusterPoller({ everyMs, children }: PollerProps) {
         isCurrent,
         isLeaderless,
         isForbidden,
-        health: verdict(status?.handlers),
-        nodeHealth: verdict(),
+        health: currentHealth(),
         lags,
         shard,
         chooseShard,
@@ -116,7 +117,7 @@ export function ClusterPoller({ everyMs, children }: PollerProps) {
 async function readinessOf(signal: AbortSignal): Promise<Health> {
   const response = await fetch(new URL("readyz", url), { signal }).catch(() => null);
   return response?.ok
-    ? well("The cluster has a leader. This token doesn't allow a detailed health check.")
+    ? well("The cluster takes appends. This token doesn't allow a detailed health check.")
     : down("The cluster is not ready for appends. What you see here may be out of date.");
 }
 
@@ -144,8 +145,8 @@ export const tones = { well: "well", warning: "warning", down: "bad" } as const;
 
 /** The health in a word or two, shown in the header of every view. */
 export function HealthBadge() {
-  const { health, nodeHealth, isForbidden } = useClusterState();
-  const view = health?.level === nodeHealth?.level ? "#/cluster" : "#/handlers";
+  const { value: status, health, isForbidden } = useClusterState();
+  const view = status?.verdicts[0]?.handler === undefined ? "#/cluster" : "#/handlers";
   const words = { well: isForbidden ? "Serving" : "Healthy", warning: "Needs attention", down: "Down" };
   return (
     <a
@@ -162,34 +163,55 @@ export function HealthBadge() {
 export const withCode = (text: string) =>
   text.split("`").map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>));
 
+/** More verdicts than this are folded away, so that they leave room for the view. */
+const LINES_MAX = 3;
+
 /** Explains what is wrong and what to do. Hidden while the cluster is healthy. */
 export function HealthBanner() {
-  const { health, nodeHealth, isLeaderless } = useClusterState();
+  const { value: status, health, isCurrent, isLeaderless } = useClusterState();
   if (health === null || health.level === "well") return null;
+  const shown = isCurrent ? status : undefined;
+  const lines = (shown ? verdictLines(shown) : []).map((one) => (
+    <VerdictLine key={keyOf(one)} verdict={one} />
+  ));
   return (
-    <p role={health.level === "down" ? "alert" : "status"} class={`banner ${tones[health.level]}`}>
-      {nodeHealth?.level === health.level && withCode(nodeHealth.text)}
-      {health.level === "warning" && <HandlerWarning />}
-      {isLeaderless && " What you see here may be out of date."} <a href="#/incidents">What to do</a>
-    </p>
+    <div role={health.level === "down" ? "alert" : "status"} class={`banner ${tones[health.level]}`}>
+      {lines.length === 0 && (
+        <p>
+          {health.text} <a href="#/incidents">What to do</a>
+        </p>
+      )}
+      {lines.slice(0, LINES_MAX)}
+      {lines.length > LINES_MAX && (
+        <details>
+          <summary>{lines.length - LINES_MAX} more</summary>
+          {lines.slice(LINES_MAX)}
+        </details>
+      )}
+      {shown && toleranceLines(shown).map((text) => <p key={text}>{text}</p>)}
+      {isLeaderless && <p>What you see here may be out of date.</p>}
+    </div>
   );
 }
 
-/** The most severe handler warning, with a link to that handler. */
-function HandlerWarning() {
-  const { value: status, isCurrent } = useClusterState();
-  const [worst, ...others] = handlerIssues(status?.handlers ?? []);
-  if (worst === undefined || !isCurrent) return null;
+const keyOf = ({ kind, shard, nodes, handler, reason }: ClusterVerdict): string =>
+  [kind, shard, nodes, handler, reason].join();
+
+/** A handler's own view has the details and the buttons, so a link to it stands in for the advice. */
+function VerdictLine({ verdict: { text, advice, handler, runbook } }: { readonly verdict: ClusterVerdict }) {
+  const [before, ...after] = text.split(`handler ${handler} `);
   return (
-    <>
-      {" "}
-      The handler <a href={handlerHref(worst.name)}>{worst.name}</a> {worst.text}.
-      {others.length > 0 && (
+    <p>
+      {handler === undefined ? (
         <>
-          {" "}
-          Also check <a href="#/handlers">{count(others.length, "other handler")}</a>.
+          {text} {withCode(advice)}
         </>
-      )}
-    </>
+      ) : (
+        <>
+          {before}handler <a href={handlerHref(handler)}>{handler}</a> {after.join("")}
+        </>
+      )}{" "}
+      <a href={`#/incidents/${runbook}`}>What to do</a>
+    </p>
   );
 }

@@ -11,6 +11,7 @@ import type { RaftTrace } from "../core/raft/trace.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
+import type { NodeHistory } from "./history.ts";
 import type { Splits } from "./known-splits.ts";
 import type { NodeCounters } from "./measures.ts";
 import type { NewEntry, ProposeResult } from "./propose.ts";
@@ -35,6 +36,8 @@ export interface Host {
   /** Null if the cluster has no archive. */
   readonly archive: ObjectStore | null;
   readonly handlers: HandlerHost;
+  /** Outlives this instance of the node, but is not stored. */
+  readonly history: NodeHistory;
   /** The wall clock, in milliseconds since the epoch. It may jump in either direction. */
   now(): number;
   /** Returns a uniformly distributed number in [0, 1). */

@@ -104,6 +104,7 @@ export class Member {
     // Callers get their answers here, even if this node no longer leads. See `requests/waiting.ts`.
     waiting.settle(output.reads);
     counters.watchLeader(raft.state);
+    this.deps.host.history.afterCycle(raft, this.deps.host.now());
     readers.review();
     for (const task of tasks) task.afterCycle?.();
     alarm.arm(tick !== undefined);

@@ -66,6 +66,7 @@ export class Node {
   constructor(host: Host, options: NodeOptions) {
     this.#host = host;
     this.#options = options;
+    host.history.started(host.now());
     try {
       this.#load();
     } catch (error) {
@@ -360,6 +361,14 @@ export class Node {
   /** The node's metrics. Null unless it is a member. */
   get measures(): MemberMeasures | null {
     return this.#member && measuresOf(this.#member.deps);
+  }
+
+  /** The status as a Worker gets it, with the parts that cost more to collect. */
+  report(): Status | null {
+    const status = this.status();
+    if (status === null) return null;
+    const { handlers } = this;
+    return { ...status, ...(handlers && { handlers }), recent: this.#host.history.status(status.clock) };
   }
 
   /** Null for a node that belongs to no shard. */

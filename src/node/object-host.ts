@@ -19,6 +19,7 @@ import type { Answer, NodeAddress, Request } from "../protocol/transport/request
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import type { Alarm } from "./alarm.ts";
 import { Bucket } from "./archive/bucket.ts";
+import type { NodeHistory } from "./history.ts";
 import type { HandlerHost, Host } from "./host.ts";
 import type { ObjectCounters } from "./measures.ts";
 import type { Node } from "./node.ts";
@@ -26,7 +27,7 @@ import type { Ballast } from "./storage/ballast.ts";
 import type { Storage } from "./storage/storage.ts";
 
 /** What the host needs from its object. */
-export interface ObjectDeps extends Pick<Host, "storage" | "trace" | "handlers" | "restart"> {
+export interface ObjectDeps extends Pick<Host, "storage" | "trace" | "handlers" | "history" | "restart"> {
   readonly ballast: Ballast;
   readonly alarm: Alarm;
   readonly counters: ObjectCounters;
@@ -51,6 +52,7 @@ export class ObjectHost implements Host {
   readonly archive: Bucket | null;
   readonly trace: RaftTrace | null;
   readonly handlers: HandlerHost;
+  readonly history: NodeHistory;
   readonly #deps: ObjectDeps;
   readonly #deadlines: Deadlines;
   readonly #links = new Map<NodeId, NodeLink>();
@@ -62,6 +64,7 @@ export class ObjectHost implements Host {
     this.ballast = deps.ballast;
     this.archive = deps.bucket && this.#openBucket(deps.bucket, deps);
     this.handlers = deps.handlers;
+    this.history = deps.history;
     this.trace = deps.trace;
     this.#deps = deps;
   }

@@ -37,6 +37,9 @@ type Deps = Pick<
 /** How many tenants a node reports. Each one adds series to the metrics. */
 const TENANTS_MAX = 20;
 
+/** A member is cut off once it has not answered its leader for this many election timeouts. */
+const CUT_OFF_TIMEOUTS = 3;
+
 /** Builds a node's status. If the node is not a member, `member` is null and the stored state is reported. */
 export function statusOf(boot: Boot, member: Deps | null, clock: number): Status {
   const { identity, phase } = boot;
@@ -84,11 +87,15 @@ export function statusOf(boot: Boot, member: Deps | null, clock: number): Status
 function peersOf(member: Deps): readonly PeerStatus[] {
   const { role, lastIndex, configuration } = member.raft.state;
   if (role.name !== "leader") return [];
+  const silentMsMax = CUT_OFF_TIMEOUTS * member.options.electionTimeoutMs;
   return membersOf(configuration).map((id) => {
     const region = configuration.regions[id] ?? "";
     const progress = role.peers.get(id);
     const matchIndex = progress?.matchIndex ?? role.durableIndex;
     const silentMs = progress === undefined ? null : member.now() - progress.ackedAt;
+    // A sleeping leader sends nothing, so silence means nothing then.
+    const isSilent = member.raft.state.sleepState === null && (silentMs ?? 0) > silentMsMax;
+    const isCutOff = isSilent || progress?.isAbsent === true;
     const mode = progress?.mode ?? null;
     const suffrage = suffrageOf(configuration, id);
     const caughtUp = suffrage !== "learner" || role.catchUps.get(id)?.isDone === true;
@@ -96,7 +103,19 @@ function peersOf(member: Deps): readonly PeerStatus[] {
     const sickness = member.sickness.of(id);
     const lag = lastIndex - matchIndex;
     const catchUp = progress && catchUpOf(member, progress);
-    const peer = { id, region, suffrage, matchIndex, lag, silentMs, mode, caughtUp, appendShare, sickness };
+    const peer = {
+      id,
+      region,
+      suffrage,
+      matchIndex,
+      lag,
+      silentMs,
+      isCutOff,
+      mode,
+      caughtUp,
+      appendShare,
+      sickness,
+    };
     return catchUp ? { ...peer, catchUp } : peer;
   });
 }

@@ -9,6 +9,7 @@
 // - An outsider may start an object of any name, so the constructor stores nothing in an empty one.
 
 import { DurableObject } from "cloudflare:workers";
+import { LRUCache } from "lru-cache";
 import { CodecError } from "../core/log/packed.ts";
 import type { Identity } from "../core/raft/configuration.ts";
 import type { Message } from "../core/raft/messages.ts";
@@ -25,6 +26,7 @@ import type { Answer } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import { Alarm } from "./alarm.ts";
 import { ObjectCalls } from "./handlers/turns/object-calls.ts";
+import { NodeHistory } from "./history.ts";
 import { ObjectCounters, servedLine } from "./measures.ts";
 import { Node } from "./node.ts";
 import { ObjectHost } from "./object-host.ts";
@@ -56,6 +58,9 @@ const memory = new StoreMemory();
  * isolate usually outlives them.
  */
 const stoppedByLimit = new Set<string>();
+
+/** The history of each object, by id. It has a limit, because an outsider may start objects of any name. */
+const histories = new LRUCache<string, NodeHistory>({ max: 1_000, memoMethod: () => new NodeHistory() });
 
 /** The key under which an object records the jurisdiction that its cluster is pinned to (decision 28). */
 const JURISDICTION_PIN = "jurisdiction";
@@ -103,6 +108,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
       storage: this.openStorage(options),
       ballast: new Ballast(this.#counted().sql, endedFull.delete(ctx.id.toString())),
       alarm: this.#alarm,
+      history: histories.memo(ctx.id.toString()),
       nodes,
       handlers: new ObjectCalls({
         id: ctx.id,
@@ -267,7 +273,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     // A local runtime can be killed after it has stored entries, but before it has stored the alarm. A status
     // request may be the only event after the restart, so it has to restore the alarm.
     this.#run(() => this.#node.keepAlarm());
-    const status = this.#run(() => this.#node.status());
+    const status = this.#run(() => this.#node.report());
     if (status === null) return null;
     const storageBytes = this.ctx.storage.sql.databaseSize;
     const { archive } = this.#host;
@@ -279,8 +285,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     }));
     const ofObject = { ...this.#counters.measures, startedAt: this.#startedAt, storageBytes, ...archived };
     const load = { ...status.load, readers: status.load.readers + (this.#sockets?.watches ?? 0) };
-    const handlers = this.#run(() => this.#node.handlers);
-    return { ...status, ...(handlers && { handlers }), load, measures: { ...counted, tenants, ...ofObject } };
+    return { ...status, load, measures: { ...counted, tenants, ...ofObject } };
   }
 
   async #messages(body: Uint8Array): Promise<Uint8Array> {
@@ -351,6 +356,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   async #erase(): Promise<Response> {
     // Block all events, or the node could act on its old memory and write into the empty database.
     await this.ctx.blockConcurrencyWhile(async () => {
+      histories.delete(this.ctx.id.toString());
       await this.ctx.storage.deleteAll();
       await this.ctx.storage.sync();
       if (this.#node.identity !== null) this.ctx.abort("the node was erased");
@@ -416,6 +422,8 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     console.error("the node is restarting after an error:", error);
     if (isFullError(error)) endedFull.add(this.ctx.id.toString());
     if (accountLimitIn(error) !== undefined) stoppedByLimit.add(this.ctx.id.toString());
+    if (isFullError(error) || accountLimitIn(error) !== undefined) this.#host.history.stopped();
+    else this.#host.history.crashed(error, Date.now());
     this.ctx.abort(String(error));
   }
 }

@@ -1,5 +1,6 @@
 /** Descriptions of shard splits, shared by the CLI and the dashboard. */
 import type { ShardOverload, ShardSplit, ShardSummary } from "../client/cluster-status.ts";
+import type { ClusterVerdict } from "../client/verdict.ts";
 import { formatList, nodeName, span } from "./text.ts";
 
 /** How long each step may take before the split counts as stuck. */
@@ -30,35 +31,35 @@ function waitsText({ into, waitsFor }: ShardSplit): string {
   return ` It is waiting for ${formatList("node", waitsFor.map(nodeName))} of shard ${into}.`;
 }
 
+type Explanation = Pick<ClusterVerdict, "text" | "advice">;
+
 /** Returns advice if the current step of a split is taking too long, and null otherwise. */
-export function stuckText(split: ShardSplit): string | null {
+export function stuckSplit(split: ShardSplit): Explanation | null {
   const { into, step, stepMs, waitsFor } = split;
   if (stepMs <= stepMsMax[step]) return null;
-  const todo = {
+  const advice = {
     copying: "If it does not finish, cancel it: `timberline shards cancel`.",
     bootstrapping:
       "Until it ends, the old shard frees no storage. If a node does not come back: " +
       `\`timberline members replace ${waitsFor[0]?.id ?? "NODE"} --shard ${into}\`.`,
     clearing: "Check the Worker's log in the Cloudflare dashboard.",
   }[step];
-  return (
-    `The cluster is up, but the split into shard ${into} has been ${step} for ` +
-    `${span(stepMs)}.${waitsText(split)} ${todo}`
-  );
+  const text = `The split into shard ${into} has been ${step} for ${span(stepMs)}.${waitsText(split)}`;
+  return { text, advice };
 }
 
 /** Why a shard over a threshold does not split, and what to do. */
-export function overloadText({ threshold, reason }: ShardOverload): string {
+export function cannotSplit({ threshold, reason }: ShardOverload): Explanation {
   const over =
     threshold === "load" ? "the shard receives too many writes" : "the shard's storage is half full";
   if (reason === "shards-max")
-    return (
-      `The cluster is up, but ${over}, and it is too small to split again. ` +
-      "Put new logs into the cluster of another Worker."
-    );
-  const todo =
+    return {
+      text: `${over}, and it is too small to split again.`,
+      advice: "Put new logs into the cluster of another Worker.",
+    };
+  const [most, advice] =
     threshold === "load"
-      ? "most writes go to one or a few logs. Send larger batches, or spread the records over more logs."
-      : "most records are in one or a few logs. Trim them, or archive their old records.";
-  return `The cluster is up, but ${over}, and a split would not help: ${todo}`;
+      ? ["writes go to", "Send larger batches, or spread the records over more logs."]
+      : ["records are in", "Trim them, or archive their old records."];
+  return { text: `${over}, and a split would not help: most ${most} one or a few logs.`, advice };
 }

@@ -7,25 +7,29 @@ import { BackupPosition } from "../core/backup/sections.ts";
 import { clusterNameFrom } from "../protocol/http/cluster-name.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { backupsKept } from "../protocol/platform/variables.ts";
+import { recordingRun } from "./backup-record.ts";
 import { serveOwn } from "./own-client.ts";
 
 /**
  * Backs up the cluster into the bucket `TIMBERLINE_BACKUPS`, and then removes all but its newest
  * `TIMBERLINE_BACKUPS_KEEP` backups.
  * @param at the time of the schedule, in ms since the epoch
+ * @param cron the schedule
  */
-export async function backUpOnSchedule(env: Env, at: number): Promise<void> {
+export async function backUpOnSchedule(env: Env, at: number, cron: string): Promise<void> {
   const { TIMBERLINE_BACKUPS: bucket } = env;
   if (bucket === undefined)
     throw new Error("There is no bucket for backups: bind one as TIMBERLINE_BACKUPS.");
-  const kept = backupsKept(env);
   const cluster = clusterNameFrom(env);
   const connection = new Connection({
     url: "https://timberline",
     fetch: (url, init) => serveOwn(new Request(url, init), env),
   });
-  await backUp(connection, cluster, bucket, at);
-  await removeOld(bucket, cluster, kept);
+  await recordingRun(bucket, cluster, cron, async () => {
+    const kept = backupsKept(env);
+    await backUp(connection, cluster, bucket, at);
+    await removeOld(bucket, cluster, kept);
+  });
 }
 
 /** R2 requires all parts of an upload except the last to have the same size, of at least 5 MiB. */

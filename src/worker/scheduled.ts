@@ -2,10 +2,11 @@ import type { Env } from "../protocol/platform/env.ts";
 
 /**
  * The handler for a cron trigger: it backs up the cluster into the bucket `TIMBERLINE_BACKUPS`, and removes
- * the oldest backups. It rejects if that bucket is not bound, or if the backup fails.
+ * the oldest backups. It rejects if that bucket is not bound, or if the backup fails. The cluster's status
+ * then reports the failure, until a backup succeeds.
  * @example export default { fetch: app.fetch, scheduled };
  */
-export async function scheduled({ scheduledTime }: ScheduledController, env: object): Promise<void> {
+export async function scheduled({ scheduledTime, cron }: ScheduledController, env: object): Promise<void> {
   const { backUpOnSchedule } = await import("./scheduled-backups.ts");
-  await backUpOnSchedule(env as Env, scheduledTime);
+  await backUpOnSchedule(env as Env, scheduledTime, cron);
 }

@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
 import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
-import { shardsIn } from "../../src/wording/health.ts";
+import { shardsIn } from "../../src/wording/members.ts";
 import { Program } from "../tools/cli/program.ts";
 import { type LocalCluster, useCluster } from "./local-cluster.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
 import { REGION_HEADER } from "../../src/tools/distance/protocol.ts";
-import { shardsIn } from "../../src/wording/health.ts";
+import { shardsIn } from "../../src/wording/members.ts";
 import { useCluster } from "./local-cluster.ts";
 
 const cluster = useCluster({

@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { sign } from "hono/jwt";
 import { beforeAll, expect, test } from "vitest";
 import { type Cluster, Timberline } from "../../src/client/index.ts";
-import { shardsIn } from "../../src/wording/health.ts";
+import { shardsIn } from "../../src/wording/members.ts";
 import { Program } from "../tools/cli/program.ts";
 import { useCluster } from "./local-cluster.ts";
 

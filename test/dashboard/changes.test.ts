@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { ClusterMember, ClusterStatus } from "../../src/client/cluster-status.ts";
-import { changesBetween, withElections } from "../../src/dashboard/cluster/changes.ts";
+import { changesBetween } from "../../src/dashboard/cluster/changes.ts";
 
 const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember => ({
   id,
@@ -13,6 +13,7 @@ const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember 
 
 const status = (members: readonly ClusterMember[], status: Partial<ClusterStatus> = {}): ClusterStatus => ({
   name: "main",
+  verdicts: [],
   leader: 1,
   term: 1,
   commitIndex: 9,
@@ -68,15 +69,4 @@ test.each<[string, ClusterStatus, ClusterStatus, string[]]>([
 test("a sleeping cluster that stops answering did not wake up", () => {
   const changes = changesBetween({ ...two, asleep: true }, { ...two, leader: null });
   expect(changes).not.toContain("The cluster woke up.");
-});
-
-test("the elections of the last minute are counted, and not two looks at one term", () => {
-  const terms = [1, 2, 2, 4, 4, 5];
-  const looks = terms.map((term, at) => ({ value: { ...two, term }, at: at * 20_000 }));
-  const counts = looks.map((_, at) =>
-    looks
-      .slice(0, at + 1)
-      .reduce<readonly number[]>((times, now, i, all) => withElections(times, all[i - 1] ?? now, now), []),
-  );
-  expect(counts.map(({ length }) => length)).toEqual([0, 1, 1, 2, 1, 2]);
 });

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test, vi } from "vitest";
 import { untilServed } from "../../src/tools/local/requests.ts";
+import { runbooks } from "../../src/wording/verdicts/kinds.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { appendText, createLog, readFrom } from "../cluster/requests.ts";
 
@@ -77,14 +78,17 @@ describe("the names in", () => {
   });
 });
 
-test("each alert leads to a section that exists", () => {
+test("each alert and each verdict leads to a section that exists", () => {
   const alerts = contentOf("monitoring/alerts.yml");
   const headings = contentOf("docs/guides/incidents.md").matchAll(/^#+ (.+)$/gm);
   const anchors = Array.from(headings, ([, heading = ""]) => heading.toLowerCase().replaceAll(" ", "-"));
-  const runbooks = Array.from(
-    alerts.matchAll(/runbook: docs\/guides\/incidents\.md#(\S+)/g),
+  const linked = Array.from(
+    alerts.matchAll(/runbook: docs\/guides\/incidents\.md#(.+)/g),
     ([, anchor]) => anchor,
   );
-  expect(runbooks).toHaveLength(alerts.match(/- alert: /g)?.length ?? 0);
-  expect(anchors).toEqual(expect.arrayContaining(runbooks));
+  expect(linked).toHaveLength(alerts.match(/- alert: /g)?.length ?? 0);
+  const sections = linked.flatMap((one) => (one === "{{ $labels.runbook }}" ? Object.values(runbooks) : one));
+  expect(anchors).toEqual(expect.arrayContaining(sections));
+  for (const [kind, runbook] of Object.entries(runbooks))
+    expect(contentOf("docs/guides/incidents.md")).toContain(`[\`${kind}\`](#${runbook})`);
 });

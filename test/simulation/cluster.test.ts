@@ -68,6 +68,20 @@ test("fixed seeds of the handlers and the bank find nothing, and replay to the s
   );
 });
 
+test("drills compare the verdicts with the truth", async () => {
+  const runs = [...(await runsOf("cluster", [7, 56, 84])), ...(await runsOf("handlers", [21]))];
+  expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
+    expect.arrayContaining([
+      "verdicts: all is well",
+      "verdicts: named node-down",
+      "verdicts: named node-crashing",
+      "verdicts: named writes-refused",
+      "verdicts: named timers-overdue",
+      "verdicts: /alertz fails",
+    ]),
+  );
+});
+
 test("a seed replays to the same history, whatever its thread has run before", async () => {
   const first = await runsOf("cluster", [6, 7, 8, 23], true);
   const second = await runsOf("cluster", [23, 8, 7, 6], true);

@@ -1,7 +1,10 @@
 import { describe, expect, test } from "vitest";
 import type { ClusterMember, ClusterStatus, ShardSplit } from "../../src/client/cluster-status.ts";
 import type { HandlerSummary } from "../../src/client/handler-status.ts";
-import { healthOf, lacksMajority, toleranceText } from "../../src/wording/health.ts";
+import { refusalReasons } from "../../src/protocol/transport/status.ts";
+import { healthOf } from "../../src/wording/health.ts";
+import { type ClusterFacts, lacksMajority, toleranceText } from "../../src/wording/members.ts";
+import { verdictsOf } from "../../src/wording/verdicts/verdicts.ts";
 
 const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember => ({
   id,
@@ -13,7 +16,7 @@ const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember 
 
 function status(members: readonly ClusterMember[], status: Partial<ClusterStatus> = {}): ClusterStatus {
   const voters = members.filter(({ suffrage }) => suffrage === "voter").map(({ id }) => id);
-  return {
+  const facts: ClusterFacts = {
     name: "main",
     leader: 1,
     term: 1,
@@ -34,11 +37,13 @@ function status(members: readonly ClusterMember[], status: Partial<ClusterStatus
     },
     ...status,
   };
+  return { ...facts, verdicts: verdictsOf(facts) };
 }
 
 const lost = { state: "unreachable" } as const;
 const empty = { state: "absent" } as const;
 const three = [member(1), member(2), member(3)];
+const afterElections = (recentElections: number) => [member(1), member(2), member(3, { recentElections })];
 
 describe("the health of a cluster", () => {
   test.each([
@@ -63,7 +68,7 @@ describe("the health of a cluster", () => {
     [
       "warning",
       "node 2 (region-2) received damaged entries",
-      status([member(1), member(2, { corruptEntries: 1 }), member(3)]),
+      status([member(1), member(2, { receivedDamage: true }), member(3)]),
     ],
     [
       "warning",
@@ -145,9 +150,11 @@ describe("the health of a cluster", () => {
   });
 
   test.each([1, null])("one leader after the other is no good health, whoever leads now: %s", (leader) => {
-    const shown = status(three, { leader });
-    expect(healthOf(shown, 1)).toEqual(healthOf(shown));
-    expect(healthOf(shown, 9)).toEqual({ level: "warning", text: expect.stringContaining("9 elections") });
+    expect(healthOf(status(afterElections(1), { leader }))).toEqual(healthOf(status(three, { leader })));
+    expect(healthOf(status(afterElections(9), { leader }))).toEqual({
+      level: leader === null ? "down" : "warning",
+      text: expect.stringContaining("9 elections"),
+    });
   });
 
   test("a majority is lacking only if too few voters answer", () => {
@@ -163,8 +170,56 @@ test("nodes that are down count against those that may fail", () => {
   expect(toleranceText(weak, 2)).toBe("node 1 (region-1) is down, so 1 more can safely fail");
 });
 
+test.each<[string, Partial<ClusterMember>]>([
+  [
+    "from a snapshot: 1.0 KiB done, about 3.0 KiB to go",
+    { catchUp: { by: "snapshot", doneBytes: 1_024, leftBytes: 3_072 } },
+  ],
+  ["is sick: its writes are slow", { sickness: "slow-writes" }],
+  ["is sick: many of its calls fail", { ...lost, sickness: "failing-calls" }],
+  ["cut off from the leader", { cutOff: true }],
+  [
+    "keeps crashing, 2 times in the last minute (^[bad)",
+    { crashes: { count: 2, errors: 2, lastError: "\x1bbad" } },
+  ],
+])("a node can't stand in for another: %s", (text, facts) => {
+  expect(healthOf(status([member(1), member(2), member(3, facts)])).text.split("\n")).toEqual([
+    expect.stringContaining(text),
+    "No other node can safely fail.",
+  ]);
+  expect(healthOf(status([...three, member(4), member(5, facts)])).text).toContain("Only 1 more node can");
+  expect(healthOf(status([...three, member(4, { ...facts, suffrage: "learner" })])).text).not.toContain(
+    "safely",
+  );
+});
+
+test.each(refusalReasons)("writes that are refused for long are named: %s", (reason) => {
+  const after = (forMs: number) =>
+    status([member(1, { refusedWrites: [{ reason, log: "a", forMs }] })]).verdicts;
+  const mustAct = reason === "overloaded" || reason === "upgrade-in-progress";
+  expect(after(5_000)).toEqual([]);
+  expect(after(10_000)).toMatchObject([{ kind: "writes-refused", reason, log: "a", mustAct: false }]);
+  expect(after(25_000)).toMatchObject([{ level: "warning", mustAct }]);
+});
+
+test("a leader that refuses all writes is down, for the real reason", () => {
+  const members = [
+    member(1),
+    member(2),
+    member(3, { catchUp: { by: "snapshot", doneBytes: 1, leftBytes: 1 } }),
+  ];
+  const refusing = status(members, { storageFull: true, writes: { state: "refused", reason: "copy" } });
+  expect(healthOf(refusing).text).toContain("No other node can safely fail");
+  expect(refusing.verdicts.slice(0, 1)).toMatchObject([
+    { kind: "writes-refused", level: "down", reason: "waits-for-copy" },
+  ]);
+});
+
 test("the advice for an outage names the stored log, because a live one replaces the nodes", () => {
-  for (const { text } of [healthOf(status([], { configuration: null })), healthOf(status(three), 9)]) {
+  for (const { text } of [
+    healthOf(status([], { configuration: null })),
+    healthOf(status(afterElections(9))),
+  ]) {
     expect(text).toContain("dashboard");
     expect(text).not.toContain("wrangler tail");
   }
@@ -185,11 +240,19 @@ describe("the health of a cluster with several shards", () => {
     ],
     [
       "warning",
-      /^Shard 4: The cluster is up, .*`timberline members replace 3 --shard 4`\.$/,
+      /^Shard 4: The cluster is up, .*`timberline members replace 3 --shard 4`\.\nNo other node .* in shard 4\.$/,
       ofShards(well, weak),
     ],
-    ["warning", /^Shards 0 and 8: The cluster is up, .* --shard ID`\.$/, ofShards(weak, well, weak, well)],
-    ["down", /^Shard c: Only 1 of 3 .* Also check shard 4\.$/, ofShards(well, weak, well, down)],
+    [
+      "warning",
+      /^Shards 0 and 8: The cluster is up, .* --shard ID`\.\nNo other/,
+      ofShards(weak, well, weak, well),
+    ],
+    [
+      "down",
+      /^Shard c: Only 1 of 3 .*\nShard 4: Node 3 .* can't be reached/,
+      ofShards(well, weak, well, down),
+    ],
   ])("is %s, and names only the shards with trouble: %s", (level, text, whole) => {
     expect(healthOf(whole)).toEqual({ level, text: expect.stringMatching(text) });
     expect(lacksMajority(whole)).toBe(level === "down");
@@ -256,6 +319,7 @@ describe("the health of handlers", () => {
     lastError: null,
     deadLetters: 0,
     timers: 0,
+    overdueTimer: null,
     slowLog: null,
     lastFailedCall: null,
     hasState: false,
@@ -298,10 +362,13 @@ describe("the health of handlers", () => {
     expect(health).toEqual({ level, text: expect.stringContaining(text) });
   });
 
-  test("shows beside a warning about nodes, the worst handler first, but not in an outage", () => {
-    const handlers = [handler({ deadLetters: 1 }), handler({ name: "mail", status: "stopped" })];
+  test("shows beside a warning about nodes, the worst handler first, and never hides an outage", () => {
+    const handlers = [
+      handler({ deadLetters: 1 }),
+      handler({ name: "mail", status: "stopped", stoppedLogs: 1 }),
+    ];
     const { text } = healthOf(status([member(1), member(2)], { handlers }));
-    expect(text).toMatch(/can't survive a node failure.+mail has stopped.+Also check handler bill/);
+    expect(text).toMatch(/mail has stopped.+bill has 1 dead letter.+can't survive a node failure/s);
     expect(healthOf(status(three, { handlers, leader: null })).level).toBe("down");
   });
 });

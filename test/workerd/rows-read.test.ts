@@ -7,6 +7,7 @@ import { type Command, toSeq } from "../../src/core/log/types.ts";
 import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import { MapReads } from "../../src/core/state-machine/reads.ts";
+import { NodeHistory } from "../../src/node/history.ts";
 import type { HandlerHost, Host } from "../../src/node/host.ts";
 import { Node } from "../../src/node/node.ts";
 import { Storage } from "../../src/node/storage/storage.ts";
@@ -63,6 +64,7 @@ class Metered {
       handlers: this.handlers,
       storage: new Storage(this.#disk, new StoreMemory(), this.#options.store),
       ballast: null,
+      history: new NodeHistory(),
       archive: this.hasArchive
         ? { put: nothing, get: nothing, remove: nothing, list: (_, done) => done([]) }
         : null,

@@ -1,20 +1,26 @@
 import { createScheduledController } from "cloudflare:test";
 import { env, exports } from "cloudflare:workers";
 import { beforeAll, expect, it, vi } from "vitest";
+import type { ClusterStatus } from "../../src/client/cluster-status.ts";
 import { contentsOf } from "../../src/core/backup/contents.ts";
 import { sectionsOf } from "../../src/core/backup/sections.ts";
 import { slotOf } from "../../src/core/log/slot.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
+import { backupStatus, longestGapMs, recordingRun } from "../../src/worker/backup-record.ts";
 import { serveOwn } from "../../src/worker/own-client.ts";
 import { keyOf } from "../../src/worker/scheduled-backups.ts";
 import worker from "../../src/worker.ts";
 
 const night = Date.UTC(2099, 0, 1, 3);
+const nightly = "0 3 * * *";
 const dayMs = 86_400_000;
 const bucket = env.TIMBERLINE_BACKUPS as R2Bucket;
 
 const fire = (at: number, vars: Partial<Env> = {}): Promise<void> =>
-  worker.scheduled(createScheduledController({ scheduledTime: new Date(at) }), { ...env, ...vars });
+  worker.scheduled(createScheduledController({ scheduledTime: new Date(at), cron: nightly }), {
+    ...env,
+    ...vars,
+  });
 
 const request = (method: string, path: string, body?: BodyInit): Promise<Response> =>
   exports.default.fetch(
@@ -67,6 +73,8 @@ it("a cluster that can't be backed up keeps its backups", async () => {
   const uploadPart = () => Promise.reject(new Error("the bucket is out of reach"));
   const failing = {
     createMultipartUpload: async () => ({ uploadPart, abort }),
+    get: (key: string) => bucket.get(key),
+    put: (key: string, value: string) => bucket.put(key, value),
     list: (options: R2ListOptions) => bucket.list(options),
     delete: (names: string[]) => bucket.delete(names),
   };
@@ -85,4 +93,61 @@ it.each([
   ["with a number that makes no sense", { TIMBERLINE_BACKUPS_KEEP: "none" }, "a whole number from 1 to 900"],
 ])("%s it fails, and says why", async (_, vars, reason) => {
   await expect(fire(night, vars as Partial<Env>)).rejects.toThrow(reason);
+});
+
+const get = (path: string) => exports.default.fetch(`http://timberline.localhost/${path}`);
+
+async function backupVerdicts() {
+  const { verdicts } = await (await get("v1/cluster")).json<ClusterStatus>();
+  return verdicts.filter(({ kind }) => kind.startsWith("backup"));
+}
+
+it("the status, the metrics and the monitor report a failure, until a backup succeeds", async () => {
+  await expect(fire(night, { TIMBERLINE_BACKUPS_KEEP: "none" })).rejects.toThrow();
+  expect(await backupVerdicts()).toMatchObject([{ text: expect.stringMatching(/failed.*a whole number/) }]);
+  expect(await (await get("metrics")).text()).toMatch(/timberline_verdict.*"backup-failed".*must_act="true"/);
+  expect((await get("alertz")).status).toBe(503);
+  await fire(night);
+  expect(await backupVerdicts()).toEqual([]);
+});
+
+const stateAfter = async (cluster: string, days: number) =>
+  (await backupStatus(bucket, cluster, Date.now() + days * dayMs)).state;
+
+it("a backup is overdue if its trigger stops, or never fires", async () => {
+  await recordingRun(bucket, "stops", nightly, async () => {});
+  expect([await stateAfter("stops", 1), await stateAfter("stops", 1.02)]).toEqual(["ok", "overdue"]);
+  expect([await stateAfter("never", 0), await stateAfter("never", 7.02)]).toEqual(["ok", "overdue"]);
+});
+
+it("a run that never ends has failed, and a new run hides no failure", async () => {
+  const failing = recordingRun(bucket, "killed", nightly, async () => {
+    throw [await stateAfter("killed", 0), await stateAfter("killed", 0.02)];
+  });
+  await expect(failing).rejects.toEqual(["ok", "failed"]);
+  await recordingRun(bucket, "killed", nightly, async () =>
+    expect(await stateAfter("killed", 0)).toBe("failed"),
+  );
+});
+
+it("a record that is out of reach stops neither the backup nor the status", async () => {
+  const fail = () => Promise.reject(new Error("R2 is down"));
+  const down = { get: fail, put: fail } as unknown as R2Bucket;
+  const run = vi.fn(async () => {});
+  await recordingRun(down, "main", nightly, run);
+  expect(run).toHaveBeenCalledOnce();
+  expect(await backupStatus(down, "main", 0)).toMatchObject({ state: "unknown" });
+});
+
+it.each([
+  ["17 * * * *", 1 / 24],
+  ["0 3,4 * * *", 23 / 24],
+  ["0 3 * * sun", 7],
+  ["0 3 1 * *", 31],
+  ["0 3 * * 6L", 35],
+  ["0 3 31 * *", 61],
+  ["0 3 1 jan *", 366],
+])("the schedule %s may pause for %d days", (cron, days) => {
+  expect(longestGapMs(cron)).toBeGreaterThanOrEqual(days * dayMs);
+  expect(longestGapMs(cron)).toBeLessThan(2 * days * dayMs);
 });

@@ -3,7 +3,7 @@ import { Timberline } from "../../../src/client/timberline.ts";
 import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
 import { type ClusterOptions, withCluster } from "../../../src/tools/local/cluster.ts";
 import { Distance } from "../../../src/tools/local/requests.ts";
-import { shardsIn } from "../../../src/wording/health.ts";
+import { shardsIn } from "../../../src/wording/members.ts";
 import { withDirectory } from "../directory.ts";
 import { storageDirectory } from "../machine.ts";
 

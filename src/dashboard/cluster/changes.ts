@@ -1,20 +1,5 @@
 /** Derives the events in the cluster view by comparing successive statuses. */
 import type { ClusterMember, ClusterStatus } from "../../client/cluster-status.ts";
-import type { Polled } from "../hooks.ts";
-
-const MINUTE_MS = 60_000;
-
-/**
- * Updates the timestamps of the last minute's elections. Several elections between two polls count as one.
- */
-export function withElections(
-  times: readonly number[],
-  before: Polled<{ readonly term: number }>,
-  now: Polled<{ readonly term: number }>,
-): readonly number[] {
-  const recent = times.filter((at) => at > now.at - MINUTE_MS);
-  return now.value.term > before.value.term ? [...recent, now.at] : recent;
-}
 
 /** What has happened to a cluster between two polls, in sentences. */
 export function changesBetween(before: ClusterStatus, after: ClusterStatus): readonly string[] {

@@ -52,7 +52,7 @@ export function ClusterView() {
       {whole?.shards && (
         <>
           <h2>{whole.shards.length} shards</h2>
-          <Table columns={shardColumns} rows={whole.shards} by="id" />
+          <Table columns={shardColumns(whole)} rows={whole.shards} by="id" />
           <div class="row">
             <h2 class="grow">The nodes of shard {shard}</h2>
             <ShardChoice />
@@ -93,18 +93,18 @@ function useShardStatus(): Partial<QueryState<ClusterStatus | undefined>> {
   return { value: value?.shard === shard ? value : undefined, error };
 }
 
-const shardColumns: readonly Column<ShardSummary>[] = [
+const shardColumns = (status: ClusterStatus): readonly Column<ShardSummary>[] => [
   { title: "Shard", isHeader: true, cell: ({ id }) => id },
-  { title: "Leader", cell: (shard) => shardFacts(shard).leader },
+  { title: "Leader", cell: (shard) => shardFacts(shard, status).leader },
   {
     title: "State",
     cell(shard) {
-      const { level, state } = shardFacts(shard);
+      const { level, state } = shardFacts(shard, status);
       return <span class={tones[level]}>{state}</span>;
     },
   },
-  { title: "Nodes down", cell: (shard) => shardFacts(shard).silent || "none" },
-  { title: "Storage", class: "number", cell: (shard) => shardFacts(shard).storage },
+  { title: "Nodes down", cell: (shard) => shardFacts(shard, status).silent || "none" },
+  { title: "Storage", class: "number", cell: (shard) => shardFacts(shard, status).storage },
 ];
 
 function withChanges(

@@ -1,7 +1,7 @@
 import type { MembersChange } from "../../client/cluster.ts";
 import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
 import { regionsWithin } from "../../protocol/platform/regions.ts";
-import { toleranceText } from "../../wording/health.ts";
+import { toleranceText } from "../../wording/members.ts";
 import { elsewhere, regionNames } from "../../wording/settings.ts";
 import { count } from "../../wording/text.ts";
 import { useClusterState } from "../cluster-state.tsx";

@@ -1,7 +1,8 @@
 import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
-import { storageShare } from "../../wording/health.ts";
+import { ailmentOf, storageShare } from "../../wording/members.ts";
 import { regionNames } from "../../wording/settings.ts";
 import { percent, size } from "../../wording/text.ts";
+import { tones } from "../cluster-state.tsx";
 import type { Polled } from "../hooks.ts";
 import { type Column, Table } from "../widgets.tsx";
 import { MemberActions } from "./member-actions.tsx";
@@ -65,14 +66,12 @@ export function roundTripOf({ state, roundTripMs }: ClusterMember): string | und
 
 /** Describes a node's state. If it has several problems, the worst one is shown. */
 export function stateOf(member: ClusterMember): MemberState {
-  const { state, suffrage, asleep, corruptEntries = 0 } = member;
-  if (state === "unreachable") return { level: "bad", text: "does not answer" };
-  if (state === "absent") return { level: "bad", text: "has no storage" };
-  if (state === "damaged") return { level: "bad", text: "is damaged" };
-  if (state === "prepared") return { level: "warning", text: "is waiting for its peers" };
+  const { suffrage, asleep, receivedDamage } = member;
+  const ailment = ailmentOf(member);
+  if (ailment !== null) return { level: tones[ailment.level], text: ailment.text };
   if (suffrage === "learner") return { level: "warning", text: "is catching up" };
   if (suffrage === "outgoing") return { level: "warning", text: "is leaving" };
-  if (corruptEntries > 0) return { level: "warning", text: "had damaged entries" };
+  if (receivedDamage) return { level: "warning", text: "had damaged entries" };
   return { level: "well", text: asleep === true ? "asleep" : "awake" };
 }
 

@@ -1,5 +1,5 @@
 import type { ClusterStatus } from "../../client/cluster-status.ts";
-import { shardsIn } from "../../wording/health.ts";
+import { shardsIn } from "../../wording/members.ts";
 import { progressIn, SPLIT_EXPLANATION } from "../../wording/splits.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { useSession } from "../session.ts";

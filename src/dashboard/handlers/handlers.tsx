@@ -1,7 +1,8 @@
 import type { Handler } from "../../client/handler.ts";
 import type { HandlerLog } from "../../client/handler-status.ts";
-import { errorSummary, worstFirst } from "../../wording/handlers.ts";
+import { errorSummary } from "../../wording/handlers.ts";
 import { span } from "../../wording/text.ts";
+import { worstFirst } from "../../wording/verdicts/handlers.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { useQuery } from "../hooks.ts";
 import { statusPollMs } from "../intervals.ts";

@@ -1,6 +1,7 @@
 import type { Declaration } from "../../core/handlers/invocation.ts";
 import { PermitPool } from "../../isolate/rate-limiter.ts";
 import { Hold } from "./outputs/hold.ts";
+import { OverdueTimers, type PostponedTimers } from "./outputs/overdue-timers.ts";
 import { Relay } from "./outputs/relay.ts";
 import { Timers } from "./outputs/timers.ts";
 import { Calls } from "./requests/calls.ts";
@@ -16,6 +17,7 @@ import { Scheduler } from "./turns/scheduler.ts";
 /** What a leader stores with its sleep state, so that it can resume after the object is evicted. */
 export interface TermHints {
   readonly store: StoreHints;
+  readonly postponed: PostponedTimers;
   /** `wasCalling` says that a long call was in flight. If the object has restarted, its result is lost. */
   readonly declared: readonly (Pick<Declaration, "name" | "pattern" | "hasState"> & {
     wasCalling: boolean;
@@ -52,6 +54,7 @@ export class HandlerTerm implements TermContext {
   workedAt = 0;
   readonly #hints: TermHints["declared"];
   readonly #timers: Timers;
+  readonly #overdue: OverdueTimers;
   readonly #schedulers = new Map<string, Scheduler>();
   /** The declarations that the schedulers are using. */
   #declared: readonly Declaration[];
@@ -62,11 +65,12 @@ export class HandlerTerm implements TermContext {
     this.deps = deps;
     this.store = new HandlerStore(deps, hints?.store);
     this.hold = new Hold(this.store);
-    this.reporter = new Reporter(this.store);
+    this.#overdue = new OverdueTimers(this.store, hints?.postponed);
+    this.reporter = new Reporter(this.store, this.#overdue);
     this.erasures = new Erasures(this.store, this.hold);
     this.cleanup = new Cleanup(this.store);
     this.calls = new Calls(this.store);
-    this.#timers = new Timers(this);
+    this.#timers = new Timers(this, this.#overdue);
     this.subrequestsLeft = deps.options.pool.subrequestsMax;
     this.sleptAt = sleepState?.index ?? 0;
     this.#hints = hints?.declared ?? [];
@@ -179,6 +183,6 @@ export class HandlerTerm implements TermContext {
     const declared = this.#running.map(({ handler: { name, pattern, hasState }, isCalling: wasCalling }) => {
       return { name, pattern, hasState, wasCalling };
     });
-    return { store: this.store.sleep(this.#timers.hint), declared };
+    return { store: this.store.sleep(this.#timers.hint), postponed: this.#overdue.hints, declared };
   }
 }

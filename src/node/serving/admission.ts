@@ -34,7 +34,10 @@ export function admit(
   }
   const request = withConsistency(asked, raft.state);
   const reply = replyTo(deps, request, answer);
-  const measured = deps.counters.arrived(request, reply);
+  const measured = deps.counters.arrived(request, (given) => {
+    if (!measured.isForwarded) host.history.answered(request, given, host.now());
+    reply(given);
+  });
   if (isSheddable(request)) deps.roundTrips.arrived();
   const refusal = refusalOf(deps, request);
   if (refusal !== null) {

@@ -216,6 +216,7 @@ export interface ShardHandlerStatus {
   readonly openLetters: number;
   /** The timers that have not fired yet. */
   readonly timers: number;
+  readonly overdueTimer: OverdueTimerStatus | null;
   readonly lastFailedCall: FailedCallStatus | null;
   /** Unhandled records in all logs. */
   readonly lag: number;
@@ -227,6 +228,13 @@ export interface ShardHandlerStatus {
   readonly logs: readonly HandlerLogStatus[];
   /** False if more logs may have work than were counted. */
   readonly isComplete: boolean;
+}
+
+/** A timer that `log` has set, and that should have been appended to `target` a while ago. */
+export interface OverdueTimerStatus {
+  readonly log: string;
+  readonly target: string;
+  readonly lateMs: number;
 }
 
 /** A log whose retention waits for a handler. */

@@ -5,7 +5,7 @@ import type { ShardHandlerStatus } from "./handlers.ts";
 
 /**
  * What a node reports about itself. The fields that users see are explained once, where they get their public
- * names: in `memberFacts` (worker/api/cluster/status.ts) and `nodeMetrics`
+ * names: in `memberFacts` (worker/api/cluster/member-status.ts) and `nodeMetrics`
  * (worker/api/service/member-metrics.ts). The comments here only add what is missing there.
  */
 export interface Status {
@@ -63,6 +63,8 @@ export interface Status {
   readonly handlers?: readonly ShardHandlerStatus[];
   /** Only a node that runs in a Durable Object has measures. */
   readonly measures?: Measures;
+  /** Only `Node.report` includes it. */
+  readonly recent?: RecentStatus;
 }
 
 /** Why a leader holds writes back. */
@@ -115,6 +117,7 @@ export interface PeerStatus {
   readonly caughtUp: boolean;
   readonly lag: number;
   readonly silentMs: number | null;
+  readonly isCutOff: boolean;
   readonly mode: "probe" | "replicate" | "snapshot" | null;
   readonly appendShare: number;
   readonly sickness?: Sickness | undefined;
@@ -132,6 +135,40 @@ export interface LeadershipTransfer {
   /** When the transfer began, in ms since the epoch on the old leader's clock. */
   readonly at: number;
 }
+
+/** What has gone wrong at a node lately: see `node/history.ts`. */
+export interface RecentStatus {
+  readonly crashes: { readonly count: number; readonly errors: number; readonly lastError: string | null };
+  readonly elections: number;
+  readonly receivedDamage: boolean;
+  readonly refusals: readonly {
+    readonly reason: RefusalReason;
+    readonly log: string;
+    readonly forMs: number;
+  }[];
+}
+
+/** The failures and refusals that can meet a valid write at the right node. */
+export const refusalReasons = [
+  "overloaded",
+  "busy",
+  "timeout",
+  "outcome-unknown",
+  "too-many-requests",
+  "too-many-calls",
+  "appends-limit",
+  "bytes-limit",
+  "logs-limit",
+  "storage-full",
+  "waits-for-copy",
+  "waits-for-checkpoint",
+  "upgrade-in-progress",
+  "handler-behind",
+  "handler-blocked",
+  "log-incomplete",
+] as const;
+
+export type RefusalReason = (typeof refusalReasons)[number];
 
 /** The work in progress in a node. */
 export interface LoadStatus {

@@ -147,6 +147,8 @@ async function untilReady(url: string, { signal, vars = {}, onLate }: Partial<Lo
     const stopped = signal === undefined ? deadline : AbortSignal.any([deadline, signal]);
     const { status, text } = await attempt(new URL(`${url}/readyz`), {}, stopped);
     if (status === 200 && text.includes('"ready"')) return;
+    // A full cluster must still start, or nobody could delete its logs.
+    if (text.includes("takes no appends")) return;
     // A 200 without "ready" is the fallback page of a single-page application.
     if (status === 404 || status === 200)
       throw new Error(`The Worker has no API at ${url}. Pass the path at which it mounts timberline().`);

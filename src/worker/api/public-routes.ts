@@ -5,7 +5,8 @@ import { type LazyApp, routesIn } from "../http/lazy-app.ts";
 const modules = [
   routesIn(() => import("./service/root.ts"), "health", { root: "get /" }),
   routesIn(() => import("./service/root.ts"), "dashboard", { dashboardFile: "get /dashboard/{file}" }),
-  routesIn(() => import("./service/about.ts"), "health", { healthz: "get /healthz", readyz: "get /readyz" }),
+  routesIn(() => import("./service/about.ts"), "health", { healthz: "get /healthz" }),
+  routesIn(() => import("./service/probes.ts"), "health", { readyz: "get /readyz", alertz: "get /alertz" }),
   routesIn(() => import("./service/about.ts"), "problems", {
     listProblems: "get /problems",
     describeProblem: "get /problems/{name}",

@@ -78,6 +78,10 @@ test("leaders that crash one after the other are no good health", async () => {
     },
     { timeout: 50_000, interval: 1_000 },
   );
+  await expectInSight(page);
+  // The nodes would go on warning the next tests.
+  await local.stop();
+  await local.start();
 });
 
 test("another node is made the leader", async () => {

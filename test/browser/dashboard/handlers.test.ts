@@ -101,7 +101,7 @@ test("a failing handler is listed first, the warning links to it, and a chart fo
   await expect.poll(() => page.locator("article h2 a").allTextContents()).toEqual(["invoicing", "audit"]);
   const banner = page.locator(".banner");
   expect(await banner.innerText()).toBe(
-    "The handler invoicing is failing in 1 log, and keeps trying. What to do",
+    "The cluster is up, but the handler invoicing is failing in 1 log, and keeps trying. What to do",
   );
   await banner.getByRole("link", { name: "invoicing" }).click();
   const chart = page.getByRole("figure");

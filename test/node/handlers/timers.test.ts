@@ -259,3 +259,21 @@ describe("firing early", () => {
     expect([app.seqs, app.status()?.timers]).toEqual([[0, 1], 1]);
   });
 });
+
+it("reports an overdue timer behind punctual ones, even after an eviction, until it fires", async () => {
+  const app = await twoShards();
+  for (const id of [1, 2, 3]) app.down.add(`main~8/${id}`);
+  app.append(source, [far, 1_000]);
+  await app.pass(15_000);
+  expect(app.status()?.overdueTimer).toBeNull();
+  // By now, the attempts are minutes apart.
+  await app.pass(30 * minuteMs);
+  app.append(source, ...range(0, 10).map((nth) => [near, 20_000 + nth]));
+  await app.pass(5_000);
+  await app.untilAsleep();
+  app.restart();
+  expect(app.status()).toMatchObject({ timers: 11, overdueTimer: { log: source, target: far } });
+  app.down.clear();
+  await app.pass(10 * minuteMs);
+  expect(app.status()).toMatchObject({ timers: 0, overdueTimer: null });
+});

@@ -5,6 +5,7 @@ import { createApi } from "../../../src/routing/context.ts";
 import { isolate } from "../../../src/routing/isolate.ts";
 import type { Nodes } from "../../../src/routing/world.ts";
 import { createApp } from "../../../src/worker/api/app.ts";
+import { routesIn } from "../../../src/worker/http/lazy-app.ts";
 import { require } from "../checks/finding.ts";
 import { nodesOf } from "../splits/isolate.ts";
 import type { SplitWorld } from "../splits/world.ts";
@@ -12,8 +13,18 @@ import type { ClusterNetwork } from "./network.ts";
 import { varsOf } from "./plan.ts";
 import { SimulatedSocket, socketIn } from "./socket.ts";
 
+const addProbes = routesIn(() => import("../../../src/worker/api/service/probes.ts"), "health", {
+  readyz: "get /readyz",
+  alertz: "get /alertz",
+});
+
 /** The production Worker in one region, and the way to it from the clients there. */
 export class Edge {
+  /**
+   * Whether the status is a real call. Otherwise the Worker sees that of a node's last step. A call restores
+   * a lost alarm, which could hide a fault from the checks of liveness.
+   */
+  callsForStatus = false;
   readonly #world: SplitWorld;
   #network: ClusterNetwork;
   readonly #region: Region;
@@ -32,6 +43,7 @@ export class Edge {
     this.#world = world;
     this.#network = network;
     this.#region = region;
+    addProbes(this.#app, this.#api);
     this.#nodes = this.#connect();
   }
 
@@ -67,10 +79,12 @@ export class Edge {
   #connect(): Nodes {
     const network = this.#network;
     const clocks = new Clocks();
+    const nodes = nodesOf(this.#world, network);
     const watched = <T>(call: Promise<T>, timeoutMs: number, slow?: SlowCall): Promise<T> =>
       call.finally(slow && reportingSlow(slow)(timeoutMs, () => {}));
     return {
-      ...nodesOf(this.#world, network),
+      ...nodes,
+      status: (to) => (this.callsForStatus ? network.status(to) : nodes.status(to)),
       ask: (to, request, terms) =>
         watched(
           network.ask(null, clocks, to, request, { ...terms, region: this.#region }),

@@ -14,7 +14,7 @@ import { noHandlers } from "../../node/no-handlers.ts";
 import type { Machine, Terms } from "../splits/machine.ts";
 import { Network } from "../splits/network.ts";
 import type { SplitWorld } from "../splits/world.ts";
-import { sickWayMs } from "../world/sickness.ts";
+import { sickCall, sickWayMs } from "../world/sickness.ts";
 import { scopedCall } from "./request-scope.ts";
 import type { Frame } from "./socket.ts";
 import { SocketHost } from "./socket-host.ts";
@@ -82,6 +82,26 @@ export class ClusterNetwork extends Network {
       if (reply === null) throw new TransportError("no answer");
       return { ...reply, answer: answerTo(request, reply.answer) };
     });
+  }
+
+  /** A Worker's call for the status of a node. It hangs while that is down. Throws `TransportError`. */
+  async status({ shard, id }: NodeAddress): Promise<Status | null> {
+    const machine = this.machine(shard, id);
+    const answer = await this.#world.promise<Status | null | "lost">((resolve) => {
+      const { there, back } = sickCall(this.#world, null, machine, () => resolve("lost"));
+      const serve = (node: Node): void => {
+        node.keepAlarm();
+        const report = node.report();
+        const status = report && {
+          ...report,
+          measures: { ...node.measures, storageBytes: machine.storage.size() },
+        };
+        machine.leave(() => back(() => this.travel(machine, null, () => resolve(status))));
+      };
+      there(() => this.travel(null, machine, () => machine.step(serve)));
+    });
+    if (answer === "lost") throw new TransportError("no answer");
+    return answer;
   }
 
   /** Opens a WebSocket from a Worker to a node. Throws `TransportError`. */

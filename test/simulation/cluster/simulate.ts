@@ -24,6 +24,7 @@ import { simulateLoad } from "./load/simulate.ts";
 import { ClusterNetwork } from "./network.ts";
 import { drawClusterPlan, hasHandlers, hasOpenLoad, regions, streamOf } from "./plan.ts";
 import { isPageOf, readers } from "./readers.ts";
+import { checkVerdicts, drillOf } from "./verdicts/drill.ts";
 import { writers } from "./writers.ts";
 
 /** How long the end of a run may take. */
@@ -44,7 +45,13 @@ export async function simulateCluster(seed: number, events: number, readable = f
   const pipeline = hasHandlers(seed)
     ? new Pipeline(world, network, drawChain(world, network.oracle, "*"))
     : null;
-  const run = () => play(world, network, edges, pipeline, events);
+  const run = async (): Promise<void> => {
+    await play(world, network, edges, pipeline, events);
+    await runToEnd(
+      world,
+      checkVerdicts({ world, network }, world.random.pick(edges), drillOf("cluster", seed)),
+    );
+  };
   const restoreGlobals = simulateGlobals(world);
   return judged(seed, world, network, run).finally(restoreGlobals);
 }

@@ -10,8 +10,10 @@ import { loadMutants } from "./load-mutants.ts";
 import { mutants } from "./mutant-list.ts";
 import { splitMutants } from "./split-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
+import { verdictMutants } from "./verdict-mutants.ts";
 
 const lists = [
+  verdictMutants,
   mutants,
   splitMutants,
   clusterMutants,

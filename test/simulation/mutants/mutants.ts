@@ -11,6 +11,8 @@ import { fileURLToPath, URL } from "node:url";
 import { parseCommandLine, runProgram } from "../../../scripts/options.ts";
 import { drawHandlerPlan } from "../cluster/handlers/plan.ts";
 import { hasHandlers, hasOpenLoad } from "../cluster/plan.ts";
+import { drillOf } from "../cluster/verdicts/drill.ts";
+import { handlerFaults } from "../cluster/verdicts/handler-faults.ts";
 import { type Simulation, simulations } from "../replay-command.ts";
 import { search } from "../search.ts";
 import type { RunReport } from "../summary.ts";
@@ -25,6 +27,7 @@ import { mutants } from "./mutant-list.ts";
 import { MutatedCopy } from "./mutated-copy.ts";
 import { type SplitMutant, splitMutants } from "./split-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
+import { type VerdictMutant, verdictMutants } from "./verdict-mutants.ts";
 
 const seedsMax = 5_000;
 
@@ -43,8 +46,11 @@ const wholePathMutants = [...clusterMutants, ...loadMutants];
 const allHandlerMutants = [...handlerMutants, ...bankMutants];
 
 const hasSplits = (mutant: Mutant): mutant is SplitMutant => "seed" in mutant;
+const hasDrill = (mutant: Mutant): mutant is VerdictMutant => "drill" in mutant;
+const drillSimulationOf = ({ drill }: VerdictMutant) => (drill in handlerFaults ? "handlers" : "cluster");
 
 function simulationOf(mutant: Mutant): Simulation {
+  if (hasDrill(mutant)) return drillSimulationOf(mutant);
   if (copyMutants.includes(mutant)) return "copy";
   if (allHandlerMutants.includes(mutant)) return "handlers";
   if (wholePathMutants.includes(mutant)) return "cluster";
@@ -58,7 +64,7 @@ function simulationOf(mutant: Mutant): Simulation {
 async function searchIn(directory: string, mutant: Mutant, seeds: Iterable<number>) {
   const runs: RunReport[] = [];
   // The remembered seed of a fault of splits usually finds it, so a second thread would only waste time.
-  const jobs = hasSplits(mutant) ? 1 : availableParallelism();
+  const jobs = hasSplits(mutant) || hasDrill(mutant) ? 1 : availableParallelism();
   const simulation = simulationOf(mutant);
   const { events } = simulations[simulation];
   const program = join(directory, "test/simulation", simulations[simulation].program);
@@ -76,7 +82,9 @@ function mutantsOf(seed: number): readonly Mutant[] {
 function* seedsFor(mutant: HandlerMutant): Generator<number> {
   const { suits = () => true, needs } = mutant;
   const isOfItsKind = (seed: number): boolean =>
-    !wholePathMutants.includes(mutant) || mutantsOf(seed).includes(mutant);
+    hasDrill(mutant)
+      ? drillOf(drillSimulationOf(mutant), seed) === mutant.drill
+      : !wholePathMutants.includes(mutant) || mutantsOf(seed).includes(mutant);
   for (let seed = hasSplits(mutant) ? mutant.seed : 1; ; seed++)
     if (isOfItsKind(seed) && suits(drawPlan(seed)) && (needs?.(drawHandlerPlan(seed)) ?? true)) yield seed;
 }
@@ -134,7 +142,14 @@ function failsTests(mutant: TestedMutant): boolean {
 await runProgram(USAGE, async () => {
   const { only = "" } = parseCommandLine({ options: { only: { type: "string" } } }).values;
   const isChosen = ({ name }: Mutant): boolean => new RegExp(only).test(name);
-  const simulated = [...mutants, ...splitMutants, ...wholePathMutants, ...allHandlerMutants, ...copyMutants];
+  const simulated = [
+    ...mutants,
+    ...splitMutants,
+    ...wholePathMutants,
+    ...allHandlerMutants,
+    ...copyMutants,
+    ...verdictMutants,
+  ];
   const [chosen, tested] = [simulated.filter(isChosen), testedMutants.filter(isChosen)];
   const copy = new MutatedCopy();
   // Each fault needs a new thread, which would otherwise spend seconds on compiling the same modules.

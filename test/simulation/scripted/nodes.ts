@@ -119,9 +119,7 @@ export class ScriptedNodes implements Nodes {
   async status(to: NodeAddress): Promise<Status | null> {
     const node = this.#reach(to);
     if (this.hanging.has(nameOf(to))) return new Promise(() => {});
-    const status = node.status();
-    const handlers = status && node.handlers;
-    return status && handlers ? { ...status, handlers } : status;
+    return node.report();
   }
 
   async prepare(to: NodeAddress, identity: Identity): Promise<boolean> {

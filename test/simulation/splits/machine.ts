@@ -74,7 +74,7 @@ export class Machine extends BaseMachine<Disk> {
       new Disk({
         options: world.plan.options.store,
         memory: world.plan.memory,
-        drawFault: () => (world.plan.decay === null ? "none" : faults.draw()),
+        drawFault: () => (world.plan.decay === null && !world.healed ? "none" : faults.draw()),
       });
     super(`${shard}/${id}`, world, wire.bucket, createDisk);
     this.shard = shard;
@@ -252,6 +252,7 @@ export class Machine extends BaseMachine<Disk> {
           this.status = node.status();
         });
         if (node.noteDamage(error)) this.#world.coverage.count("reached: a node found damage");
+        this.history.crashed(error, this.now());
         return [node, true];
       }
       throw this.findingFor(error);

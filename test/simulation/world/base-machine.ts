@@ -7,6 +7,7 @@ import type { Identity } from "../../../src/core/raft/configuration.ts";
 import { describeEvent, type RaftTrace } from "../../../src/core/raft/trace.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
 import { Alarm as NodeAlarm } from "../../../src/node/alarm.ts";
+import { NodeHistory } from "../../../src/node/history.ts";
 import type { Host, ObjectStore } from "../../../src/node/host.ts";
 import { Node } from "../../../src/node/node.ts";
 import type { Storage } from "../../../src/node/storage/storage.ts";
@@ -33,6 +34,8 @@ export type Input = (node: Node) => void;
  */
 export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements Host {
   handlers = noHandlers;
+  /** It belongs to the isolate, so a deployment replaces it. */
+  history = new NodeHistory();
   ballast: Host["ballast"] = null;
   /** Null if work takes no time. */
   thread: Thread | null = null;
@@ -123,7 +126,8 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     this.#restarts = false;
     // What was sent before a failed write still leaves. Only then does the platform end the object.
     this.gate.open();
-    if (outcome === "failed") this.crash(this.random() * this.#world.plan.nemesis.downMsMax);
+    const downMsMax = this.#world.healed ? 0 : this.#world.plan.nemesis.downMsMax;
+    if (outcome === "failed") this.crash(this.random() * downMsMax);
   }
 
   /** Holds an effect until the writes before it are on disk. An old instance has no writes to wait for. */

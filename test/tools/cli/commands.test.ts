@@ -4,7 +4,9 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { camelCased } from "../../../src/client/errors.ts";
 import { Timberline } from "../../../src/client/timberline.ts";
+import { verdictsOf } from "../../../src/wording/verdicts/verdicts.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { Program } from "./program.ts";
 
@@ -192,7 +194,8 @@ describe("with a lost majority", () => {
   let answer: object = noMajority;
   const server = createServer(async (request, response) => {
     requests.push(`${request.method} ${request.url}`);
-    response.end(JSON.stringify(request.url === "/healthz" ? running : answer));
+    const status = { ...answer, verdicts: verdictsOf(camelCased(answer)) };
+    response.end(JSON.stringify(request.url === "/healthz" ? running : status));
   });
   const url = () => `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   beforeAll(() => once(server.listen(0, "127.0.0.1"), "listening"));

@@ -1,6 +1,7 @@
 /** The Durable Objects of a `BilledShard`, which count what Cloudflare would bill. */
 import { byTimer } from "../../../src/isolate/time.ts";
 import { Alarm } from "../../../src/node/alarm.ts";
+import { NodeHistory } from "../../../src/node/history.ts";
 import type { HandlerHost, Host } from "../../../src/node/host.ts";
 import { Node } from "../../../src/node/node.ts";
 import { Storage } from "../../../src/node/storage/storage.ts";
@@ -95,6 +96,7 @@ export class BilledMachine {
       storage: new Storage(this.database, new StoreMemory(), options.store),
       // A ballast follows the size of its node's own database. It is only rewritten when that doubles.
       ballast: null,
+      history: new NodeHistory(),
       archive: null,
       trace: null,
       handlers: this.#newHandlerHost(),

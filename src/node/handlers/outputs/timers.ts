@@ -21,6 +21,7 @@ import { changeLetters } from "../stored/letters.ts";
 import type { TermContext } from "../term-context.ts";
 import { FairQueue } from "../turns/fair-queue.ts";
 import { type DueTimer, DueTimers, START } from "./due-timers.ts";
+import type { OverdueTimers } from "./overdue-timers.ts";
 import { appendHere, rangeOf } from "./relay.ts";
 
 /** The most timers and bytes in one transaction. */
@@ -67,6 +68,7 @@ interface Firing extends DueTimer {
 export class Timers {
   readonly #term: TermContext;
   readonly #due: DueTimers;
+  readonly #overdue: OverdueTimers;
   readonly #pacer: Pacer;
   /** The timers that wait for the relay, by range, and those that another shard has answered. */
   readonly #unsent = new Map<number, FairQueue<DueTimer>>();
@@ -80,7 +82,8 @@ export class Timers {
   #hasMore = false;
   #quotasVersion: number;
 
-  constructor(term: TermContext) {
+  constructor(term: TermContext, overdue: OverdueTimers) {
+    this.#overdue = overdue;
     this.#term = term;
     this.#pacer = new Pacer(term);
     this.#due = new DueTimers(term.store);
@@ -225,6 +228,7 @@ export class Timers {
   #finish(cursors: Cursors, timer: Timer, verdict: Verdict): void {
     const { log, output } = timer;
     if (verdict.kind === "delayed") {
+      this.#overdue.postponed(timer);
       rescheduleTimer(cursors, timer, this.#nextAttemptAt(timer));
       return;
     }

@@ -14,6 +14,7 @@ import type {
   ShardHandlerStatus,
 } from "../../../protocol/transport/handlers.ts";
 import { countsOf } from "../cursors/loaded-cursor.ts";
+import type { OverdueTimers } from "../outputs/overdue-timers.ts";
 import { readLastFailedCall } from "../stored/app-state.ts";
 import type { HandlerStore } from "../stored/store.ts";
 import type { Scheduler } from "../turns/scheduler.ts";
@@ -37,10 +38,12 @@ const noWork = { lag: 0, waitingSince: null, failingLogs: 0, stoppedLogs: 0, log
 
 export class Reporter {
   readonly #store: HandlerStore;
+  readonly #overdue: OverdueTimers;
   #last: { readonly at: number; readonly report: ShardHandlerStatus[] } | null = null;
 
-  constructor(store: HandlerStore) {
+  constructor(store: HandlerStore, overdue: OverdueTimers) {
     this.#store = store;
+    this.#overdue = overdue;
   }
 
   report(schedulers: readonly Scheduler[]): readonly ShardHandlerStatus[] {
@@ -69,6 +72,7 @@ export class Reporter {
         heldBack,
         openLetters,
         timers,
+        overdueTimer: timers === 0 ? null : this.#overdue.of(name),
         lastFailedCall,
         ...work,
       };

@@ -13,7 +13,8 @@ import {
   type Section,
   type WholeShard,
 } from "../../../core/backup/sections.ts";
-import { healthOf, lacksMajority } from "../../../wording/health.ts";
+import { healthOf } from "../../../wording/health.ts";
+import { lacksMajority } from "../../../wording/members.ts";
 import { size } from "../../../wording/text.ts";
 import { takeFileLock } from "../../local/data-lock.ts";
 import { type ClusterAddress, connect, tryStatus } from "../connect.ts";

@@ -12,7 +12,8 @@ import type {
   ShardSummary,
 } from "../../../client/cluster-status.ts";
 import { assertInJurisdiction } from "../../../protocol/platform/placement.ts";
-import { healthOf, shardsIn, toleranceText } from "../../../wording/health.ts";
+import { healthOf } from "../../../wording/health.ts";
+import { shardsIn, toleranceText } from "../../../wording/members.ts";
 import { placementWarning } from "../../../wording/settings.ts";
 import { formatList } from "../../../wording/text.ts";
 import {

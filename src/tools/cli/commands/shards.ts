@@ -2,7 +2,8 @@ import { setTimeout } from "node:timers/promises";
 import type { Cluster } from "../../../client/cluster.ts";
 import type { ShardSummary } from "../../../client/cluster-status.ts";
 import { firstSlotOf, SLOTS } from "../../../core/log/slot.ts";
-import { healthOf, shardsIn } from "../../../wording/health.ts";
+import { healthOf } from "../../../wording/health.ts";
+import { shardsIn } from "../../../wording/members.ts";
 import { progressIn, SPLIT_EXPLANATION } from "../../../wording/splits.ts";
 import { argument, command, commandSet, parseShardId } from "../command.ts";
 import { connect } from "../connect.ts";
@@ -15,7 +16,7 @@ const ls = command({
   about: "List the shards (the default command).",
   async run() {
     const status = await connect().timberline.cluster().status();
-    await printOutput(shardsIn(status), (shards) => withSplits(shardsText(shards), shards));
+    await printOutput(shardsIn(status), (shards) => withSplits(shardsText(status), shards));
   },
 });
 

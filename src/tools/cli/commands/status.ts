@@ -6,17 +6,20 @@ import { unreachable, workerLimitIn } from "../../../client/failure.ts";
 import {
   down,
   type Health,
-  hasOneNode,
   healthOf,
   replacementText,
-  type ShardWording,
   shardFacts,
+  warning,
+  warningsIn,
+  well,
+} from "../../../wording/health.ts";
+import {
+  ailmentOf,
+  hasOneNode,
+  type ShardWording,
   shardsIn,
   storageShare,
-  warning,
-  well,
-  worstIn,
-} from "../../../wording/health.ts";
+} from "../../../wording/members.ts";
 import {
   elsewhere,
   permissionsText,
@@ -63,9 +66,9 @@ export const withSplits = (text: string, shards: readonly ShardSummary[]): strin
   [text, ...progressIn(shards)].join("\n\n");
 
 /** A table of shards. */
-export function shardsText(shards: readonly ShardSummary[]): string {
-  const rows = shards.map((shard) => {
-    const { level, leader, state, storage, silent } = shardFacts(shard);
+export function shardsText(status: ClusterStatus): string {
+  const rows = shardsIn(status).map((shard) => {
+    const { level, leader, state, storage, silent } = shardFacts(shard, status);
     return [shard.id, leader, shard.term, styled(colours[level], state), storage, silent];
   });
   return table(["shard", "leader", "term", "state", "storage", "nodes down"], rows);
@@ -81,7 +84,7 @@ function statusText(status: ClusterStatus, rate: number | null): string {
   if (status.shards !== undefined)
     return (
       headline(`${status.shards.length} shards`) +
-      shardsText(status.shards) +
+      shardsText(status) +
       "\n\n`timberline status --shard ID` shows the nodes of a shard." +
       handlersText(status) +
       replacementsText(status)
@@ -126,9 +129,12 @@ function storageOf(member: ClusterMember): string {
   return share === null ? "" : percent(share);
 }
 
-function roleOf({ state, role, suffrage }: ClusterMember): string {
+function roleOf(member: ClusterMember): string {
+  const { state, role, suffrage } = member;
   if (state !== "started") return styled("red", state);
   const name = suffrage === "learner" ? suffrage : (role ?? state);
+  const ailment = ailmentOf(member);
+  if (ailment !== null) return styled(colours[ailment.level], `${name}, ${ailment.text}`);
   return name === "leader" ? styled("green", name) : name;
 }
 
@@ -173,8 +179,10 @@ async function* fileChecks(basePath: string, isAsked: boolean): AsyncGenerator<C
   }
 }
 
-const checkText = ({ what, level, text }: Check): string =>
-  `${styled(colours[level], labels[level].padEnd(5))}  ${what.padEnd(7)}  ${text}`;
+function checkText({ what, level, text }: Check): string {
+  const indented = text.replaceAll("\n", `\n${" ".repeat(16)}`);
+  return `${styled(colours[level], labels[level].padEnd(5))}  ${what.padEnd(7)}  ${indented}`;
+}
 
 /** One finding about a deployment, and what to do about it. */
 interface Check extends Health {
@@ -240,7 +248,7 @@ function clockCheck(aheadMs: number): Health {
 function* leaderClockCheck(status: ClusterStatus, now: number): Generator<Check> {
   const clockOf = ({ leader, members }: ShardSummary) => members.find(({ id }) => id === leader)?.clock;
   if (shardsIn(status).every((shard) => clockOf(shard) === undefined)) return;
-  const wrong = worstIn(status, (shard, subject) => wrongClock((clockOf(shard) ?? now) - now, subject));
+  const wrong = warningsIn(status, (shard, subject) => wrongClock((clockOf(shard) ?? now) - now, subject));
   yield { what: "leader", ...(wrong ?? well("The leader's clock agrees with this machine's.")) };
 }
 
@@ -290,7 +298,7 @@ function tokenText(token: string | undefined): string {
 function regionCheck(status: ClusterStatus): Health {
   const regions = new Set(shardsIn(status).flatMap(({ members }) => members.map(({ region }) => region)));
   const { jurisdiction, shards } = status;
-  const wrong = worstIn(status, (shard, subject) =>
+  const wrong = warningsIn(status, (shard, subject) =>
     jurisdiction === undefined || hasOneRegion(shard) ? wrongRegions(shard, subject) : null,
   );
   const spread = shards === undefined ? "one node in each" : "no shard has two nodes in one of them";

@@ -84,6 +84,14 @@ const heldBackOutput = z
   })
   .meta(z.named("HeldBack"));
 
+const overdueTimerOutput = z
+  .object({
+    log: z.string().describe("The log whose record set the timer."),
+    target: z.string().describe("The log that the timer appends to."),
+    late_ms: z.int().describe("How long ago it was due."),
+  })
+  .meta(z.named("OverdueTimer"));
+
 const summaryFields = {
   name: z.string().describe("The name in the handler's declaration."),
   pattern: z
@@ -108,6 +116,9 @@ const summaryFields = {
     .describe("The newest call that the handler gave up on, for a day. It has no dead letter."),
   dead_letters: z.int().min(0).describe("How many dead letters are open."),
   timers: z.int().min(0).describe("How many timers are waiting. They don't count as lag."),
+  overdue_timer: overdueTimerOutput
+    .or(z.null())
+    .describe("The oldest known timer that is at least 20 seconds late."),
   slow_log: slowLogOutput
     .or(z.null())
     .describe("The healthy log whose backlog will take longest, if that is at least ten seconds."),
@@ -133,6 +144,7 @@ const example = {
   last_failed_call: null,
   dead_letters: 0,
   timers: 0,
+  overdue_timer: null,
   slow_log: null,
   failing_logs: 0,
   stopped_logs: 0,
@@ -178,6 +190,7 @@ function statusOf(name: string, reports: readonly ShardReport[]): HandlerOutput 
   const isPaused = parts.length > 0 && parts.every((part) => part.isPaused);
   const [blockedBy = null] = parts.flatMap((part) => part.blockedBy ?? []);
   const [held] = parts.flatMap((part) => part.heldBack ?? []).sort(worstHeldFirst);
+  const [late] = parts.flatMap((part) => part.overdueTimer ?? []).sort((a, b) => b.lateMs - a.lateMs);
   const running = isPaused ? "paused" : (logs[0]?.status ?? "active");
   const progress = blockedBy === null ? running : "blocked";
   const reporting = leaders.filter((leader) => leader?.handlers !== undefined);
@@ -197,6 +210,7 @@ function statusOf(name: string, reports: readonly ShardReport[]): HandlerOutput 
     last_failed_call: newest(parts.flatMap((part) => part.lastFailedCall ?? [])),
     dead_letters: sum((part) => part.openLetters),
     timers: sum((part) => part.timers),
+    overdue_timer: late ? { log: late.log, target: late.target, late_ms: late.lateMs } : null,
     slow_log: isPaused ? null : slowestOf(parts.flatMap((part) => part.logs)),
     failing_logs: sum((part) => part.failingLogs),
     stopped_logs: sum((part) => part.stoppedLogs),

@@ -1,7 +1,7 @@
 // The metrics of a node, and the Prometheus text format in which all metrics are written.
 
 import type { Counts, Durations, Measures, TenantMeasures } from "../../../protocol/transport/status.ts";
-import { type MemberOutput, memberFacts } from "../cluster/status.ts";
+import { type MemberOutput, memberFacts } from "../cluster/member-status.ts";
 
 /** A node's state as a member, and what the node has counted. It has no measures if it does not answer. */
 type Measured = Measures & { readonly member: MemberOutput };

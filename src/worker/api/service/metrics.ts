@@ -10,12 +10,14 @@ import { ask, askShard, notOlderThan, type RequestContext } from "../../../routi
 import type { Shard } from "../../../routing/shard.ts";
 import { route } from "../../http/api-route.ts";
 import { type ShardReport, statusOfCluster } from "../cluster/cluster-status.ts";
+import { memberStates } from "../cluster/member-status.ts";
 import { growthOf } from "../cluster/splits.ts";
-import { assertBootstrapped, memberStates } from "../cluster/status.ts";
+import { assertBootstrapped, backupOf, publicStatus } from "../cluster/status.ts";
 import { fetchUsage, type TenantUsage } from "../cluster/tenants.ts";
 import { handlerMetrics } from "../handlers/metrics.ts";
 import { knownHandlers } from "../handlers/status.ts";
 import { EXPOSITION_TYPE, exposition, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
+import { verdictMetrics } from "./verdict-metrics.ts";
 
 /** The time limit for consumers and tenants once the members have answered, in ms. */
 const OTHERS_MS_MAX = 2_000;
@@ -65,7 +67,7 @@ export const metrics = route({
   async handle({ c, query, context }) {
     const ctx = await context();
     const { shard: cluster } = ctx;
-    const reports = await statusOfCluster(ctx);
+    const [reports, backup] = await Promise.all([statusOfCluster(ctx), backupOf(ctx)]);
     assertBootstrapped(reports);
     const nodes = nodesText(cluster, reports) + shardsText(cluster, reports);
     const othersMs = Math.min(OTHERS_MS_MAX, query.timeout_ms);
@@ -78,6 +80,7 @@ export const metrics = route({
     ]);
     const whole = { cluster: cluster.name };
     const others = [
+      exposition("timberline_", verdictMetrics, [publicStatus(ctx, reports, backup)], () => whole),
       exposition("timberline_handler_", handlerMetrics, knownHandlers(reports), ({ name }) => ({
         ...whole,
         handler: name,

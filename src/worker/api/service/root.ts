@@ -14,7 +14,8 @@ const links = {
   "/v1/cluster": "the status of the cluster",
   "/v1/logs": "its logs",
   "/metrics": "its metrics, for Prometheus",
-  "/readyz": "whether the cluster has a leader",
+  "/readyz": "whether the cluster takes appends",
+  "/alertz": "whether an operator must act, for an uptime monitor",
 };
 
 const rootOutput = z

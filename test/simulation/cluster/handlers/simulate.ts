@@ -13,6 +13,8 @@ import { simulateGlobals } from "../globals.ts";
 import { ClusterNetwork } from "../network.ts";
 import { regions } from "../plan.ts";
 import { runToEnd, startFaults } from "../simulate.ts";
+import { checkVerdicts, type DrillName, drillOf } from "../verdicts/drill.ts";
+import type { RunEnd } from "../verdicts/site.ts";
 import { Backup } from "./backups.ts";
 import { Bank } from "./bank.ts";
 import { BankCode } from "./bank-code.ts";
@@ -33,7 +35,9 @@ export async function simulateHandlers(seed: number, events: number, readable = 
   await edge.load();
   const run = new HandlerRun(world, plan, network, edge);
   const restoreGlobals = simulateGlobals(world);
-  return judged(seed, world, network, () => run.play(events)).finally(restoreGlobals);
+  return judged(seed, world, network, () => run.play(events, drillOf("handlers", seed))).finally(
+    restoreGlobals,
+  );
 }
 
 class HandlerRun {
@@ -51,6 +55,7 @@ class HandlerRun {
   /** The callers and operators. Each stops once the faults are over. */
   readonly #actors: Promise<unknown>[] = [];
   #backup: Backup | null = null;
+  #restored: RunEnd | null = null;
 
   constructor(world: SplitWorld, plan: HandlerPlan, network: ClusterNetwork, edge: Edge) {
     const stages = drawChain(world, network.oracle, patterns.all, plan.logs >= MANY_LOGS);
@@ -73,7 +78,7 @@ class HandlerRun {
     }
   }
 
-  async play(events: number): Promise<void> {
+  async play(events: number, drill: DrillName | null): Promise<void> {
     const world = this.#world;
     const { random, scheduler } = world;
     bootstrap(world, this.#network);
@@ -87,6 +92,9 @@ class HandlerRun {
     const lastEvent = changesBankCode(this.#plan.features) ? 2 * events : events;
     await world.runUntil(() => scheduler.events >= lastEvent);
     await runToEnd(world, this.#end());
+    const end = this.#restored ?? { world, network: this.#network, deployments: this.#pipeline.deployments };
+    await runToEnd(world, checkVerdicts(end, this.#edge, drill));
+    for (const { disk } of this.#restored?.network.machines ?? []) disk.recycle();
   }
 
   /** Waits until the shards know the handlers. Before that, they owe no letter and protect no state. */
@@ -191,6 +199,6 @@ class HandlerRun {
     await pipeline.settle(this.#client);
     await this.#bank.check();
     world.coverage.count("handlers: a backup was restored");
-    for (const { disk } of network.machines) disk.recycle();
+    this.#restored = { world, network, deployments: pipeline.deployments };
   }
 }

@@ -260,10 +260,33 @@ describe("the status of a cluster", () => {
     const awake = { corrupt_entries: 0, format: NEWEST_FORMAT, asleep: false, counters };
     const load = { requests: 1, waiting_readers: 2, queued_bytes: 3, uncommitted_bytes: 4 };
     const indexes = { commit_index: 4, last_index: 4, last_term: 2, snapshot_index: 0 };
-    const started = { state: "started", term: 2, clock: api.cluster.now, ...indexes, ...awake, ...load };
-    const follows = { silent_ms: 5, mode: "replicate", append_share: 0 };
+    const started = {
+      state: "started",
+      cut_off: false,
+      received_damage: false,
+      recent_elections: 1,
+      refused_writes: [],
+      term: 2,
+      clock: api.cluster.now,
+      ...indexes,
+      ...awake,
+      ...load,
+    };
+    const follows = { silent_ms: 5, cut_off: false, mode: "replicate", append_share: 0 };
     expect(json).toEqual({
       name: "main",
+      verdicts: [
+        {
+          kind: "node-down",
+          level: "warning",
+          must_act: false,
+          shard: "0",
+          nodes: [3],
+          text: "Node 3 (weur) can't be reached (down).",
+          advice: "If this persists, run `timberline members replace 3`.",
+          runbook: "a-member-is-down",
+        },
+      ],
       leader: 2,
       term: 2,
       commit_index: 4,

@@ -12,6 +12,7 @@ const idle: ShardHandlerStatus = {
   isPaused: false,
   openLetters: 0,
   timers: 0,
+  overdueTimer: null,
   lastFailedCall: null,
   hasState: false,
   blockedBy: null,

@@ -26,8 +26,12 @@ describe("metrics", () => {
     const sample = /^timberline_node_[a-z_]+\{cluster="main",node="[123]",region="[a-z]+".*\} [0-9.]+$/;
     const comment =
       /^# (HELP timberline_node_[a-z_]+ .+|TYPE timberline_node_[a-z_]+ (gauge|counter|histogram))$/;
-    expect(lines.at(-2)).toBe('timberline_replacements_total{cluster="main"} 0');
-    for (const line of lines.slice(0, -4)) expect(line).toMatch(line.startsWith("#") ? comment : sample);
+    expect(lines.at(-10)).toBe('timberline_replacements_total{cluster="main"} 0');
+    expect(lines.slice(-9, -1).filter((line) => !line.startsWith("#"))).toEqual([
+      'timberline_must_act{cluster="main"} 0',
+      'timberline_spare_nodes{cluster="main"} 1',
+    ]);
+    for (const line of lines.slice(0, -12)) expect(line).toMatch(line.startsWith("#") ? comment : sample);
   });
 
   test("have of a member that does not answer that it is down, and what the leader knows", async () => {
@@ -39,6 +43,8 @@ describe("metrics", () => {
       `timberline_node_up${whose} 0`,
       `timberline_node_lag_entries${whose} 0`,
       `timberline_node_needs_snapshot${whose} 0`,
+      'timberline_verdict{cluster="main",kind="node-down",level="warning",must_act="false",' +
+        'runbook="a-member-is-down",node="2"} 1',
     ]);
   });
 

@@ -123,6 +123,7 @@ describe("the OpenAPI document", () => {
       "post /v1/cluster/purge",
       "get /healthz",
       "get /readyz",
+      "get /alertz",
       "get /problems",
       "get /problems/{name}",
     ];

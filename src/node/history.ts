@@ -1,0 +1,122 @@
+// What has gone wrong at a node lately: its crashes, the elections that it saw, and the writes that it
+// refused (decision 55).
+//
+// The history lives in the isolate, which outlives the instances of an object. So it costs no row, and a node
+// that crashes on every write can still keep it. A deployment brings a new isolate, and with it a clean
+// slate.
+
+import type { Command } from "../core/log/types.ts";
+import type { Raft } from "../core/raft/raft.ts";
+import type { Answer, Request } from "../protocol/transport/requests.ts";
+import { type RecentStatus, type RefusalReason, refusalReasons } from "../protocol/transport/status.ts";
+
+/** How long an event is remembered. A warning must be gone a minute after its cause, even in a cache. */
+const WINDOW_MS = 40_000;
+
+/** Refusals are counted once in each such interval, so that one burst does not look like a lasting fault. */
+const INTERVAL_MS = 5_000;
+
+/** The platform evicts no object that was idle for less than this. */
+const IDLE_MS = 10_000;
+
+const EVENTS_MAX = 100;
+const ERROR_LENGTH_MAX = 300;
+
+/** All times are on the wall clock, because they are compared across instances. */
+export class NodeHistory {
+  /** The error of each crash, or null if the platform has restarted the node. */
+  readonly #crashes = new RecentEvents<string | null>();
+  readonly #terms = new RecentEvents<number>();
+  readonly #damage = new RecentEvents<number>();
+  /** A log that was refused in each interval, by reason. */
+  readonly #refusals = new Map<RefusalReason, RecentEvents<string>>();
+  /** When the current instance last ran a cycle. Null if it sleeps, or if its end is accounted for. */
+  #awakeAt: number | null = null;
+  #hasEnded = false;
+  #corruptEntries = 0;
+  #ledTerm: number | null = null;
+
+  /** A new instance begins. If the last one vanished in the middle of its work, that was a crash. */
+  started(now: number): void {
+    if (this.#awakeAt !== null && now - this.#awakeAt < IDLE_MS) this.#crashes.add(null, now);
+    this.#awakeAt = null;
+    this.#hasEnded = false;
+    this.#corruptEntries = 0;
+  }
+
+  /** The instance ends with an exception. Its other callbacks may then throw too, which doesn't count. */
+  crashed(error: unknown, now: number): void {
+    if (!this.#hasEnded) this.#crashes.add(String(error).slice(0, ERROR_LENGTH_MAX), now);
+    this.stopped();
+  }
+
+  /** The instance ends for a reason that the status reports in another way, such as full storage. */
+  stopped(): void {
+    this.#awakeAt = null;
+    this.#hasEnded = true;
+  }
+
+  afterCycle({ state, corruptEntries }: Raft, now: number): void {
+    const { sleepState, leader, currentTerm } = state;
+    if (corruptEntries > this.#corruptEntries) this.#damage.add(corruptEntries, now);
+    this.#corruptEntries = corruptEntries;
+    this.#awakeAt = sleepState === null && !this.#hasEnded ? now : null;
+    if (leader === null || currentTerm === this.#ledTerm) return;
+    if (this.#ledTerm !== null) this.#terms.add(currentTerm, now);
+    this.#ledTerm = currentTerm;
+  }
+
+  /** Notes the answer to any request that this node has decided itself. */
+  answered(request: Request, answer: Answer, now: number): void {
+    if (request.kind === "command") this.#decided(request.command, answer, now);
+    else if (request.kind === "commands")
+      for (const [at, command] of request.commands.entries())
+        this.#decided(command, answer.kind === "outcomes" ? answer.answers[at] : answer, now);
+  }
+
+  #decided({ name }: Command, answer: Answer | undefined, now: number): void {
+    const reason = answer && refusalIn(answer);
+    if (!reason) return;
+    const events = this.#refusals.get(reason) ?? new RecentEvents<string>();
+    this.#refusals.set(reason, events);
+    if (events.within(INTERVAL_MS, now).length === 0) events.add(name, now);
+  }
+
+  status(now: number): RecentStatus {
+    const crashes = this.#crashes.within(WINDOW_MS, now);
+    const errors = crashes.filter((error) => error !== null);
+    const refusals = [...this.#refusals].flatMap(([reason, events]) => {
+      const logs = events.within(WINDOW_MS, now);
+      const log = logs.at(-1);
+      return log === undefined ? [] : { reason, log, forMs: (logs.length - 1) * INTERVAL_MS };
+    });
+    return {
+      crashes: { count: crashes.length, errors: errors.length, lastError: errors.at(-1) ?? null },
+      elections: this.#terms.within(WINDOW_MS, now).length,
+      receivedDamage: this.#damage.within(WINDOW_MS, now).length > 0,
+      refusals,
+    };
+  }
+}
+
+/** Null for a write that succeeded, that its log's rules forbid, or that the Worker takes to another node. */
+function refusalIn(answer: Answer): RefusalReason | null {
+  const known = (reason: string) => refusalReasons.find((one) => one === reason) ?? null;
+  if (answer.kind === "failure") return known(answer.reason);
+  if (answer.kind !== "outcome" || answer.outcome.kind !== "refused") return null;
+  return known(answer.outcome.refusal.reason);
+}
+
+/** The newest events of one kind. */
+class RecentEvents<T> {
+  readonly #events: { readonly value: T; readonly at: number }[] = [];
+
+  add(value: T, at: number): void {
+    if (this.#events.push({ value, at }) > EVENTS_MAX) this.#events.shift();
+  }
+
+  /** Suppose that the clock was set back by a day. Events in the future must not warn for that long. */
+  within(ms: number, now: number): readonly T[] {
+    return this.#events.filter(({ at }) => at <= now && now - at < ms).map(({ value }) => value);
+  }
+}

@@ -1,0 +1,48 @@
+import type { ClusterVerdict, VerdictKind } from "../../client/verdict.ts";
+
+/** What a check finds. Unless it says otherwise, that is a warning about no node, which needs no operator. */
+export type VerdictDraft = Pick<ClusterVerdict, "kind" | "text" | "advice"> & Partial<ClusterVerdict>;
+
+/** A shard that takes no appends, and has no way around that. */
+export const outage = { level: "down", mustAct: true } as const;
+
+export const SEE_LOG = "Check the Worker's log in the Cloudflare dashboard.";
+
+/** Each kind with its section of docs/guides/incidents.md. Causes come before their effects. */
+export const runbooks: Readonly<Record<VerdictKind, string>> = {
+  "account-limit": "the-account-has-reached-a-limit",
+  "majority-lost": "when-a-majority-is-lost",
+  "no-majority": "no-leader",
+  "storage-full": "storage-is-full",
+  "node-crashing": "a-node-keeps-crashing",
+  "no-leader": "no-leader",
+  "storage-nearly-full": "storage-is-full",
+  "node-faulty": "a-member-was-replaced",
+  "node-down": "a-member-is-down",
+  "node-cut-off": "a-member-is-down",
+  "node-sick": "a-member-is-sick",
+  "node-catching-up": "a-member-is-catching-up",
+  "members-changing": "a-member-is-catching-up",
+  "leader-changing": "the-leader-keeps-changing",
+  "writes-refused": "appends-are-slow-or-refused",
+  "writes-slowed": "appends-are-slow-or-refused",
+  "too-few-nodes": "a-shard-has-too-few-nodes",
+  "damaged-entries": "a-member-was-replaced",
+  "archive-failing": "the-archive-fails",
+  "erasure-waiting": "an-erasure-waits",
+  "split-stuck": "a-split-is-stuck",
+  "cannot-split": "an-overloaded-shard-does-not-split",
+  "handler-blocked": "a-handler-is-blocked",
+  "handler-missing": "a-handler-is-blocked",
+  "handler-stopped": "a-handler-fails",
+  "handler-failing": "a-handler-fails",
+  "handler-behind": "a-handler-is-behind",
+  "retention-held": "a-handler-holds-retention-back",
+  "timers-overdue": "timers-are-overdue",
+  "dead-letters": "a-handler-has-dead-letters",
+  "backup-failed": "a-scheduled-backup-is-missing",
+  "backup-overdue": "a-scheduled-backup-is-missing",
+  "backup-unknown": "a-scheduled-backup-is-missing",
+};
+
+export const verdictKinds = Object.keys(runbooks) as readonly VerdictKind[];

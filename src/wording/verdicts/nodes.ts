@@ -1,0 +1,160 @@
+/** The verdicts on single members. */
+import type { ClusterMember, ShardSummary } from "../../client/cluster-status.ts";
+import {
+  idsOf,
+  isBehind,
+  isFaulty,
+  isUnstarted,
+  isUp,
+  keepsCrashing,
+  keepsThrowing,
+  lostQuorum,
+  nodeList,
+  nodeListWith,
+  type ShardWording,
+} from "../members.ts";
+import { count, size } from "../text.ts";
+import { SEE_LOG, type VerdictDraft } from "./kinds.ts";
+
+const symptoms = {
+  "failing-calls": "many of its calls fail or stall",
+  "slow-links": "its network is slow",
+  "slow-writes": "its writes are slow",
+} as const;
+
+export function* nodeVerdicts(shard: ShardSummary, wording: ShardWording): Generator<VerdictDraft> {
+  const { members, configuration } = shard;
+  yield* crashes(shard, wording);
+  // Without a majority nobody can replace a member, and the shard's own verdict names them.
+  if (configuration !== null && !lostQuorum(shard, (member) => !isUp(member)))
+    yield* absences(members, wording);
+  yield* handicaps(members.filter(takesPart), wording);
+  yield* about(
+    members,
+    ({ receivedDamage }) => receivedDamage,
+    (nodes) => ({
+      kind: "damaged-entries",
+      text: `${nodeList(nodes)} received damaged entries, and dropped them.`,
+      advice: "If that happens again, replace the leader.",
+    }),
+  );
+  yield* about(
+    members,
+    ({ archiveFailing }) => archiveFailing,
+    () => ({
+      kind: "archive-failing",
+      text: "Calls to the archive are failing, so old records may be unreadable.",
+      advice: "The Worker's log says why.",
+    }),
+  );
+}
+
+/** A sick or busy node may miss the call for its status. It is not down while its leader hears from it. */
+const takesPart = (member: ClusterMember): boolean =>
+  !member.cutOff && (isUp(member) || (member.sickness ?? member.catchUp) !== undefined);
+
+/** One verdict for all members that have a fault, or none. */
+export function about(
+  members: readonly ClusterMember[],
+  hasFault: (member: ClusterMember) => boolean | undefined,
+  describe: (nodes: readonly ClusterMember[]) => VerdictDraft,
+): readonly VerdictDraft[] {
+  const nodes = members.filter(hasFault);
+  return nodes.length === 0 ? [] : [{ ...describe(nodes), nodes: idsOf(nodes) }];
+}
+
+/** Why one of these members is unreachable, in brackets. It shows the error of a node that can't start. */
+export function errorOf(members: readonly ClusterMember[]): string {
+  const error = members.find((member) => member.error !== undefined)?.error;
+  return error === undefined ? "" : ` (${error})`;
+}
+
+const replaceAdvice = ([first]: readonly ClusterMember[], { flag }: ShardWording): string =>
+  `If this persists, run \`timberline members replace ${first?.id}${flag}\`.`;
+
+function crashes(shard: ShardSummary, wording: ShardWording): readonly VerdictDraft[] {
+  return about(shard.members, keepsCrashing, (nodes) => {
+    const times = count(
+      nodes.reduce((sum, { crashes }) => sum + (crashes?.count ?? 0), 0),
+      "time",
+    );
+    const errors = [...new Set(nodes.flatMap(({ crashes }) => crashes?.lastError ?? []))].join("; ");
+    const throws = nodes.some(keepsThrowing);
+    const step = throws ? "If you have just deployed, roll back." : replaceAdvice(nodes, wording);
+    const hasNoMajority = lostQuorum(shard, (member) => keepsThrowing(member) || !isUp(member)) !== undefined;
+    return {
+      kind: "node-crashing",
+      level: throws && hasNoMajority ? "down" : "warning",
+      mustAct: throws,
+      text:
+        `${nodeListWith(nodes, "keeps", "keep")} crashing, ${times} in the last minute ` +
+        `(${errors || "restarted by the platform"}).`,
+      advice: `${SEE_LOG} ${step}`,
+    };
+  });
+}
+
+/** The members that take no part. */
+function* absences(members: readonly ClusterMember[], wording: ShardWording): Generator<VerdictDraft> {
+  yield* about(members, isFaulty, (nodes) => ({
+    kind: "node-faulty",
+    text: `The storage of ${nodeList(nodes)} is lost or damaged.`,
+    advice: `The ${wording.noun} replaces such nodes automatically.`,
+  }));
+  yield* about(
+    members,
+    (member) => member.state === "unreachable" && !takesPart(member),
+    (nodes) => ({
+      kind: "node-down",
+      text: `${nodeList(nodes)} can't be reached${errorOf(nodes)}.`,
+      advice: replaceAdvice(nodes, wording),
+    }),
+  );
+  yield* about(members, isUnstarted, (nodes) => ({
+    kind: "node-down",
+    text: `${nodeListWith(nodes, "has", "have")} not started.`,
+    advice: replaceAdvice(nodes, wording),
+  }));
+  yield* about(
+    members,
+    (one) => one.state === "started" && one.cutOff && !keepsThrowing(one),
+    (nodes) => ({
+      kind: "node-cut-off",
+      text: `${nodeListWith(nodes, "is", "are")} running, but cut off from the leader.`,
+      advice: replaceAdvice(nodes, wording),
+    }),
+  );
+}
+
+/** The members that take part, but not at full strength. */
+function* handicaps(members: readonly ClusterMember[], wording: ShardWording): Generator<VerdictDraft> {
+  for (const member of members) {
+    const { id, sickness, catchUp } = member;
+    if (sickness !== undefined && !keepsCrashing(member))
+      yield {
+        kind: "node-sick",
+        nodes: [id],
+        reason: sickness,
+        text: `${nodeList([member])} is sick: ${symptoms[sickness]}.`,
+        advice: `The ${wording.noun} avoids it until it is well. ${replaceAdvice([member], wording)}`,
+      };
+    if (catchUp !== undefined)
+      yield {
+        kind: "node-catching-up",
+        nodes: [id],
+        text:
+          `${nodeList([member])} is catching up from ${catchUp.by === "log" ? "the log" : "a snapshot"}: ` +
+          `${size(catchUp.doneBytes)} done, about ${size(catchUp.leftBytes)} to go.`,
+        advice: "Wait for it.",
+      };
+  }
+  yield* about(
+    members,
+    (member) => isBehind(member) && member.catchUp === undefined,
+    (nodes) => ({
+      kind: "node-catching-up",
+      text: `${nodeListWith(nodes, "is", "are")} far behind and still catching up.`,
+      advice: replaceAdvice(nodes, wording),
+    }),
+  );
+}

@@ -1,0 +1,100 @@
+// How the scheduled backups are doing (decision 55). Each run leaves a small record in their bucket. It can't
+// be in the cluster, because a backup may fail just because the cluster is down.
+
+import type { BackupStatus } from "../client/cluster-status.ts";
+import { within } from "../isolate/time.ts";
+
+/** Times are in ms since the epoch. */
+interface BackupRecord {
+  /** When the next run must have begun. */
+  readonly dueAt: number;
+  /** When the run began that has not ended yet, if any. */
+  readonly runningSince: number | null;
+  /** Why the last run failed, or null if it succeeded. */
+  readonly error: string | null;
+  readonly succeededAt: number | null;
+}
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+
+/** The platform ends a cron trigger after 15 minutes. A trigger may also be this late. */
+const RUN_MS_MAX = 900_000;
+
+/** How long the status waits for the bucket. */
+const READ_MS = 2_000;
+
+const ERROR_LENGTH_MAX = 300;
+const KILLED = "it never ended, and may have run out of time or memory";
+
+/** It is outside of the cluster's folder, so that the last object there is always the newest backup. */
+const recordKey = (cluster: string): string => `${cluster}.schedule.json`;
+
+async function readRecord(bucket: R2Bucket, cluster: string): Promise<BackupRecord | null> {
+  return (await bucket.get(recordKey(cluster)))?.json<BackupRecord>() ?? null;
+}
+
+/** Runs a backup, and records how it went. It rejects as `run` does. */
+export async function recordingRun(
+  bucket: R2Bucket,
+  cluster: string,
+  cron: string,
+  run: () => Promise<void>,
+): Promise<void> {
+  // The backup matters more than its record. Without the record, it soon counts as overdue.
+  const logged = (error: unknown): null => {
+    console.error("the record of the scheduled backups is out of reach:", error);
+    return null;
+  };
+  const write = (record: BackupRecord) =>
+    bucket.put(recordKey(cluster), JSON.stringify(record)).catch(logged);
+  const now = Date.now();
+  const last = await readRecord(bucket, cluster).catch(logged);
+  const known = { dueAt: now + longestGapMs(cron), succeededAt: last?.succeededAt ?? null };
+  // A run that is killed can't say so. Its successor must not reset its clock, or hide an earlier failure.
+  await write({ ...known, runningSince: last?.runningSince ?? now, error: last?.error ?? null });
+  try {
+    await run();
+  } catch (error) {
+    await write({ ...known, runningSince: null, error: String(error).slice(0, ERROR_LENGTH_MAX) });
+    throw error;
+  }
+  await write({ ...known, runningSince: null, error: null, succeededAt: now });
+}
+
+/** An upper bound of the time between two runs, from the coarsest field that the schedule restricts. */
+export function longestGapMs(cron: string): number {
+  const [, hour, day = "*", month = "*", weekday = "*"] = cron.trim().split(/\s+/);
+  if (month !== "*") return 372 * DAY_MS;
+  // Not every month has a 29th day, or a fifth Monday.
+  if (/29|30|31/.test(day) || weekday.includes("#5")) return 120 * DAY_MS;
+  if (day !== "*" || /[#L]/i.test(weekday)) return 35 * DAY_MS;
+  if (weekday !== "*") return 7 * DAY_MS;
+  return hour === "*" ? HOUR_MS : DAY_MS;
+}
+
+/** Reads how the backups are doing. It never rejects, because the status must work while R2 is down. */
+export async function backupStatus(bucket: R2Bucket, cluster: string, now: number): Promise<BackupStatus> {
+  try {
+    const reading = readRecord(bucket, cluster).then((record) => record ?? expectFirst(bucket, cluster, now));
+    const record = await within(READ_MS, reading, () => new Error("no answer in time"));
+    const { dueAt, runningSince, succeededAt } = record;
+    const error = now > (runningSince ?? now) + RUN_MS_MAX ? KILLED : record.error;
+    const ageMs = succeededAt === null ? null : Math.max(0, now - succeededAt);
+    if (error !== null) return { state: "failed", ageMs, error };
+    return { state: now > dueAt + RUN_MS_MAX ? "overdue" : "ok", ageMs, error };
+  } catch (error) {
+    return { state: "unknown", ageMs: null, error: String(error) };
+  }
+}
+
+/**
+ * Suppose that the bucket is bound, but the Worker lacks the trigger. No run would ever leave a record. So
+ * the first status does. It can't know the schedule, and allows a week.
+ */
+async function expectFirst(bucket: R2Bucket, cluster: string, now: number): Promise<BackupRecord> {
+  const record = { dueAt: now + 7 * DAY_MS, runningSince: null, error: null, succeededAt: null };
+  const onlyIf = new Headers({ "If-None-Match": "*" });
+  await bucket.put(recordKey(cluster), JSON.stringify(record), { onlyIf });
+  return record;
+}

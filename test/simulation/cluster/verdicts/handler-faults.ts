@@ -1,0 +1,79 @@
+/** The long faults of handlers. Each deploys a handler of its own for the drill's log. */
+
+import { shardIdOf } from "../../../../src/core/log/slot.ts";
+import { define, type HandlerContext } from "../../../../src/runner/definition.ts";
+import { Isolate } from "../../splits/isolate.ts";
+import { allIsWell } from "./oracle.ts";
+import { type BeginFault, type DrillSite, logIn, stopMachines } from "./site.ts";
+
+const handler = "drill";
+
+async function deploy(
+  site: DrillSite,
+  run: (context: HandlerContext) => void,
+  maxRetries = 20,
+): Promise<void> {
+  const { deployments, network, world } = site;
+  const options = { logs: "log-drill/in/*", onFailure: "stop", maxRetries } as const;
+  const added = define(handler, options, {
+    form: "record",
+    run: (_: unknown, context: HandlerContext) => run(context),
+  });
+  deployments?.end([...deployments.newest.code, added]);
+  // A sleeping shard only meets new code with its next request.
+  await new Isolate(world, network).list();
+  await world.sleep(1_000);
+}
+
+const failure =
+  (kind: "handler-failing" | "handler-stopped"): BeginFault =>
+  async (site) => {
+    const stops = kind === "handler-stopped";
+    let isDown = true;
+    const run = (): void => {
+      if (isDown) throw new Error("The receiver is down.");
+    };
+    await deploy(site, run, stops ? 1 : 20);
+    const end = async (): Promise<void> => {
+      isDown = false;
+      if (stops) await site.client.handler(handler).resume();
+    };
+    return {
+      ...allIsWell,
+      named: [{ kinds: [kind], handler, log: site.log }],
+      needsOperator: stops,
+      requestEveryMs: 5_000,
+      end,
+    };
+  };
+
+export const handlerFaults = {
+  "a handler fails": failure("handler-failing"),
+  "a handler stops": failure("handler-stopped"),
+
+  "timers wait for their tenant": async (site) => {
+    const { client, ledger, log, record } = site;
+    const limit = (bytes: number | null) => client.cluster().limit("log-drill/", { bytes });
+    await limit(1);
+    await deploy(site, ({ emit }) => emit(logIn(ledger, "log-drill/out/"), record(), { delay: 1_000 }));
+    const named = [{ kinds: ["timers-overdue"], handler, log }] as const;
+    return { ...allIsWell, named, requestEveryMs: 5_000, end: () => limit(null) };
+  },
+
+  "timers wait for another shard": async (site) => {
+    const { network, ledger, log, record } = site;
+    const other = network.oracle.ledgers.findLast((one) => one !== ledger);
+    if (other === undefined) return null;
+    await deploy(site, ({ emit }) => emit(logIn(other, "log-drill/out/"), record(), { delay: 1_000 }));
+    return {
+      named: [
+        { kinds: ["timers-overdue"], handler, log },
+        { kinds: ["no-majority"], shard: shardIdOf(other.shard) },
+      ],
+      takesAppends: false,
+      needsOperator: true,
+      requestEveryMs: 10_000,
+      end: stopMachines(network.machines.filter(({ shard }) => shard === other.shard)),
+    };
+  },
+} satisfies Record<string, BeginFault>;

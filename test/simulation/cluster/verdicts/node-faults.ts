@@ -1,0 +1,163 @@
+/** The long faults of nodes, each with the truth that the status must tell. */
+
+import type { VerdictKind } from "../../../../src/client/verdict.ts";
+import { createCommand } from "../../../../src/core/log/state.ts";
+import { defaultStoreOptions } from "../../../../src/core/store-options.ts";
+import type { Machine } from "../../splits/machine.ts";
+import type { Barrier } from "../../splits/network.ts";
+import { type Symptoms, sicken } from "../../world/sickness.ts";
+import { allIsWell, type Expected } from "./oracle.ts";
+import {
+  type BeginFault,
+  type DrillSite,
+  healMachines,
+  type LongFault,
+  logIn,
+  redeploy,
+  stopMachines,
+} from "./site.ts";
+
+const outage = { takesAppends: false, needsOperator: true };
+
+const turmoil: Expected = { kinds: ["no-leader", "leader-changing", "writes-refused"] };
+
+/** The truth about a shard that has lost the help of its victim. */
+function withoutVictim({ shard, victim, voters }: DrillSite, expected: Expected): LongFault {
+  const node = victim.id;
+  return {
+    ...allIsWell,
+    named: [{ ...expected, shard, node }],
+    effects: [{ kinds: ["erasure-waiting", "node-catching-up"], shard, node }],
+    spare: { shard, nodes: Math.floor((voters.length - 1) / 2) - 1 },
+    end: () => victim.heal(),
+  };
+}
+
+/** A fault that a shard of at least three voters copes with. */
+const ofMinority =
+  (begin: BeginFault): BeginFault =>
+  (site) =>
+    site.voters.length < 3 ? null : begin(site);
+
+const sickness = (symptoms: Symptoms, expected: Expected) =>
+  ofMinority((site) => {
+    sicken(site.world, site.victim, symptoms);
+    return { ...withoutVictim(site, expected), requestEveryMs: symptoms.failing ? 200 : 800 };
+  });
+
+const sick = (reason: string): Expected => ({ kinds: ["node-sick"], reason });
+
+const throwing: Expected = { kinds: ["node-crashing"], says: "before the write" };
+
+function failWrites(machines: readonly Machine[]): void {
+  for (const { faults } of machines) faults.fill(Infinity);
+}
+
+const eachOf = (machines: readonly Machine[], shard: string, kind: VerdictKind): readonly Expected[] =>
+  machines.map(({ id }) => ({ kinds: [kind], shard, node: id }));
+
+export const nodeFaults = {
+  "a node is down": ofMinority((site) => {
+    stopMachines([site.victim]);
+    return withoutVictim(site, { kinds: ["node-down"] });
+  }),
+
+  "a node is cut off": ofMinority((site) => {
+    const { world, network, victim } = site;
+    const way = world.random.pick(["in", "out", "both"]);
+    const barrier: Barrier = (from, to) =>
+      (way !== "in" && from === victim) || (way !== "out" && to === victim);
+    network.barriers.add(barrier);
+    return { ...withoutVictim(site, { kinds: ["node-cut-off"] }), end: () => network.barriers.clear() };
+  }),
+
+  "a node restarts every 5 s": sickness({ restartEveryMs: 5_000 }, { kinds: ["node-crashing"] }),
+  "a node fails calls": sickness({ failing: 0.3 }, sick("failing-calls")),
+  "a node has slow links": sickness({ linkMs: 250 }, sick("slow-links")),
+  "a node has slow writes": sickness({ writeMs: 300 }, sick("slow-writes")),
+
+  "a node throws": ofMinority((site) => {
+    failWrites([site.victim]);
+    return { ...withoutVictim(site, throwing), needsOperator: true };
+  }),
+
+  "all nodes throw": ({ voters, shard }) => {
+    failWrites(voters);
+    return {
+      ...outage,
+      named: [{ ...throwing, shard }],
+      effects: [turmoil],
+      end: () => healMachines(voters),
+    };
+  },
+
+  "a majority is down": ({ voters, shard }) => {
+    const lost = voters.slice(0, Math.ceil(voters.length / 2));
+    // Only a survivor can tell who the members are now.
+    const named = lost.length < voters.length ? eachOf(lost, shard, "no-majority") : [];
+    return { ...outage, named: [...named, { kinds: ["no-majority"], shard }], end: stopMachines(lost) };
+  },
+
+  "all links are cut": ofMinority(({ network, shard, voters }) => {
+    network.barriers.add((from) => voters.includes(from));
+    return { ...outage, named: [{ kinds: ["no-leader"], shard }], end: () => network.barriers.clear() };
+  }),
+
+  "the storage is full": (site) => {
+    const { options } = site.world.plan;
+    const { storageBytesMax: usual } = options;
+    const deploy = (storageBytesMax: number): void => {
+      Object.assign(options, { storageBytesMax });
+      redeploy(site);
+    };
+    deploy(4_096);
+    const full: Expected = { kinds: ["storage-full"] };
+    return { ...outage, named: [{ ...full, shard: site.shard }], effects: [full], end: () => deploy(usual) };
+  },
+
+  "a tenant is at its limit": ({ ledger, shard, victim }) => {
+    const tenant = "log-drill/tenant/";
+    const log = logIn(ledger, tenant);
+    const limits = { logs: 0, bytes: null, appendsPerSecond: null };
+    const create = { kind: "command", command: createCommand(log), tenant, limits } as const;
+    return {
+      ...allIsWell,
+      named: [{ kinds: ["writes-refused"], shard, log, reason: "logs-limit" }],
+      request: async () => victim.request(create, 2_000, true, () => {}),
+      end: () => {},
+    };
+  },
+
+  "a node catches up": ofMinority(async (site) => {
+    const { world, victim, voters, shard } = site;
+    // Tiny chunks on a slow disk make a small snapshot take minutes.
+    const { store } = world.plan.options;
+    Object.assign(store, { chunkBytes: 100, catchUpMax: { rows: 1, bytes: 1 } });
+    redeploy(site);
+    stopMachines([victim]);
+    await Promise.all([site.append(), world.sleep(15_000)]);
+    const names = Array.from({ length: 100 }, (_, nth) => logIn(site.ledger, `log-drill/${nth}/`));
+    const commands = names.map((name) => createCommand(name));
+    voters.find((one) => one !== victim)?.request({ kind: "commands", commands }, 5_000, true, () => {});
+    await world.sleep(5_000);
+    for (const voter of voters) voter.compact();
+    await world.sleep(1_000);
+    victim.heal();
+    sicken(world, victim, { writeMs: 1_200 });
+    const fault = withoutVictim(site, { kinds: ["node-catching-up"], says: "from a snapshot" });
+    return { ...fault, effects: [{ kinds: ["node-sick"], shard, node: victim.id }] };
+  }),
+
+  "an erasure waits": ofMinority(async (site) => {
+    const { world, client, ledger, victim, shard } = site;
+    const log = logIn(ledger, "log-drill/erased/");
+    // With a tiny limit, the victim would need a snapshot anyway.
+    Object.assign(world.plan.options.store, { catchUpMax: defaultStoreOptions.catchUpMax });
+    await client.log(log).append([site.record()]);
+    stopMachines([victim]);
+    await Promise.all([site.append(), world.sleep(10_000)]);
+    await client.erase({ log });
+    const fault = withoutVictim(site, { kinds: ["erasure-waiting"] });
+    return { ...fault, named: [...fault.named, ...eachOf([victim], shard, "node-down")] };
+  }),
+} satisfies Record<string, BeginFault>;

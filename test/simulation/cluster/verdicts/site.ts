@@ -1,0 +1,68 @@
+/** What the faults of a drill work with. */
+
+import type { Timberline } from "../../../../src/client/timberline.ts";
+import { hasSlot, slotOf } from "../../../../src/core/log/slot.ts";
+import { NodeHistory } from "../../../../src/node/history.ts";
+import type { Ledger } from "../../splits/ledger.ts";
+import type { Machine } from "../../splits/machine.ts";
+import type { SplitWorld } from "../../splits/world.ts";
+import type { Deployments } from "../handlers/deployments.ts";
+import type { ClusterNetwork } from "../network.ts";
+import type { Truth } from "./oracle.ts";
+
+/** A cluster that has passed all other checks of its run. */
+export interface RunEnd {
+  readonly world: SplitWorld;
+  readonly network: ClusterNetwork;
+  readonly deployments?: Deployments;
+}
+
+/** One shard of that cluster. */
+export interface DrillSite extends RunEnd {
+  /** It does not retry. */
+  readonly client: Timberline;
+  readonly ledger: Ledger;
+  /** The shard's id. */
+  readonly shard: string;
+  readonly voters: readonly Machine[];
+  /** One of the voters, which may be the leader. */
+  readonly victim: Machine;
+  readonly log: string;
+  readonly record: () => { readonly bytes: Uint8Array };
+  /** Appends a new record to `log`. It never rejects. */
+  readonly append: () => Promise<unknown>;
+}
+
+/** A fault that has begun. */
+export interface LongFault extends Truth {
+  /** The traffic meanwhile, if it is not `DrillSite.append` about once a second. */
+  readonly request?: () => Promise<unknown>;
+  readonly requestEveryMs?: number;
+  end(): unknown;
+}
+
+/** Begins a fault. Returns null if it can't happen in this cluster. */
+export type BeginFault = (site: DrillSite) => Promise<LongFault | null> | LongFault | null;
+
+/** The name of a log in this shard. */
+export function logIn(ledger: Ledger, prefix: string): string {
+  for (let nth = 0; ; nth += 1) if (hasSlot(ledger.slots(), slotOf(prefix + nth))) return prefix + nth;
+}
+
+/** Restarts all nodes, in new isolates. */
+export function redeploy({ network }: RunEnd): void {
+  for (const machine of network.machines) {
+    machine.crash(0);
+    machine.history = new NodeHistory();
+  }
+}
+
+/** Stops machines. Returns a function that brings them back. */
+export function stopMachines(machines: readonly Machine[]): () => void {
+  for (const machine of machines) machine.crash(1e9);
+  return () => healMachines(machines);
+}
+
+export function healMachines(machines: readonly Machine[]): void {
+  for (const machine of machines) machine.heal();
+}
