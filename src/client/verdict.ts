@@ -39,7 +39,7 @@ export type VerdictKind =
 /**
  * One thing that is wrong with a cluster.
  * @example
- * const { verdicts } = await timberline.cluster().status();
+ * const { verdicts } = await client.cluster().status();
  * for (const { text, advice, mustAct } of verdicts) if (mustAct) console.error(text, advice);
  */
 export interface ClusterVerdict {
