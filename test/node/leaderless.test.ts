@@ -2,6 +2,8 @@ import { describe, expect, test, vi } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
 import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { run } from "./compacting.ts";
+import { appendTo } from "./storage/fixture.ts";
 
 const create = { kind: "command", command: createCommand("a") } as const;
 const hourMs = 3_600_000;
@@ -34,6 +36,17 @@ describe.each([1, 3])("node %i, once the others are", (survivor) => {
     expect(requests).toBeGreaterThan(0);
     expect(requests).toBeLessThan(360);
   });
+});
+
+test("a survivor also backs off while its daily erasure is due", () => {
+  const cluster = new ScriptedCluster({ options: optionsFrom({}) });
+  for (const command of [create.command, appendTo("a"), { kind: "delete", name: "a" } as const])
+    run(cluster, command);
+  cluster.pass(23.9 * hourMs);
+  for (const id of [1, 2]) cluster.stop(id);
+  expect(cluster.ask(3, create).kind).toBe("failure");
+  cluster.pass(120_000);
+  expect(billedRequestsIn(cluster, 3, hourMs)).toBeLessThan(360);
 });
 
 describe("after an hour in which all nodes were cut off", () => {

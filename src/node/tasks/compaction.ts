@@ -90,6 +90,9 @@ export class Compaction implements BackgroundTask {
     const continuesAt = storage.store.isErasing ? (this.#waitsUntil ?? 0) : Infinity;
     const dueAt = Math.min(continuesAt, storage.store.log.erasureDueAt ?? Infinity);
     if (dueAt === Infinity || raft.state.isRemoved) return null;
+    // Suppose that the survivor of a lost majority restarts. It can't erase until a leader tells it what is
+    // committed. An alarm every few seconds would only keep it in memory, and make it campaign.
+    if (raft.state.leader === null && storage.readableIndex === null) return null;
     return Math.max(dueAt, host.now() + RESUME_AFTER_MS);
   }
 
