@@ -132,14 +132,18 @@ const fleeting: readonly VerdictKind[] = ["no-leader", "no-majority"];
 
 async function needsOperator(api: Api, context: (ms: number) => Promise<RequestContext>): Promise<boolean> {
   const until = api.world.now() + CONFIRM_MS;
+  // The shards that were down at every look. Suppose that a sick region has the leaders of many idle shards.
+  // Almost every look then misses one of them, but each time another.
+  let down: readonly (string | undefined)[] | undefined;
   for (;;) {
     const isLast = api.world.now() >= until;
     const ctx = withGrace(await context(STATUS_MS));
     const [reports, backup] = await Promise.all([statusOfCluster(ctx), backupOf(ctx)]);
     if (isNew(reports)) return false;
     const urgent = publicStatus(ctx, reports, backup).verdicts.filter(({ mustAct }) => mustAct);
-    if (urgent.length === 0) return false;
-    if (isLast || urgent.some(({ kind }) => !fleeting.includes(kind))) return true;
+    if (urgent.some(({ kind }) => !fleeting.includes(kind))) return true;
+    down = urgent.map(({ shard }) => shard).filter((shard) => down?.includes(shard) ?? true);
+    if (down.length === 0 || isLast) return down.length > 0;
     await api.world.sleep(CONFIRM_PAUSE_MS);
   }
 }

@@ -1,4 +1,5 @@
 import { beforeEach, expect, test, vi } from "vitest";
+import { TransportError } from "../../../../src/protocol/transport/transport-error.ts";
 import { Harness, problem } from "../harness.ts";
 
 let api: Harness;
@@ -34,4 +35,26 @@ test("a check that throws is cached too, and an anonymous caller learns nothing 
   status.mockClear();
   expect((await alertz()).text).not.toContain("secret");
   expect(status).not.toHaveBeenCalled();
+});
+
+test("a region that loses some calls needs no operator, even if each look misses some shard's leader", async () => {
+  api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "2" });
+  await api.send("GET", "/v1/logs");
+  api.cluster.pass(60_000);
+  const status = api.nodes.status.bind(api.nodes);
+  vi.spyOn(api.nodes, "status").mockImplementation(async (node) => {
+    const answer = await status(node);
+    const looks = api.slept.filter((ms) => ms === 1_000).length;
+    const isLost = answer?.role === "leader" && (node.shard === "main") === (looks % 2 === 0);
+    if (isLost) throw new TransportError("the call was lost");
+    return answer;
+  });
+  expect((await alertz()).status).toBe(200);
+});
+
+test("one shard without a majority needs an operator", async () => {
+  api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "2" });
+  await api.send("GET", "/v1/logs");
+  for (const id of [1, 2]) api.cluster.stop(id);
+  expect((await alertz()).status).toBe(503);
 });
