@@ -2,7 +2,7 @@
 // be in the cluster, because a backup may fail just because the cluster is down.
 
 import type { BackupStatus } from "../client/cluster-status.ts";
-import { within } from "../isolate/time.ts";
+import { byTimer, within } from "../isolate/time.ts";
 
 /** Times are in ms since the epoch. */
 interface BackupRecord {
@@ -24,6 +24,9 @@ const RUN_MS_MAX = 900_000;
 /** How long the status waits for the bucket. */
 const READ_MS = 2_000;
 
+/** R2 may refuse a second write to a key within a second, and a small backup takes less than that. */
+const REWRITE_MS = 1_100;
+
 const ERROR_LENGTH_MAX = 300;
 const KILLED = "it never ended, and may have run out of time or memory";
 
@@ -32,6 +35,17 @@ const recordKey = (cluster: string): string => `${cluster}.schedule.json`;
 
 async function readRecord(bucket: R2Bucket, cluster: string): Promise<BackupRecord | null> {
   return (await bucket.get(recordKey(cluster)))?.json<BackupRecord>() ?? null;
+}
+
+/** Tries twice. If a run's last write is lost, a good backup counts as killed until the next one. */
+async function writeRecord(bucket: R2Bucket, cluster: string, record: BackupRecord): Promise<void> {
+  const put = () => bucket.put(recordKey(cluster), JSON.stringify(record));
+  try {
+    await put();
+  } catch {
+    await new Promise<void>((resolve) => byTimer(REWRITE_MS, resolve));
+    await put();
+  }
 }
 
 /** Runs a backup, and records how it went. It rejects as `run` does. */
@@ -46,8 +60,7 @@ export async function recordingRun(
     console.error("the record of the scheduled backups is out of reach:", error);
     return null;
   };
-  const write = (record: BackupRecord) =>
-    bucket.put(recordKey(cluster), JSON.stringify(record)).catch(logged);
+  const write = (record: BackupRecord) => writeRecord(bucket, cluster, record).catch(logged);
   const now = Date.now();
   const last = await readRecord(bucket, cluster).catch(logged);
   const known = { dueAt: now + longestGapMs(cron), succeededAt: last?.succeededAt ?? null };
