@@ -1,16 +1,29 @@
 import { expect, test } from "vitest";
-import { none } from "./bounds.ts";
+import { searchSize } from "../suite/nightly.ts";
+import { type Bounds, none } from "./bounds.ts";
 import { explore } from "./exploration.ts";
 import { startOf } from "./start.ts";
 
-test.each([
-  [
-    "a chunk is doubled, and either end crashes",
-    "needs-copy",
-    { heartbeats: 1, duplicates: 1, crashes: 1 },
-    243_844,
+type Case = [name: string, start: string, bounds: Partial<Bounds>, states: number];
+
+const faults = searchSize<readonly Case[]>({
+  usual: [
+    ["a chunk is doubled", "needs-copy", { heartbeats: 1, duplicates: 1 }, 39_260],
+    ["either end crashes", "needs-copy", { heartbeats: 1, crashes: 1 }, 31_022],
   ],
-  ["the map changes, and the log is compacted", "needs-copy", { proposals: 1, compactions: 1 }, 3_822],
+  nightly: [
+    [
+      "a chunk is doubled, and either end crashes",
+      "needs-copy",
+      { heartbeats: 1, duplicates: 1, crashes: 1 },
+      243_844,
+    ],
+  ],
+});
+
+test.each<Case>([
+  ...faults,
+  ["the map changes, and the log is compacted", "needs-copy", { proposals: 1, compactions: 1 }, 4_030],
   ["a new leader continues it, or begins again", "half-copied", { terms: 2, timeouts: 1 }, 18_099],
 ])("a copy is right if %s", (_, start, given, states) => {
   const bounds = { ...none, terms: 1, timeouts: 0, ...given };

@@ -122,7 +122,7 @@ test.each([
     const end = shard.now + 100;
     shard.writeUntil(rate * MB, () => shard.now >= end);
     const query = { kind: "backup", from, bytesMax: 410_000, withMoved: false } as const;
-    const request = { ...asking(query, "local"), query };
+    const request = { kind: "query", query, consistency: "local", minIndex: from.index } as const;
     const answer = answerTo(request, shard.ask(source, request));
     if (answer.kind === "failure") throw new Error(answer.reason);
     scans += Number(isCopyStart(answer.result.changes.from));

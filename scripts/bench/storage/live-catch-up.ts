@@ -16,7 +16,7 @@ const MIB = 1_048_576;
 
 const FILL_CONNECTIONS = 4;
 const APPENDS_PER_SECOND = 10;
-const SAMPLE_EVERY_MS = 1_000;
+const SAMPLE_EVERY_MS = 3_000;
 const WAIT_MS_MAX = 1_200_000;
 
 /** Node 3 loses its storage, and the leader replaces it. */

@@ -59,7 +59,7 @@ export function startFaults(cluster: CopyCluster): void {
     );
     // Chance alone seldom brings a chunk of an earlier copy just when it would fit.
     if (earlier.length > 0 && strikes(world, 0.1, "earlier copies replayed"))
-      for (const old of earlier) cluster.machines[to - 1]?.receive(old);
+      cluster.machines[to - 1]?.receive(earlier);
     chunks.push(chunk);
     if (world.healed || !random.chance(plan.ambush)) return;
     const victim = cluster.machines[random.pick([from, to]) - 1];
