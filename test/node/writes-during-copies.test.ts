@@ -80,6 +80,15 @@ describe("while writes wait for their turn,", () => {
     expect(cluster.ask(1, asking({ kind: "describe", name: "a" }))).toMatchObject({ result: { tail: 4 } });
   });
 
+  test.each(["a", "missing"])("one tenant's large batch for the log %s holds up no other tenant", (log) => {
+    const cluster = stalledSplit(100_000);
+    const append = (tenant: string, name: string, bytes: number) =>
+      cluster.ask(1, { ...doing(appendTo(name, { bytes })), tenant });
+    append(log, log, 100_000);
+    expect(append(log, log, 10)).toMatchObject({ reason: "waits-for-copy" });
+    expect(append("b", "b", 10)).toMatchObject({ outcome: { kind: "appended" } });
+  });
+
   test("one that finds no permit is told of the copy", () => {
     const { cluster } = slowed();
     expect(cluster.ask(1, doing(appendTo("a", { bytes: 499_000 })))).toMatchObject({

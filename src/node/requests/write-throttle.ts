@@ -3,6 +3,7 @@
 // A snapshot or a split pins the log, so each new record takes room twice. If writers could fill that room
 // at full speed, the shard would then refuse all appends until the copy has ended. So the leader spreads the
 // room over the time that a copy takes. The limit falls with the room, so even a slow copy wins in the end.
+// The tenants that are writing get equal shares of it.
 
 import { BACKUPS_LOG } from "../../core/log/limits.ts";
 import type { Command } from "../../core/log/types.ts";
@@ -33,13 +34,18 @@ function isSlowed(request: Request): boolean {
   return slowedKinds.includes(request.command.kind) && request.command.name !== BACKUPS_LOG;
 }
 
+interface TenantQueue {
+  readonly waiting: (() => void)[];
+  /** When the tenant's writes so far have had their time. */
+  nextAt: number;
+}
+
 export class WriteThrottle {
   readonly #deps: Deps;
   /** The limits of the backups that followers serve. */
   readonly #reported = new Map<NodeId, number>();
-  readonly #waiting: (() => void)[] = [];
-  /** When the writes so far have had their time. */
-  #nextAt = 0;
+  /** With a single queue, one tenant's large batch would lock all others out, even if it were refused. */
+  readonly #queues = new Map<string, TenantQueue>();
   #slowedAt = Number.NEGATIVE_INFINITY;
 
   constructor(deps: Deps) {
@@ -64,20 +70,31 @@ export class WriteThrottle {
   admit(request: Request, timeoutMs: number, enter: (waitedMs: number) => void): boolean {
     const { host, options, now } = this.#deps;
     const rate = isSlowed(request) ? this.#rate : null;
-    if (rate === Infinity) this.#nextAt = 0;
-    if (rate === null || (rate === Infinity && this.#waiting.length === 0)) {
+    const { tenant = "" } = request;
+    if (rate !== null) this.#dropIdleQueues(rate);
+    if (rate === null || (rate === Infinity && !this.#queues.has(tenant))) {
       enter(0);
       return true;
     }
     const since = now();
-    const waitMs = Math.max(0, this.#nextAt - since);
+    const queue = this.#queues.get(tenant) ?? { waiting: [], nextAt: 0 };
+    this.#queues.set(tenant, queue);
+    const waitMs = Math.max(0, queue.nextAt - since);
     if (waitMs > 0) this.#slowedAt = since;
     if (waitMs > Math.min(timeoutMs / 2, options.electionTimeoutMs)) return false;
-    this.#nextAt = since + waitMs + (1_000 * commandBytesOf(request)) / rate;
+    queue.nextAt = since + waitMs + (1_000 * commandBytesOf(request)) / (rate / this.#queues.size);
     // Each timer lets the oldest write in. So a producer's batches stay in order, even when the limit ends.
-    this.#waiting.push(() => enter(now() - since));
-    host.after(waitMs, () => this.#waiting.shift()?.());
+    queue.waiting.push(() => enter(now() - since));
+    host.after(waitMs, () => queue.waiting.shift()?.());
     return true;
+  }
+
+  /** Once the limit has ended, nobody owes any time. */
+  #dropIdleQueues(rate: number): void {
+    for (const [tenant, queue] of this.#queues) {
+      if (rate === Infinity) queue.nextAt = 0;
+      if (queue.waiting.length === 0 && queue.nextAt <= this.#deps.now()) this.#queues.delete(tenant);
+    }
   }
 
   /** How many bytes clients may write in a second. */

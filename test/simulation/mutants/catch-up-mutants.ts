@@ -134,7 +134,7 @@ export const catchUpMutants: readonly TestedMutant[] = [
   {
     name: "catch-up: a write overtakes those that wait",
     file: throttle,
-    original: " && this.#waiting.length === 0",
+    original: " && !this.#queues.has(tenant)",
     fault: "",
     tests: writes,
     named: "overtake",
