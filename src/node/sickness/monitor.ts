@@ -10,6 +10,7 @@
 
 import { isMember } from "../../core/raft/configuration.ts";
 import type { AppendEntries, Message } from "../../core/raft/messages.ts";
+import { isCatchingUp } from "../../core/raft/progress.ts";
 import { disturbs } from "../../core/raft/sleep.ts";
 import type { NodeId, Term } from "../../core/raft/types.ts";
 import type { RateLimiter } from "../../isolate/rate-limiter.ts";
@@ -248,7 +249,7 @@ export class SicknessMonitor {
   #isCatchingUp(id: NodeId): boolean {
     const { role } = this.#deps.raft.state;
     const progress = role.name === "leader" ? role.peers.get(id) : undefined;
-    return progress !== undefined && progress.copy !== null;
+    return progress !== undefined && (progress.copy !== null || isCatchingUp(progress));
   }
 
   #measurements(): Measurements {

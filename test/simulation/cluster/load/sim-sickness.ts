@@ -30,7 +30,9 @@ const overloadMs = 30_000;
 function report(name: string, figures: IncidentFigures, missed: readonly string[]): void {
   const { appends, reads, failed, leaderChanges, unnoticedMs, recoveryMs, diagnoses } = figures;
   const seconds = [unnoticedMs, recoveryMs].map((ms) => (diagnoses.length > 0 ? Math.round(ms / 1_000) : ""));
-  const times = [appends, reads].flatMap(({ count, p50, p99 }) => (count > 0 ? [p50, p99] : ["", ""]));
+  const times = [appends, reads].flatMap<number | string>(({ count, p50, p99 }) =>
+    count > 0 ? [p50, p99] : ["", ""],
+  );
   const notes = [...diagnoses, ...missed.map((goal) => `MISSED: ${goal}`)];
   console.log(rowOf(name, [...times, failed, leaderChanges, ...seconds]), notes.join(", "));
   if (missed.length > 0) process.exitCode = 1;
