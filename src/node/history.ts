@@ -46,7 +46,10 @@ export class NodeHistory {
 
   /** The instance ends with an exception. Its other callbacks may then throw too, which doesn't count. */
   crashed(error: unknown, now: number): void {
-    if (!this.#hasEnded) this.#crashes.add(String(error).slice(0, ERROR_LENGTH_MAX), now);
+    // In a sick region the platform fails writes, and marks its errors like this. No rollback would help.
+    const { retryable, durableObjectReset } = Object(error);
+    const ownError = retryable || durableObjectReset ? null : String(error).slice(0, ERROR_LENGTH_MAX);
+    if (!this.#hasEnded) this.#crashes.add(ownError, now);
     this.stopped();
   }
 

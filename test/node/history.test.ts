@@ -74,3 +74,9 @@ test("elections count for a while, but not the first leader, or the same one aft
   cluster.pass(25_000);
   expect(elections()).toBe(1);
 });
+
+test.each(["retryable", "durableObjectReset"])("an error marked as %s is the platform's fault", (flag) => {
+  const history = new NodeHistory();
+  history.crashed(Object.assign(new Error("storage is down"), { [flag]: true }), 0);
+  expect(history.status(0).crashes).toEqual({ count: 1, errors: 0, lastError: null });
+});

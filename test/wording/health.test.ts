@@ -368,7 +368,7 @@ describe("the health of handlers", () => {
       handler({ name: "mail", status: "stopped", stoppedLogs: 1 }),
     ];
     const { text } = healthOf(status([member(1), member(2)], { handlers }));
-    expect(text).toMatch(/mail has stopped.+bill has 1 dead letter.+can't survive a node failure/s);
+    expect(text).toMatch(/mail has stopped.+can't survive a node failure.+bill has 1 dead letter/s);
     expect(healthOf(status(three, { handlers, leader: null })).level).toBe("down");
   });
 });

@@ -67,10 +67,10 @@ const checks: readonly Check[] = [
       text: overdueTimerText(overdueTimer),
       advice: `Check that ${overdueTimer.target} takes appends, and that the tenant is within its limits.`,
     },
+  // These can wait. Otherwise one customer's garbage would keep the uptime monitor red, and hide an outage.
   ({ name, deadLetters }) =>
     deadLetters > 0 && {
       kind: "dead-letters",
-      mustAct: true,
       text: `has ${count(deadLetters, "dead letter")} to retry or dismiss`,
       advice: `See them: \`timberline handlers dead-letters ${name}\`.`,
     },
