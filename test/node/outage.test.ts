@@ -9,6 +9,7 @@ import { Random } from "../simulation/world/random.ts";
 import { searchSize } from "../suite/nightly.ts";
 import { hasHadCopy, ids, run, shardWith, sizeAt, storeAt, times } from "./compacting.ts";
 import { dayMs, erase, hasSecretInPages, holders, planted, secretRecord, stayBusy } from "./erasing.ts";
+import { ClientSocket } from "./sessions/client-socket.ts";
 import { doing } from "./splitting.ts";
 import { appendTo } from "./storage/fixture.ts";
 
@@ -188,4 +189,20 @@ describe("the log for a member that is down", () => {
     const { plannedSlots, overload } = cluster.node(1).status() ?? {};
     expect([plannedSlots, overload]).toEqual([undefined, undefined]);
   });
+});
+
+it("a node that wakes with a live reader does not read the log that it keeps for a member", async () => {
+  const cluster = shardWith({ store: { ...store, replayMax: { rows: 32, bytes: 1e6 } }, sleepAfterMs: 200 });
+  cluster.stop(3);
+  run(cluster, ...times(100, appendTo("a")));
+  const socket = new ClientSocket(cluster, "main/2");
+  const follow = { kind: "follow", reader: 0, log: "b", from: 0 };
+  expect(await socket.request(follow)).toEqual(["following"]);
+  cluster.pass(20_000);
+  socket.hibernate();
+  const woken = new ClientSocket(cluster, "main/2", { ...socket.wire.saved });
+  const entries = vi.spyOn(storeAt(cluster, 2).log, "entries");
+  run(cluster, appendTo("b"));
+  await cluster.waitUntil(() => woken.wire.said.length > 0);
+  expect(Math.max(...entries.mock.calls.map(([from, to]) => to - from))).toBeLessThan(10);
 });

@@ -19,6 +19,9 @@ export function changedIn(
   { splits, storage }: Pick<NodeDeps, "splits" | "storage">,
   after: Index,
 ): readonly WatchKey[] | null {
+  // A node that has just started asks from 0. Suppose that a member has been down since the shard was new,
+  // so nothing is compacted. Each wake would read the whole log, which can be a gigabyte.
+  if (after === 0) return null;
   const effects = splits.changeIn(after, storage.appliedIndex) ? null : storage.effectsAfter(after);
   return effects && [...effects.touched, ...effects.claimed];
 }
