@@ -212,9 +212,11 @@ export class Member {
       for (const sent of messages) {
         const message = detector.ignores(sent) ? null : this.#withinBacklog(sent);
         if (message === null) continue;
-        if (message.type === "AppendEntriesAccepted") storageLimit.heard(message.from, message.storageBytes);
+        if (message.type === "AppendEntriesAccepted") {
+          storageLimit.heard(message.from, message.storageBytes);
+          this.deps.writeThrottle.heard(message);
+        }
         sickness.received(message);
-        if (message.type === "AppendEntriesAccepted") this.deps.writeThrottle.heard(message);
         raft.step(message, now());
         // This precedes the write, which may be the last one before a sleep.
         if (message.type === "AppendEntries" && message.from === raft.state.leader && message.slowestIndex)

@@ -90,6 +90,8 @@ export class StorageLimit implements BackgroundTask {
    * space again.
    */
   review(now: number): void {
+    // Only a leader tries further writes, so nothing else would tell a former one that it has room again.
+    if (this.#raft.state.role.name !== "leader") this.#isFull &&= this.isFull;
     const before = this.gauge.bytes;
     this.gauge.review();
     this.#freedBytes += Math.max(0, before - this.gauge.bytes);

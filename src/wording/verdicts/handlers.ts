@@ -59,10 +59,10 @@ const checks: readonly Check[] = [
       advice: slowLog ? `${slowLogText(slowLog)}.` : see("where", name),
     },
   (handler) => handler.heldBack?.refusesAppends === false && heldRetention(handler),
+  // A tenant's own limit can hold its timers back. Causes that need an operator have their own verdicts.
   ({ overdueTimer }) =>
     overdueTimer !== null && {
       kind: "timers-overdue",
-      mustAct: overdueTimer.lateMs > STUCK_MS,
       log: overdueTimer.log,
       text: overdueTimerText(overdueTimer),
       advice: `Check that ${overdueTimer.target} takes appends, and that the tenant is within its limits.`,
