@@ -156,6 +156,8 @@ describe("a stale row", () => {
     store.write({ truncateFrom: toIndex(1), entries: [entryOf(1, [put("a", "committed")], 2)] });
     const [, replaced = []] = disk.rows("wal");
     expect(after(disk, recovered, revert, 2, ...replaced.slice(2))).toBe("damaged");
+    const term = () => unlessDamaged(() => disk.open().log.term(toIndex(1)));
+    expect(after(disk, term, revert, 2, ...replaced.slice(2))).toBe("damaged");
   });
 
   test("never leaves half of a write", () => {
