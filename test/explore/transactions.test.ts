@@ -13,7 +13,7 @@ const inherited = { start: "rival-transactions", terms: 4, timeouts: 1 };
 
 test.each([
   ["a follower commits it, or a node crashes", proposed, 2_824],
-  ["a new leader spreads it, or truncates it", inherited, 81_784],
+  ["a new leader spreads it, or truncates it", inherited, 56_984],
 ])("a transaction stays whole if %s", (_, { start, ...bounds }, states) => {
   const report = explore(startOf(start, 3), { ...none, ...bounds }, { depth: 1_000, states: 1_000_000 });
   expect(report).toMatchObject({ finding: null, isExhausted: true, states });
