@@ -6,7 +6,7 @@
 
 import { isMember } from "../../core/raft/configuration.ts";
 import type { Raft } from "../../core/raft/raft.ts";
-import type { NodeId, Options } from "../../core/raft/types.ts";
+import type { Index, NodeId, Options } from "../../core/raft/types.ts";
 import { roundTripMs } from "../../protocol/platform/round-trips.ts";
 import type { LeadershipTransfer } from "../../protocol/transport/status.ts";
 import type { Host, NodeDeps } from "../host.ts";
@@ -58,10 +58,10 @@ export class Placement implements BackgroundTask {
 
   tick(): void {
     const now = this.#deps.now();
-    const { role, sleepState } = this.#deps.raft.state;
+    const { role, sleepState, lastIndex } = this.#deps.raft.state;
     if (role.name !== "leader" || sleepState !== null) return;
     const to = this.#ofTerm(now).winner(now);
-    if (!this.#deps.options.followWriters || to === null || !this.#isReady(to, now)) return;
+    if (!this.#deps.options.followWriters || to === null || !this.#isReady(to, lastIndex, now)) return;
     if (this.transfer(to, "writers") !== "begun") return;
     // Start counting again, so that a failed transfer is not retried immediately.
     this.#writers = new Writers(this.#deps.options.writers, now);
@@ -81,8 +81,9 @@ export class Placement implements BackgroundTask {
     const { voters, regions } = raft.state.configuration;
     const rank = (id: NodeId): number => rankIn(options.leaderRegions, regions[id] ?? "").rank;
     const distanceMs = (id: NodeId): number => roundTripMs(regions[raft.state.id] ?? "", regions[id] ?? "");
+    // A sick leader under load always has many entries in flight, so only the committed ones count.
     const [to] = voters
-      .filter((id) => this.#isReady(id, now))
+      .filter((id) => this.#isReady(id, raft.state.commitIndex, now))
       .sort((a, b) => rank(a) - rank(b) || distanceMs(a) - distanceMs(b));
     if (to === undefined) return;
     this.#retryAt = now + RETRY_TIMEOUTS * options.electionTimeoutMs;
@@ -102,15 +103,15 @@ export class Placement implements BackgroundTask {
   }
 
   /**
-   * Whether a peer can take over: it answers, it is not sick, it lacks only a few committed entries, and no
-   * other leadership transfer is in progress.
+   * Whether a peer can take over: it answers, it is not sick, it lacks only a few entries up to `index`,
+   * and no other leadership transfer is in progress.
    */
-  #isReady(to: NodeId, now: number): boolean {
-    const { role, commitIndex } = this.#deps.raft.state;
+  #isReady(to: NodeId, index: Index, now: number): boolean {
+    const { role } = this.#deps.raft.state;
     if (role.name !== "leader" || role.transfer !== null) return false;
     if (this.#deps.sickness.of(to) !== undefined) return false;
     const progress = role.peers.get(to);
-    if (progress === undefined || commitIndex - progress.matchIndex > LAG_MAX) return false;
+    if (progress === undefined || index - progress.matchIndex > LAG_MAX) return false;
     return now - progress.ackedAt < this.#deps.options.electionTimeoutMs;
   }
 

@@ -73,8 +73,8 @@ export class VerdictOracle {
 
   async checkAlert(when: string, needsOperator: boolean): Promise<void> {
     const fails = !(await this.#isOk("alertz"));
-    const mustFail = needsOperator || this.#letters.length > 0;
-    require(fails === mustFail, "/alertz fails only when an operator must act", () => `${when}: ${fails}`);
+    require(fails === needsOperator, "/alertz fails only when an operator must act", () =>
+      `${when}: ${fails}`);
     this.#world.coverage.count(`verdicts: /alertz ${fails ? "fails" : "is ok"}`);
   }
 
