@@ -25,7 +25,7 @@ const tooLong = [
   "test/worker/api/{costs,cross-origin,memory}.test.ts",
   "test/worker/api/*/{consume-model,restore-input}.test.ts",
   "test/core/backup/{shards,round-trip,splits}.test.ts",
-  "test/node/{fan-out-model,outage,split-faults,tenants}.test.ts",
+  "test/node/{catching-up,fan-out-model,outage,split-faults,tenants}.test.ts",
   "test/node/handlers/many-logs.test.ts",
   "test/node/storage/sparse-index.test.ts",
   "test/routing/{later-members,lost-nodes,split-names}.test.ts",

@@ -6,3 +6,12 @@ export const hasPages = ({ sql }: Database, count: number): boolean =>
 
 /** Whether a statement makes the write-ahead log one row longer. */
 export const addsLogRow = (query: string): boolean => query.startsWith("INSERT INTO wal ");
+
+/** The rows of the write-ahead log, used or not. */
+export const logRowCount = ({ sql }: Database): number => Number(firstValue(sql, "SELECT count(*) FROM wal"));
+
+export const directoryBytes = ({ sql }: Database): number =>
+  Number(firstValue(sql, "SELECT length(data) FROM wal_directory"));
+
+export const rowsWithText = ({ sql }: Database, table: "pages" | "wal", text: string): number =>
+  Number(firstValue(sql, `SELECT count(*) FROM ${table} WHERE instr(data, CAST(? AS BLOB))`, text));

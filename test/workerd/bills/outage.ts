@@ -1,7 +1,9 @@
 /** The shop while one of its regions is gone for hours. */
+
 import { appendCommand, createCommand } from "../../../src/core/log/state.ts";
-import { firstValue } from "../../../src/node/store/database.ts";
+import type { Database } from "../../../src/node/store/database.ts";
 import type { ErasurePosition } from "../../../src/protocol/transport/erasure.ts";
+import { directoryBytes, logRowCount, rowsWithText } from "../../node/storage/tables.ts";
 import type { BilledShard } from "../billed-shard.ts";
 import { checkHandled, recordOf, runAll } from "./load.ts";
 import { Shop } from "./shop.ts";
@@ -41,7 +43,7 @@ export async function shopInOutage(disk: DurableObjectStorage, outageMs: number,
     kept: log.sizeOf(log.compacted.index, log.lastIndex),
     wakeRows,
     wakeRowsBefore,
-    directoryBytes: mostOf(shard, [1, 2], "SELECT length(data) FROM wal_directory"),
+    directoryBytes: mostOf(shard, [1, 2], directoryBytes),
     erasedInPages,
     erasedInLog: rowsWithSecret(shard, [1, 2], "wal"),
   };
@@ -56,7 +58,7 @@ export async function shopInOutage(disk: DurableObjectStorage, outageMs: number,
   await sell(shop, 60_000);
   const after = {
     snapshots: Number(storeOf(shard, 3).stored.snapshot.readableIndex > 0),
-    rowsAfter: mostOf(shard, [1, 2, 3], "SELECT count(*) FROM wal"),
+    rowsAfter: mostOf(shard, [1, 2, 3], logRowCount),
     erasedAfter: rowsWithSecret(shard, [1, 2, 3], "pages") + rowsWithSecret(shard, [1, 2, 3], "wal"),
   };
   await makeLeader(shard, 1);
@@ -104,8 +106,11 @@ function storeOf(shard: BilledShard, id: number) {
   return deps.storage.store;
 }
 
-const mostOf = (shard: BilledShard, ids: readonly number[], query: string): number =>
-  Math.max(...ids.map((id) => Number(firstValue(shard.machine(id).database.sql, query))));
+const mostOf = (
+  shard: BilledShard,
+  ids: readonly number[],
+  measure: (database: Database) => number,
+): number => Math.max(...ids.map((id) => measure(shard.machine(id).database)));
 
-const rowsWithSecret = (shard: BilledShard, ids: readonly number[], table: string): number =>
-  mostOf(shard, ids, `SELECT count(*) FROM ${table} WHERE instr(data, CAST('${SECRET}' AS BLOB))`);
+const rowsWithSecret = (shard: BilledShard, ids: readonly number[], table: "pages" | "wal"): number =>
+  mostOf(shard, ids, (database) => rowsWithText(database, table, SECRET));
