@@ -15,7 +15,7 @@ async function runsOf(simulation: Simulation, seeds: readonly number[], readable
 }
 
 test("fixed seeds of the whole path find nothing, and their clients meet every kind of outcome", async () => {
-  const runs = await runsOf("cluster", seedsFrom(21, 16));
+  const runs = await runsOf("cluster", [2, ...seedsFrom(21, 16)]);
   expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
     expect.arrayContaining([
       "client: record, done",
@@ -32,7 +32,7 @@ test("fixed seeds of the whole path find nothing, and their clients meet every k
 });
 
 test("fixed seeds of the handlers and the bank find nothing, and replay to the same history", async () => {
-  const runs = await runsOf("handlers", [...seedsFrom(1, 13), 20, 25, 32, 56, 2]);
+  const runs = await runsOf("handlers", [...seedsFrom(1, 13), 17, 20, 25, 32, 56, 227, 2]);
   expect(runs.at(-1)).toEqual(runs[1]);
   expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
     expect.arrayContaining([
