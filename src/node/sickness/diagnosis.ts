@@ -31,8 +31,22 @@ export interface Evidence {
  * get them back, every few seconds.
  */
 const thresholds = {
-  toFall: { restarts: 3, failingIntervals: 4, failureShare: 0.02, failureRatio: 4, slowness: 1 },
-  toStay: { restarts: 2, failingIntervals: 2, failureShare: 0.01, failureRatio: 1, slowness: 0.75 },
+  toFall: {
+    restarts: 3,
+    linkFailures: 1,
+    failingIntervals: 4,
+    failureShare: 0.02,
+    failureRatio: 4,
+    slowness: 1,
+  },
+  toStay: {
+    restarts: 2,
+    linkFailures: 0,
+    failingIntervals: 2,
+    failureShare: 0.01,
+    failureRatio: 1,
+    slowness: 0.75,
+  },
 };
 
 /** One voter against a majority of the others. */
@@ -86,8 +100,14 @@ function hasSlowLinks(comparison: Comparison): boolean {
 
 function hasFailingCalls(comparison: Comparison): boolean {
   const { measured, node, others, threshold } = comparison;
-  // One bad link says nothing about which of its ends is sick.
-  if (others.some((other) => totalOf(linksAmong(comparison, [node, other]), "failures") === 0)) return false;
+  // One bad link says nothing about which of its ends is sick. But once that is known, probes are rare, and
+  // a link between two followers may be lucky for a minute.
+  if (
+    others.some(
+      (other) => totalOf(linksAmong(comparison, [node, other]), "failures") < threshold.linkFailures,
+    )
+  )
+    return false;
   const usual = linksAmong(comparison, others);
   // Suppose that a tenth of everybody's calls fail, and the others have only made five so far. They have
   // probably seen no failure. With one added, they need many calls to count as healthy.
