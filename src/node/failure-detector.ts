@@ -218,7 +218,8 @@ export class FailureDetector {
   }
 
   #campaign(): void {
-    const { raft, now, write } = this.#deps;
+    const { host, raft, now, write } = this.#deps;
+    if (!host.history.mayCampaignEarly(host.now())) return;
     this.#campaignedAt = now();
     write();
     raft.suspectLeader(now());

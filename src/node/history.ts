@@ -19,6 +19,9 @@ const INTERVAL_MS = 5_000;
 /** The platform evicts no object that was idle for less than this. */
 const IDLE_MS = 10_000;
 
+/** A node that has died in more campaigns than this probably can't store its own vote. */
+const FATAL_CAMPAIGNS_MAX = 2;
+
 const EVENTS_MAX = 100;
 const ERROR_LENGTH_MAX = 300;
 
@@ -32,6 +35,9 @@ export class NodeHistory {
   readonly #refusals = new Map<RefusalReason, RecentEvents<string>>();
   /** When the current instance last ran a cycle. Null if it sleeps, or if its end is accounted for. */
   #awakeAt: number | null = null;
+  /** When the current instance last ran a cycle. Null unless it was a pre-candidate then. */
+  #campaignedAt: number | null = null;
+  readonly #fatalCampaigns = new RecentEvents<null>();
   #hasEnded = false;
   #corruptEntries = 0;
   #ledTerm: number | null = null;
@@ -39,6 +45,9 @@ export class NodeHistory {
   /** A new instance begins. If the last one vanished in the middle of its work, that was a crash. */
   started(now: number): void {
     if (this.#awakeAt !== null && now - this.#awakeAt < IDLE_MS) this.#crashes.add(null, now);
+    if (this.#campaignedAt !== null && now - this.#campaignedAt < IDLE_MS)
+      this.#fatalCampaigns.add(null, now);
+    this.#campaignedAt = null;
     this.#awakeAt = null;
     this.#hasEnded = false;
     this.#corruptEntries = 0;
@@ -64,9 +73,19 @@ export class NodeHistory {
     if (corruptEntries > this.#corruptEntries) this.#damage.add(corruptEntries, now);
     this.#corruptEntries = corruptEntries;
     this.#awakeAt = sleepState === null && !this.#hasEnded ? now : null;
+    this.#campaignedAt = state.role.name === "pre-candidate" ? now : null;
     if (leader === null || currentTerm === this.#ledTerm) return;
     if (this.#ledTerm !== null) this.#terms.add(currentTerm, now);
     this.#ledTerm = currentTerm;
+  }
+
+  /**
+   * Whether this node may campaign before its election timeout. Suppose that a former leader has the longest
+   * log, but every write fails. It wins each pre-vote, crashes on its own vote, and starts again at once. The
+   * healthy nodes would keep withdrawing in its favor, and never elect one of their own.
+   */
+  mayCampaignEarly(now: number): boolean {
+    return this.#fatalCampaigns.within(WINDOW_MS, now).length <= FATAL_CAMPAIGNS_MAX;
   }
 
   /** Notes the answer to any request that this node has decided itself. */

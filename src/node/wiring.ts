@@ -46,7 +46,12 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
   const ranked = { ...options, ...rankIn(options.leaderRegions, identity.region) };
   const base = { configuration: identity.configuration, index: identity.configurationIndex };
   const settings = { id: identity.id, hardState, base, options: ranked, continues, trace: host.trace };
-  const raft = storage.store.boot({ ...settings, random: () => host.random() }, now(), storage);
+  const mayCampaignEarly = host.history.mayCampaignEarly(host.now());
+  const raft = storage.store.boot(
+    { ...settings, mayCampaignEarly, random: () => host.random() },
+    now(),
+    storage,
+  );
   // A node that starts asleep knows that its whole log is committed.
   storage.commit(raft.state.commitIndex);
   const splits = new Splits(identity, raft, storage);

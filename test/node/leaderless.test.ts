@@ -75,3 +75,16 @@ describe("after an hour in which all nodes were cut off", () => {
     expect(cluster.leader()).not.toBeNull();
   });
 });
+
+test("a former leader that keeps dying in its campaigns waits for its election timeout", () => {
+  const cluster = new ScriptedCluster();
+  cluster.network.latencyMs = 10;
+  const machine = cluster.machine(1);
+  // It dies before each pre-vote is answered.
+  for (let crashes = 0; crashes < 4; crashes++) {
+    cluster.restart(1);
+    machine.load().keepAlarm();
+    cluster.pass(2);
+    expect(machine.load().status()?.role).toBe(crashes < 3 ? "pre-candidate" : "follower");
+  }
+});

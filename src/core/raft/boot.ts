@@ -49,12 +49,14 @@ export interface RaftInit {
   readonly snapshot: SnapshotMetadata;
   /** The sleep state of a node that was asleep when it stopped. */
   readonly sleepState: SleepState | null;
+  /** If this is false, even a former leader waits for its election timeout. */
+  readonly mayCampaignEarly?: boolean;
   readonly trace?: RaftTrace | null;
 }
 
 /** A node starts as a follower, whatever it was before. Only a node that was asleep keeps its role. */
 export function boot(init: RaftInit, now: number): State {
-  const { sleepState, hardState, trace = null, ...given } = init;
+  const { sleepState, hardState, trace = null, mayCampaignEarly = true, ...given } = init;
   const state: State = {
     ...given,
     ...hardState,
@@ -80,7 +82,7 @@ export function boot(init: RaftInit, now: number): State {
   // A node that voted for itself and holds an entry of this term was probably the leader before it restarted.
   // Nobody else will send heartbeats in this term, so it campaigns right away (decision 31).
   const wasProbablyLeader = hardState.votedFor === init.id && init.lastTerm === hardState.currentTerm;
-  if (wasProbablyLeader) state.electionDeadline = now;
+  if (wasProbablyLeader && mayCampaignEarly) state.electionDeadline = now;
   if (sleepState !== null) resumeAsleep(state, sleepState, now);
   return state;
 }
