@@ -1,4 +1,5 @@
 import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
+import { hasSchema } from "../../../src/node/storage/node-row.ts";
 import { ifIntact } from "../../../src/node/store/errors.ts";
 import type { Write } from "../../../src/node/store/raft-store.ts";
 import { damageRow } from "../../node/storage/simulated-damage.ts";
@@ -35,7 +36,7 @@ export class Disk extends BaseDisk {
 
   /** The incarnations that have records in rows here. */
   get incarnationsWithRecords(): readonly number[] {
-    return logsWithBatches(this.database);
+    return hasSchema(this.database.sql) ? logsWithBatches(this.database) : [];
   }
 
   /**

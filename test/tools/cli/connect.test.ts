@@ -150,7 +150,12 @@ test.each([
   [false, /^Not now\. Trying again\.\n$/],
 ])("a backup says why it waits, by the status if there is one: %s", async (hasStatus, why) => {
   const answers = [problemOf("no-leader", 503)];
-  const status = hasStatus ? Response.json({ configuration: null, members: [], leader: null }) : undefined;
+  const verdicts = [
+    { kind: "no-majority", level: "down", nodes: [], text: "No node answers.", advice: "Wait." },
+  ];
+  const status = hasStatus
+    ? Response.json({ configuration: null, members: [], leader: null, verdicts })
+    : undefined;
   const answer = (url: string) => (url.includes("/backup") ? answers.shift() : status);
   expect(await saidBy(["backup", join(settings, "file")], answer)).toMatch(why);
 });
