@@ -44,7 +44,10 @@ export interface Write extends Persist {
 const DELETED_ROWS_MAX = 500;
 
 /** What the core needs besides its storage. A tombstone overrides the stored `hardState`. */
-type RaftSettings = Pick<RaftInit, "id" | "options" | "base" | "continues" | "random" | "trace"> &
+type RaftSettings = Pick<
+  RaftInit,
+  "id" | "options" | "base" | "continues" | "random" | "trace" | "mayCampaignEarly"
+> &
   Partial<Pick<RaftInit, "hardState">>;
 
 type Consensus = Pick<Raft, "state" | "compact">;
