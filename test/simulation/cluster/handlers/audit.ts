@@ -81,7 +81,10 @@ export class Audit {
   }
 
   /** Nobody trims a customer's log by hand if it has retention. */
-  #checkRetention({ log, seq, version: { state } }: Input): void {
+  #checkRetention({ log, seq, version }: Input): void {
+    // A restore trims a deleted log in the entry that deletes it. That is not the work of retention.
+    const isAlive = (one: Input["version"]): boolean => one.log === version.log && !one.deleted;
+    const { state } = version.deleted ? (this.#oracle.history(log).findLast(isAlive) ?? version) : version;
     if (state.retention.records === null || seq >= state.earliest || this.#stage.mayBeRemoved) return;
     const letters = covering(this.#letters, log, seq);
     const hasGot = this.#journal.attempts(log, seq).length + letters.length > 0;

@@ -71,7 +71,15 @@ export const nodeFaults = {
     return { ...withoutVictim(site, { kinds: ["node-cut-off"] }), end: () => network.barriers.clear() };
   }),
 
-  "a node restarts every 5 s": sickness({ restartEveryMs: 5_000 }, { kinds: ["node-crashing"] }),
+  "a node restarts every 5 s": ofMinority((site) => {
+    const { world, victim, shard } = site;
+    // A leader may be elected again after each restart, until its peers have counted three of them.
+    const elections: Expected = { kinds: ["leader-changing"], shard, says: "had 4 elections" };
+    const fault = withoutVictim(site, { kinds: ["node-crashing"] });
+    sicken(world, victim, { restartEveryMs: 5_000 });
+    return { ...fault, effects: [...(fault.effects ?? []), elections] };
+  }),
+
   "a node fails calls": sickness({ failing: 0.3 }, sick("failing-calls")),
   "a node has slow links": sickness({ linkMs: 250 }, sick("slow-links")),
   "a node has slow writes": sickness({ writeMs: 300 }, sick("slow-writes")),
@@ -133,6 +141,8 @@ export const nodeFaults = {
     // Tiny chunks on a slow disk make a small snapshot take minutes.
     const { store } = world.plan.options;
     Object.assign(store, { chunkBytes: 100, catchUpMax: { rows: 1, bytes: 1 } });
+    // With a tiny limit, the leader would refuse most of the new logs, and the snapshot would end too soon.
+    Object.assign(world.plan.options, { uncommittedBytesMax: 1_000_000 });
     redeploy(site);
     stopMachines([victim]);
     await Promise.all([site.append(), world.sleep(15_000)]);
