@@ -106,15 +106,14 @@ it("200 hooks share one socket, and get each record once through a new token, a 
     await eventually(() => page.locator("li").allTextContents()).toEqual(ids.map(() => text));
     await eventually(() => sockets.filter((socket) => !socket.isClosed())).toHaveLength(socketCount);
   };
-  let validS = 1;
-  await page.exposeFunction("token", () => scene.token("users/", validS));
+  // Only the first socket's token expires. A reader gives up if a new token is refused too.
+  await page.exposeFunction("token", () => scene.token("users/", sockets.length === 0 ? 6 : 600));
   await page.addScriptTag({ content: outputFiles[0]?.text ?? "" });
   await appendToAll(1);
   await page.evaluate(`app.startRows({ url: "${await proxy.start()}", token }, ${JSON.stringify(ids)})`);
   await allShow("live 1", 1);
 
-  const expiring = sockets.at(-1);
-  validS = 600;
+  const [expiring] = sockets;
   // A node notices an expired token at its next event.
   await eventually(() => append("other", 0).then(() => expiring?.isClosed())).toBe(true);
   await appendToAll(2);
