@@ -75,7 +75,7 @@ async function connect({ url }: DistantCluster, region: string, name: string) {
   await session.append({ data: RECORD });
   const requests: Record<Kind, () => Promise<unknown>> = {
     append: () => log.append([{ data: RECORD }]),
-    "fresh read": () => log.page({ from: -1 }),
+    "fresh read": () => log.page({ from: { last: 1 } }),
     "append in a session": () => session.append({ data: RECORD }),
   };
   return { session, requests };
