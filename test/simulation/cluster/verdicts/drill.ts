@@ -8,6 +8,7 @@
 
 import { Timberline } from "../../../../src/client/timberline.ts";
 import { shardIdOf } from "../../../../src/core/log/slot.ts";
+import { defaultStoreOptions } from "../../../../src/core/store-options.ts";
 import { require } from "../../checks/finding.ts";
 import { Isolate } from "../../splits/isolate.ts";
 import { bytesOf } from "../checker.ts";
@@ -51,6 +52,8 @@ export async function checkVerdicts(end: RunEnd, edge: Edge, drill: DrillName | 
   await oracle.check("a minute after the run's faults", allIsWell);
   if (drill === null) return;
 
+  // With a tiny limit, even a healthy follower needs a snapshot now and then, and the status says so.
+  Object.assign(world.plan.options.store, { catchUpMax: defaultStoreOptions.catchUpMax });
   await dismissLetters(end, client);
   const site = siteOf(end, client);
   await site.append();

@@ -2,7 +2,7 @@
 
 import type { VerdictKind } from "../../../../src/client/verdict.ts";
 import { createCommand } from "../../../../src/core/log/state.ts";
-import { defaultStoreOptions } from "../../../../src/core/store-options.ts";
+import { require } from "../../checks/finding.ts";
 import type { Machine } from "../../splits/machine.ts";
 import type { Barrier } from "../../splits/network.ts";
 import { type Symptoms, sicken } from "../../world/sickness.ts";
@@ -55,6 +55,17 @@ function failWrites(machines: readonly Machine[]): void {
 
 const eachOf = (machines: readonly Machine[], shard: string, kind: VerdictKind): readonly Expected[] =>
   machines.map(({ id }) => ({ kinds: [kind], shard, node: id }));
+
+/** Waits until no other voter has the entries that the victim lacks. An old pin may keep them for a while. */
+async function compactWithoutVictim({ world, voters, victim }: DrillSite): Promise<void> {
+  const missed = (victim.status?.lastIndex ?? 0) + 1;
+  const hasThem = (one: Machine) => one !== victim && (one.status?.snapshotIndex ?? 0) < missed;
+  for (const voter of voters) voter.compact();
+  for (let seconds = 0; voters.some(hasThem); seconds += 1) {
+    require(seconds < 60, "a log is compacted", () => `${voters.find(hasThem)?.name} keeps ${missed}`);
+    await world.sleep(1_000);
+  }
+}
 
 export const nodeFaults = {
   "a node is down": ofMinority((site) => {
@@ -150,8 +161,7 @@ export const nodeFaults = {
     const commands = names.map((name) => createCommand(name));
     voters.find((one) => one !== victim)?.request({ kind: "commands", commands }, 5_000, true, () => {});
     await world.sleep(5_000);
-    for (const voter of voters) voter.compact();
-    await world.sleep(1_000);
+    await compactWithoutVictim(site);
     victim.heal();
     sicken(world, victim, { writeMs: 1_200 });
     const fault = withoutVictim(site, { kinds: ["node-catching-up"], says: "from a snapshot" });
@@ -161,8 +171,6 @@ export const nodeFaults = {
   "an erasure waits": ofMinority(async (site) => {
     const { world, client, ledger, victim, shard } = site;
     const log = logIn(ledger, "log-drill/erased/");
-    // With a tiny limit, the victim would need a snapshot anyway.
-    Object.assign(world.plan.options.store, { catchUpMax: defaultStoreOptions.catchUpMax });
     await client.log(log).append([site.record()]);
     stopMachines([victim]);
     await Promise.all([site.append(), world.sleep(10_000)]);
