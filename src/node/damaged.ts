@@ -1,6 +1,7 @@
-// What remains of a node after it has found a bad checksum (decision 30). A damaged node never votes, leads,
-// stores an entry or serves a read again, so to Raft it has crashed for good. It keeps its rows for a
-// salvage until it is replaced, and tells Workers which members it knew, so that they can find the shard.
+// What remains of a node after it has found damage (decision 30). A damaged node does not vote, lead, store
+// an entry or serve a read, so to Raft it has crashed. It only comes back if a later start shows that it had
+// misread (`store/recheck.ts`). It keeps its rows for a salvage until it is replaced, and tells Workers which
+// members it knew, so that they can find the shard.
 
 import { decodeConfiguration, type Identity, votersOf } from "../core/raft/configuration.ts";
 import type { Message } from "../core/raft/messages.ts";
@@ -8,7 +9,7 @@ import { type Fault, toIndex } from "../core/raft/types.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import type { Host } from "./host.ts";
 import type { Boot, Storage } from "./storage/storage.ts";
-import { ifIntact } from "./store/errors.ts";
+import { ifIntact, type StorageError } from "./store/errors.ts";
 
 /** The timeout of the call that wakes another member. */
 const WAKE_MS = 5_000;
@@ -29,22 +30,24 @@ export class Damaged {
   }
 
   /** Records in storage that the node is damaged, and sets the alarm that wakes its peers. */
-  static after(host: Host, reason: string): Damaged {
-    host.storage.markDamaged(reason);
+  static after(host: Host, { message, suspect }: StorageError): Damaged {
+    // All reads come first. Once SQLite meets a corrupt page in a transaction, it refuses to commit that.
+    const boot = ifIntact(() => host.storage.load(message));
+    const damaged = new Damaged(host, boot);
+    // The row with the identity needs no mark, because each start reads it.
+    if (boot !== null) host.storage.markDamaged(message, suspect);
     host.wakeAt(host.now());
-    return new Damaged(
-      host,
-      ifIntact(() => host.storage.load()),
-    );
+    return damaged;
   }
 
   /** Wakes the other members. A sleeping shard sends no heartbeats, so it would never notice the damage. */
   alarm(): void {
-    if (this.boot?.phase === "prepared" && this.boot.identity.origin !== undefined)
-      this.#deleteCopy(this.boot);
-    if (this.boot?.phase !== "started" || this.known === null) return;
+    const { boot } = this;
+    if (boot?.phase === "prepared" && boot.identity.origin !== undefined)
+      this.#host.storage.emptying(boot.identity, () => this.#deleteCopy(boot));
+    if (boot?.phase !== "started" || this.known === null) return;
     for (const id of votersOf(this.known.configuration))
-      if (id !== this.boot.identity.id) this.#host.forward(id, { kind: "read-index" }, WAKE_MS, () => {});
+      if (id !== boot.identity.id) this.#host.forward(id, { kind: "read-index" }, WAKE_MS, () => {});
   }
 
   /** No salvage reads a split's unfinished copy. If that split is cancelled, nobody would ever delete it. */

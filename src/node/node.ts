@@ -10,18 +10,21 @@
 // A node that has lost its storage must never take part in Raft under its old id again. It has forgotten its
 // votes and entries, so it could help to elect a second leader, or one that lacks committed entries.
 
+import { CodecError } from "../core/log/packed.ts";
 import {
   type Configuration,
   type Identity,
   isSameIdentity,
   type Members,
   membersOf,
+  NewerFormatError,
   votersIn,
 } from "../core/raft/configuration.ts";
 import type { Message } from "../core/raft/messages.ts";
 import { committedConfiguration, lowestConfigurationIndex } from "../core/raft/state.ts";
 import type { Index, NodeId } from "../core/raft/types.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
+import { OTHER_FORMAT } from "../protocol/transport/classes.ts";
 import type { ShardHandlerStatus } from "../protocol/transport/handlers.ts";
 import type {
   Answer,
@@ -41,7 +44,7 @@ import { admit } from "./serving/admission.ts";
 import { Bootstrapping } from "./splits/bootstrapping.ts";
 import { measuresOf, statusOf } from "./status.ts";
 import type { Boot } from "./storage/storage.ts";
-import { isFault } from "./store/errors.ts";
+import { damageIn, isFault, type StorageError } from "./store/errors.ts";
 import { rankIn } from "./tasks/placement.ts";
 import { asRemoved, becomeTombstone, isTombstone } from "./tombstone.ts";
 import type { MemberDeps } from "./wiring.ts";
@@ -63,33 +66,40 @@ export class Node {
   /** Identifies this instance, so that a delayed `JoinRequest` can't set up a node that was wiped since. */
   #nonce: string | undefined;
 
-  constructor(host: Host, options: NodeOptions) {
+  /** `found` is damage that the last instance may have been unable to mark. */
+  constructor(host: Host, options: NodeOptions, found: StorageError | null = null) {
     this.#host = host;
     this.#options = options;
     host.history.started(host.now());
     try {
-      this.#load();
+      if (!this.noteDamage(found)) this.#load();
     } catch (error) {
+      // Only a start may say this. The Worker concludes from it that its request had no effect.
+      if (isFault(error, "other-format") || error instanceof CodecError || error instanceof NewerFormatError)
+        throw new Error(`${OTHER_FORMAT} The reason: ${error.message}.`, { cause: error });
       if (!this.noteDamage(error)) throw error;
     }
   }
 
   /**
-   * Marks the node as damaged if the error reports a bad checksum (decision 30), and returns whether it did.
+   * Marks the node as damaged if the error reports damage (decision 30), and returns whether it did.
    * If so, the host should wait for the mark to become durable before it discards this `Node`.
    */
   noteDamage(error: unknown): boolean {
-    if (!isFault(error, "damaged")) return false;
-    console.error(`this node is damaged and will be replaced: ${error.message}`);
+    const damage = damageIn(error);
+    if (damage === null) return false;
+    console.error(`this node is damaged and will be replaced: ${damage.message}`);
     this.#member = null;
     this.#bootstrapping = null;
-    this.#damaged = Damaged.after(this.#host, error.message);
+    this.#damaged = Damaged.after(this.#host, damage);
     this.#boot = this.#damaged.boot;
     return true;
   }
 
   #load(): void {
-    const stored = this.#host.storage.load();
+    const { storage } = this.#host;
+    const marked = storage.load();
+    const stored = marked?.damage !== undefined && storage.recheck() ? storage.load() : marked;
     const boot = stored && isTombstone(stored.identity) ? asRemoved(stored) : stored;
     const origin = boot?.identity.origin;
     this.#boot = boot;

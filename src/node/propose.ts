@@ -3,14 +3,16 @@
 
 import { batchOf, encodeLogEntry } from "../core/log/entry-codec.ts";
 import { formatOf } from "../core/log/format-of.ts";
+import { ENCODED_ENTRY_BYTES_MAX } from "../core/log/limits.ts";
 import { holds } from "../core/log/slot.ts";
 import type { LogEntry } from "../core/log/types.ts";
 import type { Incarnation } from "../core/log/view.ts";
 import type { Raft } from "../core/raft/raft.ts";
-import { toIndex } from "../core/raft/types.ts";
+import { invariant, toIndex } from "../core/raft/types.ts";
 import { withBookkeeping } from "../core/state-machine/bookkeeping.ts";
 import { withDerived } from "../core/state-machine/derived.ts";
 import type { MapReads } from "../core/state-machine/reads.ts";
+import { schema } from "../core/state-machine/schema.ts";
 import type { Splits } from "./known-splits.ts";
 import type { Transactions } from "./transactions.ts";
 
@@ -42,7 +44,11 @@ export interface NewEntry {
  * The entry's index and term, or why it was not appended. `moved` means that a task's entry was dropped
  * because its log now belongs to another shard.
  */
-export type ProposeResult = ReturnType<Raft["propose"]> | "waits-for-checkpoint" | "moved";
+export type ProposeResult =
+  | ReturnType<Raft["propose"]>
+  | "waits-for-checkpoint"
+  | "entry-too-large"
+  | "moved";
 
 /** Whether Raft rejected the entry for now, so that the caller has to try again later. */
 export const mustProposeAgain = (result: ProposeResult): boolean =>
@@ -62,7 +68,10 @@ export function proposeEntry(deps: Deps, proposal: NewEntry): ProposeResult {
   if (transactions.mustWait) return "waits-for-checkpoint";
   const id = { index: toIndex(lastIndex + 1), term };
   const whole = withBookkeeping(withDerived(entry, id, logs.map), id, logs.map);
-  const result = transactions.propose(encodeLogEntry(whole), formatOf(entry), continues);
+  const [data, ...overflow] = transactions.isOpen ? encodeInParts(whole) : [encodeLogEntry(whole)];
+  // Each node that tried to store such an entry would crash.
+  if (data.length > ENCODED_ENTRY_BYTES_MAX) return "entry-too-large";
+  const result = transactions.propose(data, formatOf(entry), continues || overflow.length > 0);
   const isAppended = typeof result !== "string";
   if (isAppended) {
     // The quotas compare the entry with the logs as they were before it, so this precedes the write.
@@ -73,5 +82,33 @@ export function proposeEntry(deps: Deps, proposal: NewEntry): ProposeResult {
     if (writes > 0) growth.wrote(writes, () => ("state" in entry ? entry : logs.incarnation(name)));
   }
   write();
+  for (const part of overflow) {
+    transactions.propose(part, formatOf(entry), continues || part !== overflow.at(-1));
+    write();
+  }
   return result;
+}
+
+/** The key that an entry removes if it only carries derived changes. Nobody ever sets it. */
+const OVERFLOW_KEY = "overflow";
+
+/**
+ * Encodes an entry of a transaction as entries that each fit into a row.
+ *
+ * A transaction that has begun can't be refused. Suppose that a handler's outbox has outputs for 400 logs
+ * with long names. The outbox fits into an entry, but not with the keys that index it. So those follow in
+ * further entries of the transaction, which comes to the same.
+ */
+function encodeInParts(entry: LogEntry): readonly [Uint8Array, ...Uint8Array[]] {
+  const data = encodeLogEntry(entry);
+  if (data.length <= ENCODED_ENTRY_BYTES_MAX) return [data];
+  const { derived = [] } = entry;
+  invariant(entry.kind === "metadata" && derived.length > 2, "an entry of a transaction is too large");
+  const { kind, log, start, bytes, timestamp } = entry;
+  const half = Math.ceil(derived.length / 2);
+  const rest = [...derived.slice(half), schema.removals(log).at(OVERFLOW_KEY).delete()];
+  return [
+    ...encodeInParts({ ...entry, derived: derived.slice(0, half) }),
+    ...encodeInParts({ kind, log, start, bytes, timestamp, key: OVERFLOW_KEY, value: null, derived: rest }),
+  ];
 }

@@ -33,8 +33,9 @@ import { ObjectHost } from "./object-host.ts";
 import type { FanOutOptions } from "./reading/fan-out.ts";
 import type { Sockets } from "./sessions/sockets.ts";
 import { Ballast, isFullError } from "./storage/ballast.ts";
-import { Storage } from "./storage/storage.ts";
+import { Storage, UndeletableRows } from "./storage/storage.ts";
 import type { Database } from "./store/database.ts";
+import { corruptFile, isCorruptFile } from "./store/errors.ts";
 import { StoreMemory } from "./store/memory.ts";
 
 /**
@@ -49,6 +50,9 @@ const ALARM_LOST_AFTER_MS = 2_000;
  * is then remembered there.
  */
 const endedFull = new Set<string>();
+
+/** The same for a corrupt file. SQLite refuses all further writes in the transaction that has met it. */
+const endedCorrupt = new Set<string>();
 
 /** The nodes of an isolate share its memory. */
 const memory = new StoreMemory();
@@ -128,7 +132,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
           : null,
       guard: (run) => this.#guard(run),
     });
-    this.#node = new Node(host, options);
+    this.#node = new Node(host, options, endedCorrupt.delete(ctx.id.toString()) ? corruptFile() : null);
     this.#host = host;
     // The object is waking from hibernation with open sockets. Restore their sessions before any event runs.
     if (ctx.getWebSockets().length > 0) void ctx.blockConcurrencyWhile(() => this.#loadSockets());
@@ -180,7 +184,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
       return await this.#counters.until(this.#route(path, request));
     } catch (error) {
       if (error instanceof CodecError) return new Response(error.message, { status: 400 });
-      if (isFullError(error)) this.#stop(error);
+      if (isFullError(error) || isCorruptFile(error)) this.#stop(error);
       throw error;
     }
   }
@@ -402,6 +406,11 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
 
   #stop(error: unknown): void {
     if (this.#isEnding) return;
+    if (error instanceof UndeletableRows) {
+      this.#replaceFile(error);
+      return;
+    }
+    if (isCorruptFile(error)) endedCorrupt.add(this.ctx.id.toString());
     try {
       this.#isEnding = this.#node.noteDamage(error);
     } catch (refusal) {
@@ -410,6 +419,16 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     }
     if (!this.#isEnding) this.#end(error);
     else this.#endWhenDurable(() => this.#end(error));
+  }
+
+  #replaceFile({ redo, message }: UndeletableRows): void {
+    this.#isEnding = true;
+    void this.ctx.blockConcurrencyWhile(async () => {
+      await this.ctx.storage.deleteAll();
+      redo();
+      await this.ctx.storage.sync();
+      this.ctx.abort(message);
+    });
   }
 
   /** Aborting discards writes that aren't durable yet, such as the mark of a damaged node. */

@@ -25,6 +25,8 @@ export const asRemoved = (boot: Boot): Boot => ({
  */
 export function becomeTombstone(host: Host, identity: Identity): void {
   const { storage } = host;
-  if (storage.reset(identity)) storage.start();
-  else host.wakeAt(host.now());
+  storage.emptying(identity, () => {
+    if (storage.reset(identity)) storage.start();
+    else host.wakeAt(host.now());
+  });
 }

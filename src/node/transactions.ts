@@ -25,6 +25,10 @@ export class Transactions {
     this.#write = write;
   }
 
+  get isOpen(): boolean {
+    return this.#isOpen;
+  }
+
   /** Whether the store has no memory for the next entry. A transaction that has begun always ends. */
   get mustWait(): boolean {
     return !this.#isOpen && this.#store.isBacklogged;

@@ -6,6 +6,7 @@
 
 import { clusterNameOf } from "../core/log/slot.ts";
 import type { Command } from "../core/log/types.ts";
+import type { SpaceHolder } from "../core/state-machine/space-holder.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { ProblemName } from "../protocol/http/problem-table.ts";
 import { type AccountLimitName, describeLimit } from "../protocol/transport/account-limit.ts";
@@ -52,11 +53,12 @@ export function failureProblem(
   reason: FailureReason,
   cluster: string,
   limit?: AccountLimitName,
+  holder?: SpaceHolder,
 ): ProblemError {
   if (reason === "account-limit") return limitReached(limit);
   if (reason === "outcome-unknown") return withLimit(outcomeUnknown(), limit);
   const noLeader = `No leader of the cluster ${cluster} answered in time. Check the status of its nodes.`;
-  const full = `The storage of the cluster ${cluster} has no room for this. Trim or delete logs.`;
+  const full = `The storage of the cluster ${cluster} has no room for this. ${howToMakeRoom(holder)}`;
   const copying =
     "Writes are held back so that a copy can end: a node's snapshot, a split or a backup. " +
     "Check the cluster's status.";
@@ -73,6 +75,7 @@ export function failureProblem(
     "bytes-limit": ["quota-exceeded", "This would exceed the tenant's storage limit. Trim or delete logs."],
     "logs-limit": ["quota-exceeded", "This tenant has reached its limit of logs. Delete some."],
     "storage-full": ["storage-full", full],
+    "entry-too-large": ["too-large", "This changes more than a node can store at once. Send less."],
     "upgrade-in-progress": ["unavailable", older],
     unreadable: ["unreadable", "The nodes that were asked can't read these records from their storage."],
     "archive-unavailable": ["unavailable", "The records are in the archive, which can't be read now."],
@@ -89,6 +92,21 @@ export function failureProblem(
   return new ProblemError(...problems[reason]);
 }
 
+/** It names no log, because that may belong to another tenant. */
+function howToMakeRoom(holder: SpaceHolder | undefined): string {
+  if (holder === undefined) return "Trim or delete logs.";
+  const day = "until" in holder ? new Date(holder.until).toISOString().slice(0, 10) : "";
+  const advice: Record<SpaceHolder["kind"], string> = {
+    producers:
+      "the ids of appends and producers, which recognize retries. Once their records are trimmed, they " +
+      `stay until about ${day}. Deleting their logs frees them at once.`,
+    tombstones: `the names of deleted logs. They stay until about ${day}.`,
+    metadata: "the logs' names, consumers, snapshots and states. They stay until you delete their logs.",
+    handlers: "dead letters, timers and waiting outputs. They stay until they are dismissed or delivered.",
+  };
+  return `Most of the space holds ${advice[holder.kind]}`;
+}
+
 /** Tracks the attempts to get one request served by one shard. */
 export class Attempts {
   readonly #world: World;
@@ -99,6 +117,7 @@ export class Attempts {
   #last: FailureReason = "not-leader";
   #mayHaveHappened: boolean;
   #limit: AccountLimitName | undefined;
+  #holder: SpaceHolder | undefined;
   #hasMetEmpty = false;
   #hasBootstrapped = false;
   #hasChecked = false;
@@ -132,8 +151,9 @@ export class Attempts {
   }
 
   /** Notes why the last attempt failed. */
-  note(reason: FailureReason, limit: AccountLimitName | undefined): void {
+  note(reason: FailureReason, limit: AccountLimitName | undefined, holder?: SpaceHolder): void {
     this.#limit ??= limit;
+    this.#holder = holder;
     this.#last = reason;
     this.#throttle.failed(reason);
     if (reason === "no-such-cluster") this.#hasMetEmpty = true;
@@ -190,7 +210,7 @@ export class Attempts {
   problem(known?: ProblemError): ProblemError {
     if (this.#mayHaveHappened) return failureProblem("outcome-unknown", this.#cluster, this.#limit);
     if (this.#limit !== undefined) return limitReached(this.#limit);
-    return known ?? failureProblem(this.#last, this.#cluster);
+    return known ?? failureProblem(this.#last, this.#cluster, undefined, this.#holder);
   }
 
   /** Milliseconds until the deadline; negative after it. */
@@ -246,6 +266,7 @@ const finalReasons: ReadonlySet<Failure["reason"]> = new Set([
   "waits-for-copy",
   "waits-for-checkpoint",
   "storage-full",
+  "entry-too-large",
   "appends-limit",
   "bytes-limit",
   "logs-limit",

@@ -4,6 +4,7 @@
 import { isDistant } from "../isolate/time.ts";
 import { distance, type GeoLocation } from "../protocol/platform/regions.ts";
 import type { AnswerOf } from "../protocol/transport/answers.ts";
+import { UnusableStorageError } from "../protocol/transport/classes.ts";
 import type { Answer, Failure, NodeAddress, Request } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
@@ -44,6 +45,8 @@ export class NodeCalls {
   readonly shard: Shard;
   readonly traffic: Traffic;
   #discovery: Promise<void> | null = null;
+  /** The nodes that have told this request that they can't start. */
+  #unusable: readonly NodeAddress[] = [];
 
   constructor(state: RoutingState, call: Call, shard: Shard) {
     this.state = state;
@@ -110,11 +113,21 @@ export class NodeCalls {
       if (isLeaderless(answer)) void this.discover();
       return answer;
     } catch (error) {
-      if (!(error instanceof TransportError)) throw error;
+      if (error instanceof UnusableStorageError) this.noteUnusable(node, error);
+      else if (!(error instanceof TransportError)) throw error;
       silent.missed(node, now());
       void this.discover();
-      return lostAnswer;
+      return error instanceof TransportError ? lostAnswer : { ...lostAnswer, reason: "not-leader" };
     }
+  }
+
+  /**
+   * Throws the error once the other members are no majority. A gradual deployment reaches one node first, and
+   * the shard can do without that one.
+   */
+  noteUnusable(node: NodeAddress, error: UnusableStorageError): void {
+    this.#unusable = [...this.#unusable.filter(({ id }) => id !== node.id), node];
+    if (2 * this.#unusable.length >= this.present.members.length) throw error;
   }
 
   /** Ends the search if an answer comes from a leader, or names a new one. */

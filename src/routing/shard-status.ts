@@ -9,6 +9,7 @@ import { within } from "../isolate/time.ts";
 import { NODES_MAX } from "../protocol/platform/placement.ts";
 import type { AccountLimitName } from "../protocol/transport/account-limit.ts";
 import type { BootstrapRecord } from "../protocol/transport/calls.ts";
+import { UnusableStorageError } from "../protocol/transport/classes.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
@@ -49,7 +50,8 @@ export type NodeDiscovery = (
 ) => Promise<unknown>;
 
 /**
- * Asks the given nodes for their status, and then every member that they name.
+ * Asks the given nodes for their status, and then every member that they name. Throws
+ * `UnusableStorageError` if a node can't start, and the others are no majority.
  *
  * @param timeoutMs the time limit for each node
  * @param onStatus receives each status as it arrives
@@ -92,6 +94,8 @@ export async function shardStatus(
     return [...found.values()].some((one) => typeof one === "object" && agreesWith(one, found)) ? null : all;
   };
   await Promise.race([all, agreed, afterElection()]);
+  const unusable = [...errors.values()].find(({ cause }) => cause instanceof UnusableStorageError);
+  if (unusable !== undefined && !hasStartedMajority(found)) throw unusable.cause;
   const statuses = [...found.values()].filter((answer) => typeof answer !== "string");
   const limit = [...errors.values()].find((error) => error.limit !== undefined)?.limit;
   const term = Math.max(...statuses.map(({ currentTerm }) => currentTerm));
@@ -115,6 +119,14 @@ function overtakes(node: Status, stale: Status): boolean {
   const { id } = stale.identity;
   const isOut = id < configuration.nextId && !isMember(configuration, id);
   return node.lastTerm > stale.lastTerm || (isOut && isCommitted(node));
+}
+
+/** Whether a majority of some node's voters has answered. */
+function hasStartedMajority(found: ShardStatus["found"]): boolean {
+  return [...found.values()].some((one) => {
+    const voters = typeof one === "object" ? one.configuration.voters : [];
+    return voters.filter((id) => typeof found.get(id) === "object").length > voters.length / 2;
+  });
 }
 
 /** Whether a majority of a node's voters names the same leader as that node. */
@@ -179,8 +191,9 @@ export async function fetchNodeStatus(
   try {
     return (await within(timeoutMs, nodes.status(member), late)) ?? "absent";
   } catch (error) {
-    if (!(error instanceof TransportError)) throw error;
-    failed?.(error);
+    if (error instanceof UnusableStorageError) failed?.(new TransportError(error.message, { cause: error }));
+    else if (error instanceof TransportError) failed?.(error);
+    else throw error;
     return "unreachable";
   }
 }

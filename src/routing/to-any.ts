@@ -4,6 +4,7 @@
 import { clusterNameOf } from "../core/log/slot.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import type { AnswerOf, DoneAnswer } from "../protocol/transport/answers.ts";
+import { UnusableStorageError } from "../protocol/transport/classes.ts";
 import type { FailureReason, NodeAddress, QueryRequest } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { type Attempts, failureProblem, isFinal, limitReached } from "./attempts.ts";
@@ -124,7 +125,9 @@ export async function socketToAny(calls: NodeCalls, opening: string): Promise<Re
       now: () => world.now(),
       onSlow: calls.whenSlow(onSlow),
     });
-    const response = await call.nodes.socket(node, opening, timeoutMs, slow).catch(nullIfLost);
+    const response = await call.nodes
+      .socket(node, opening, timeoutMs, slow)
+      .catch((error) => nullIfLost(calls, node, error));
     if (response !== null) silent.answered(node, null);
     if (isOpen) {
       response?.webSocket?.accept();
@@ -152,9 +155,10 @@ export async function socketToAny(calls: NodeCalls, opening: string): Promise<Re
   }
 }
 
-function nullIfLost(error: unknown): null {
-  if (!(error instanceof TransportError)) throw error;
-  if (error.limit !== undefined) throw limitReached(error.limit);
+function nullIfLost(calls: NodeCalls, node: NodeAddress, error: unknown): null {
+  if (error instanceof UnusableStorageError) calls.noteUnusable(node, error);
+  else if (!(error instanceof TransportError)) throw error;
+  else if (error.limit !== undefined) throw limitReached(error.limit);
   return null;
 }
 

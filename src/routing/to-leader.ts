@@ -148,7 +148,7 @@ export class LeaderCall<R extends RoutedRequest> {
       throw nodeNotFound(calls.shard.name, request.to);
     // A node reports `timeout` only for a command that it never accepted. That reason's message is about
     // reads, so report the lack of a leader instead.
-    attempts.note(reason === "timeout" ? "not-leader" : reason, limit);
+    attempts.note(reason === "timeout" ? "not-leader" : reason, limit, failure.holder);
     // If an earlier attempt may have run before the split, this throws `outcome-unknown` instead of `moved`.
     if (reason === "moved") throw attempts.problem();
     if (reason === "unknown-window") {

@@ -1,6 +1,5 @@
 import { DurableObject, exports } from "cloudflare:workers";
 import type { Invocation, JobResult, Report } from "../core/handlers/invocation.ts";
-import { unpack } from "../core/log/packed.ts";
 import { outages } from "../isolate/outages.ts";
 import { byTimer } from "../isolate/time.ts";
 import type { Env } from "../protocol/platform/env.ts";
@@ -9,6 +8,7 @@ import { codeVersionOf } from "../protocol/platform/version.ts";
 import { originOf, ownPath, refuseOutsider } from "../protocol/transport/boundary.ts";
 import { CLASS_PATH, RUNNER_CLASS } from "../protocol/transport/classes.ts";
 import { frameOf } from "../protocol/transport/reports.ts";
+import { unpackWire } from "../protocol/transport/wire-format.ts";
 import { closeRegistryWhen, registeredHandler } from "./registry.ts";
 import { Runner } from "./runner.ts";
 
@@ -45,7 +45,7 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
     if (path === CLASS_PATH) return new Response(RUNNER_CLASS);
     if (this.#runner.needsReset && this.#accepted === 0)
       this.ctx.abort("restarting the runner, because a handler timed out and ignored its abort signal");
-    const invocation = unpack(new Uint8Array(await request.arrayBuffer()))[0] as Invocation;
+    const invocation = unpackWire(new Uint8Array(await request.arrayBuffer()))[0] as Invocation;
     const refusal = this.#refusalOf(invocation);
     if (refusal !== null) return new Response(frameOf(invocation.jobs.map((_, at) => [at, refusal])));
     const { readable, writable } = new IdentityTransformStream();

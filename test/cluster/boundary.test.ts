@@ -4,7 +4,7 @@ import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { encodeValue } from "../../src/core/handlers/typed-metadata.ts";
+import { packWire } from "../../src/protocol/transport/wire-format.ts";
 import { bundleWorker } from "../../src/tools/local/bundle.ts";
 import { type Runtime, startRuntime } from "../../src/tools/local/runtime.ts";
 import { batchOf } from "../core/handlers/records.ts";
@@ -87,8 +87,8 @@ test("a handler gets no forged record", async () => {
   };
   const expected = { pattern: "orders", hasState: false, version: 0, knownForMs: 0 };
   const forged = { handler: "bill", runner: 0, expected, jobs: [job] };
-  await send("/agents/timberline-runners/x", encodeValue(forged));
-  await send("/parties/timberline-runners/x", encodeValue(forged));
+  await send("/agents/timberline-runners/x", packWire([forged]));
+  await send("/parties/timberline-runners/x", packWire([forged]));
   expect(await get("/order")).toEqual(["real"]);
 });
 

@@ -5,7 +5,7 @@ import { toIndex } from "../../src/core/raft/types.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { HandlerApp } from "./handlers/handler-app.ts";
 import { append, create, Leader } from "./leader.ts";
-import { doing } from "./splitting.ts";
+import { batch, doing, filled, high, low, newNodes, stepOf } from "./splitting.ts";
 
 // The program of these tests is a later one, whose deletions need a second format. In one test, so
 // does what handlers write.
@@ -62,6 +62,29 @@ describe("while a node knows only the first format,", () => {
     expect(answers).toMatchObject([[{ kind: "outcome" }], [{ kind: "outcome" }]]);
     expect(leader.node.status()?.configuration.format).toBe(FIRST_FORMAT);
   });
+});
+
+it.each([
+  ["never", FIRST_FORMAT],
+  ["before the split", NEWEST_FORMAT],
+  ["during the copy", NEWEST_FORMAT],
+])("a new shard has its source's format, if that was raised: %s", (when, format) => {
+  const cluster = filled();
+  const raise = () => cluster.ask(1, doing({ kind: "delete", name: low }));
+  if (when === "before the split") raise();
+  cluster.isolate("main~8/3");
+  cluster.ask(1, { kind: "split" });
+  cluster.pass(50);
+  if (when === "during the copy") raise();
+  cluster.heal();
+  const formats: unknown[] = [];
+  for (const node of newNodes) {
+    cluster.until(() => cluster.node(node).status()?.phase === "started");
+    formats.push(cluster.node(node).configuration?.format);
+  }
+  expect(formats).toEqual([format, format, format]);
+  cluster.until(() => stepOf(cluster) === undefined);
+  expect(cluster.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
 });
 
 describe("with a handler,", () => {

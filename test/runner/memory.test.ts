@@ -7,6 +7,7 @@ import { pack, unpack } from "../../src/core/log/packed.ts";
 import { ObjectCalls } from "../../src/node/handlers/turns/object-calls.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { frameOf } from "../../src/protocol/transport/reports.ts";
+import { unpackWire } from "../../src/protocol/transport/wire-format.ts";
 import { eachRecord, jobOf, runner } from "./invoking.ts";
 
 setFlagsFromString("--expose-gc");
@@ -25,7 +26,7 @@ it("a job that hangs keeps nothing of its invocation in memory, at the leader or
   };
   const close = () => writer.close();
   const fetch = async (_: string, { body }: { readonly body: Uint8Array }) => {
-    const { jobs } = unpack(body)[0] as Invocation;
+    const { jobs } = unpackWire(body)[0] as Invocation;
     watch("the request", body.buffer);
     watch("the runner's job", jobs[1]);
     void runner().invoke(handler, jobs, send).then(close);

@@ -6,6 +6,7 @@ import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
 import { originOf } from "../../src/protocol/transport/boundary.ts";
 import { prepareNode, requestAbort } from "../../src/protocol/transport/calls.ts";
 import type { PageResult } from "../../src/protocol/transport/requests.ts";
+import { WIRE_FORMAT } from "../../src/protocol/transport/wire-format.ts";
 import { openStore } from "../node/storage/stored.ts";
 import { appendOf, orLost, TestCluster } from "./cluster.ts";
 import { faults } from "./worker.ts";
@@ -25,7 +26,7 @@ describe("a node that belongs to no cluster", () => {
     const cluster = new TestCluster(1);
     expect(await cluster.status(1)).toBeNull();
     expect(await cluster.ask(1, appendOf("a", "x", null))).toMatchObject({ reason: "no-such-cluster" });
-    await post(cluster.stub(1), "/messages", new Uint8Array([0x92, 1, 0x90]));
+    await post(cluster.stub(1), "/messages", new Uint8Array([0x92, WIRE_FORMAT, 0x90]));
     await runDurableObjectAlarm(cluster.stub(1));
     await cluster.inside(1, async ({ storage }) => {
       expect(storage.sql.exec("SELECT name FROM sqlite_master").toArray()).toEqual([]);

@@ -3,12 +3,13 @@ import { runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { expect, it } from "vitest";
 import { toSeq } from "../../src/core/log/types.ts";
-import { OTHER_FORMAT } from "../../src/core/raft/format.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import { MapReads } from "../../src/core/state-machine/reads.ts";
+import { SCHEMA_VERSION } from "../../src/node/storage/node-row.ts";
 import type { Storage } from "../../src/node/storage/storage.ts";
 import type { Database } from "../../src/node/store/database.ts";
 import { requestAbort } from "../../src/protocol/transport/calls.ts";
+import { OTHER_FORMAT } from "../../src/protocol/transport/classes.ts";
 import { account } from "../../src/tools/strict/account.ts";
 import { type StorageAccess, strictStorage } from "../../src/tools/strict/storage.ts";
 import worker from "../../src/worker.ts";
@@ -105,7 +106,7 @@ function writeFormat({ sql }: DurableObjectStorage, version: number): void {
   sql.exec("INSERT INTO schema_version VALUES (?)", version);
 }
 
-it.each([1, 2, 99])("storage of format %i is refused, and nothing is changed", (version) =>
+it.each([1, 2, 3, 99])("storage of format %i is refused, and nothing is changed", (version) =>
   inObject(({ storage }) => {
     writeFormat(storage, version);
     const written = () => [storage.sql.databaseSize, storage.sql.exec("SELECT total_changes()").one()];
@@ -130,7 +131,7 @@ it("a cluster of another format says so over HTTP", async () => {
     const response = await worker.fetch(request, { ...env, TIMBERLINE_CLUSTER: "old" });
     expect(await response.json()).toMatchObject({
       type: expect.stringContaining("misconfigured"),
-      detail: OTHER_FORMAT,
+      detail: `${OTHER_FORMAT} The reason: the storage has format 1, and this version reads format ${SCHEMA_VERSION}.`,
     });
   }
 });

@@ -13,11 +13,11 @@ export const APP_SNAPSHOT_BYTES_MAX = RECORD_BYTES_MAX;
 /** The maximum number of headers on a record. */
 export const HEADERS_MAX = 64;
 
-/**
- * The maximum size of an encoded entry. Cloudflare limits a row to 2 MB, but the local runtime doesn't
- * enforce that. The largest allowed batch fits, including its framing.
- */
+/** The maximum size of an entry's batch or value. The largest allowed batch fits, including its framing. */
 export const ENTRY_BYTES_MAX = 1_900_000;
+
+/** The maximum size of a whole entry, with its derived changes. Cloudflare limits a row to 2 MB. */
+export const ENCODED_ENTRY_BYTES_MAX = 1_950_000;
 
 /** The maximum length of a log's name, in characters. */
 export const LOG_NAME_LENGTH_MAX = 255;

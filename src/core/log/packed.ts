@@ -28,12 +28,15 @@ export const packShared: typeof pack = (fields, format = FIRST_FORMAT) =>
 /** Encodes a single string, exactly as it would appear in the output of `pack`. */
 export const packText = (text: string): Uint8Array => encoder.encode(text);
 
-/** The inverse of `pack`. Byte strings are views on `bytes`. Throws `CodecError`. */
-export function unpack(bytes: Uint8Array): readonly unknown[] {
+/**
+ * The inverse of `pack`. Byte strings are views on `bytes`. Throws `CodecError`, also for a format that is
+ * not between `oldest` and `newest`.
+ */
+export function unpack(bytes: Uint8Array, oldest = FIRST_FORMAT, newest = NEWEST_FORMAT): readonly unknown[] {
   const decoded = decode(bytes);
   if (!Array.isArray(decoded)) throw new CodecError("not a packed array");
-  const format: unknown = decoded.shift();
-  if (toNatural(format) > NEWEST_FORMAT) throw new CodecError(`format ${String(format)} is not known`);
+  const format = toNatural(decoded.shift());
+  if (format < oldest || format > newest) throw new CodecError(`format ${format} is not known`);
   return decoded;
 }
 

@@ -95,13 +95,15 @@ export function suffrageOf({ voters, outgoing }: Configuration, id: NodeId): Suf
 
 export const isJoint = ({ outgoing }: Configuration): boolean => outgoing.length > 0;
 
+export class NewerFormatError extends Error {}
+
 /**
  * Throws if the log may contain entries that this version can't read, for example after a rollback. The node
  * must then leave them alone and stay out of consensus.
  */
 export function assertReadable({ format }: Configuration): void {
   if (format <= NEWEST_FORMAT) return;
-  throw new Error(
+  throw new NewerFormatError(
     `the shard uses format ${format}, but this version only supports formats up to ${NEWEST_FORMAT}: ` +
       "deploy a newer version",
   );

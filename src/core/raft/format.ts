@@ -8,16 +8,11 @@
  * - An older node stops at such a configuration, and does not start with one: `assertReadable` in
  *   `configuration.ts`.
  * - An older node also refuses a newer entry (`unpack` in `core/log/packed.ts`), and a newer schema
- *   (`migrate` in `node/storage/schema.ts`).
+ *   (`checkSchema` in `node/storage/node-row.ts`).
  */
 
-/** The format that every version understands, and that a shard begins with. */
+/** The format that every version understands, and that a cluster begins with. */
 export const FIRST_FORMAT = 1;
 
 /** The newest format that this version understands. A release adds at most one. */
 export const NEWEST_FORMAT = 1;
-
-/** A node throws this if its rows have another format. The Worker recognizes the text. */
-export const OTHER_FORMAT =
-  "This cluster's storage has a format that this version of Timberline can't read. Nothing was changed. " +
-  "Deploy the version that wrote it, or use a new cluster name.";

@@ -5,6 +5,8 @@
 // any of them can answer any pull.
 
 import type { Split } from "../../core/log/splits.ts";
+import { decodeConfiguration } from "../../core/raft/configuration.ts";
+import { FIRST_FORMAT } from "../../core/raft/format.ts";
 import { copyChecksum } from "../../core/raft/messages.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import { isInheritedBy } from "../../core/state-machine/split.ts";
@@ -14,7 +16,7 @@ import { scanChunk } from "../store/chunks.ts";
 
 type Deps = Pick<NodeDeps, "raft" | "storage" | "splits" | "options">;
 
-const nothing: PulledPart = { kind: "entries", entries: [], leader: null };
+const nothing: PulledPart = { kind: "entries", entries: [], leader: null, format: FIRST_FORMAT };
 
 /** Answers from the committed state, which must be readable. */
 export function answerPull(deps: Deps, { at, place }: PullQuery): PulledPart {
@@ -49,5 +51,7 @@ function entriesAfter({ storage, options }: Deps, { steps, leader }: Split, afte
   const end = toIndex(Math.min(storage.appliedIndex, steps.split));
   if (after >= end || after < storage.store.log.compacted.index) return nothing;
   const entries = storage.entries(toIndex(after + 1), end, options.appendBytesMax);
-  return { kind: "entries", entries, leader: entries.at(-1)?.index === steps.split ? leader : null };
+  const configuration = storage.configuration(end);
+  const format = configuration === null ? FIRST_FORMAT : decodeConfiguration(configuration.data).format;
+  return { kind: "entries", entries, leader: entries.at(-1)?.index === steps.split ? leader : null, format };
 }

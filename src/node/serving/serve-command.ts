@@ -171,7 +171,8 @@ function serveProposal(
 }
 
 function failAll(deps: CommandDeps, reason: FailureReason, recipients: readonly Recipient[]): Failure {
-  const failed = failure(deps, reason);
+  const holder = reason === "storage-full" ? deps.storageLimit.holder : null;
+  const failed = { ...failure(deps, reason), ...(holder && { holder }) };
   for (const { caller } of recipients) caller.pending.answer(failed);
   return failed;
 }

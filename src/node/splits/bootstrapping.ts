@@ -8,7 +8,7 @@
 // - A node that has been abandoned is never initialized.
 
 import { firstSlotsOf } from "../../core/log/slot.ts";
-import type { Identity, Origin } from "../../core/raft/configuration.ts";
+import { encodeConfiguration, type Identity, type Origin } from "../../core/raft/configuration.ts";
 import { type CopyWrite, SCAN_START } from "../../core/raft/copy.ts";
 import { copyChecksum, createEntry, isIntact } from "../../core/raft/messages.ts";
 import { type Entry, type Index, type NodeId, type Term, toIndex } from "../../core/raft/types.ts";
@@ -215,18 +215,25 @@ export class Bootstrapping {
   }
 
   /** Returns false if there are none, or if one was damaged on its way. */
-  #storeEntries({ entries, leader }: Extract<PulledPart, { kind: "entries" }>): boolean {
+  #storeEntries({ entries, leader, format }: Extract<PulledPart, { kind: "entries" }>): boolean {
     const last = entries.at(-1);
     if (last === undefined || !entries.every(isIntact)) return false;
     // The old shard's changes of members mean nothing here.
     const append = entries.map((one) => (one.kind === "configuration" ? noop(one.index, one.term) : one));
     if (leader === null) this.#host.storage.write({ ...noWrite, append });
-    else this.#startAsleep(append, noop(toIndex(last.index + 1), last.term + 1), leader);
+    else this.#startAsleep(append, this.#firstEntry(toIndex(last.index + 1), last.term + 1, format), leader);
     return true;
   }
 
+  /** The keys have the old shard's format. After a rollback, an older version must refuse this shard too. */
+  #firstEntry(index: Index, term: Term, format: number): Entry {
+    const { configuration } = this.#identity;
+    if (format === configuration.format) return noop(index, term);
+    return createEntry(index, term, "configuration", encodeConfiguration({ ...configuration, format }));
+  }
+
   /**
-   * All new nodes start with the same log, so all of it counts as committed. A no-op is added because a
+   * All new nodes start with the same log, so all of it counts as committed. `first` is added because a
    * sleeping shard's log always ends with an entry of its leader's term.
    */
   #startAsleep(entries: readonly Entry[], first: Entry, leader: NodeId): void {

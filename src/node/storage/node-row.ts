@@ -2,13 +2,12 @@
 
 import { toBoolean, toText, tuple } from "../../core/log/packed.ts";
 import type { Identity } from "../../core/raft/configuration.ts";
-import { OTHER_FORMAT } from "../../core/raft/format.ts";
 import { damage, readChecked, withChecksum } from "../store/checksums.ts";
 import { firstValue, type Sql } from "../store/database.ts";
-import { StorageError } from "../store/errors.ts";
+import { StorageError, type SuspectRow } from "../store/errors.ts";
 
-/** Read decision 17 before you change this. Versions 1 and 2 were never released. */
-const SCHEMA_VERSION = 3;
+/** Read docs/development/formats.md before you change this. Earlier versions were never released. */
+export const SCHEMA_VERSION = 4;
 
 export interface NodeRow {
   readonly identity: Identity;
@@ -30,7 +29,7 @@ export const hasSchema = (sql: Sql): boolean =>
 /** Needs a transaction. It also mends tables that have lost a row. */
 export function createSchema(sql: Sql): void {
   sql.exec("CREATE TABLE IF NOT EXISTS schema_version (version INTEGER)");
-  sql.exec("CREATE TABLE IF NOT EXISTS node (one INTEGER PRIMARY KEY, data BLOB, damage TEXT)");
+  sql.exec("CREATE TABLE IF NOT EXISTS node (one INTEGER PRIMARY KEY, data BLOB, damage TEXT, suspect TEXT)");
   sql.exec("CREATE TABLE IF NOT EXISTS ballast (until INTEGER PRIMARY KEY, zeros BLOB)");
   sql.exec("REPLACE INTO schema_version (rowid, version) VALUES (1, ?)", SCHEMA_VERSION);
   sql.exec("REPLACE INTO ballast VALUES (0, x'')");
@@ -40,7 +39,9 @@ export function createSchema(sql: Sql): void {
 export function checkSchema(sql: Sql): void {
   const version = firstValue(sql, "SELECT version FROM schema_version");
   if (version === null) throw damage("the schema has no version");
-  if (version !== SCHEMA_VERSION) throw new StorageError("other-format", OTHER_FORMAT);
+  if (version === SCHEMA_VERSION) return;
+  const formats = `the storage has format ${version}, and this version reads format ${SCHEMA_VERSION}`;
+  throw new StorageError("other-format", formats);
 }
 
 /** `damage` is the text of `writeDamage`. Throws `StorageError`. */
@@ -51,10 +52,15 @@ export function readNodeRow(sql: Sql): NodeRow & { readonly damage: string | nul
 
 /** Also removes the mark of damage. */
 export function writeNodeRow(sql: Sql, row: NodeRow): void {
-  sql.exec("REPLACE INTO node VALUES (1, ?, NULL)", withChecksum(codec, row));
+  sql.exec("REPLACE INTO node VALUES (1, ?, NULL, NULL)", withChecksum(codec, row));
 }
 
-/** It reads nothing, because this very row may be the damaged one. */
-export function writeDamage(sql: Sql, reason: string): void {
-  sql.exec("UPDATE node SET damage = ?", reason);
+/** The first mark stays. Otherwise a misreading, and its rollback, could clear a mark that was final. */
+export function writeDamage(sql: Sql, reason: string, suspect: SuspectRow | null): void {
+  const update = "UPDATE node SET damage = ?, suspect = ? WHERE damage IS NULL";
+  sql.exec(update, reason, suspect && JSON.stringify(suspect));
 }
+
+/** The row of `writeDamage`, if it named one. */
+export const readSuspect = (sql: Sql): SuspectRow | null =>
+  JSON.parse(firstValue<string>(sql, "SELECT suspect FROM node") ?? "null");

@@ -11,11 +11,20 @@ import { noSnapshot, toIndex } from "../../core/raft/types.ts";
 import { stateMachine } from "../../core/state-machine/apply.ts";
 import type { StoreOptions } from "../../core/store-options.ts";
 import type { Database } from "../store/database.ts";
-import { ifIntact, StorageError } from "../store/errors.ts";
+import { CORRUPT_FILE, ifIntact, StorageError, type SuspectRow } from "../store/errors.ts";
 import type { StoreMemory } from "../store/memory.ts";
 import { RaftStore, type StoredRaft, type Write } from "../store/raft-store.ts";
+import { passesRecheck } from "../store/recheck.ts";
 import { SalvagedStore } from "../store/salvaged-store.ts";
-import { checkSchema, createSchema, hasSchema, readNodeRow, writeDamage, writeNodeRow } from "./node-row.ts";
+import {
+  checkSchema,
+  createSchema,
+  hasSchema,
+  readNodeRow,
+  readSuspect,
+  writeDamage,
+  writeNodeRow,
+} from "./node-row.ts";
 
 /** Everything that a node needs to resume after a restart. */
 export interface Boot extends StoredRaft {
@@ -40,11 +49,22 @@ const noRaft: StoredRaft = {
   incomingCopy: null,
 };
 
+/** SQLite can't delete rows from a corrupt table. The host must delete the file, and then call `redo`. */
+export class UndeletableRows extends Error {
+  readonly redo: () => void;
+
+  constructor(redo: () => void) {
+    super("the corrupt database file is deleted");
+    this.redo = redo;
+  }
+}
+
 export class Storage {
   readonly #database: Database;
   readonly #memory: StoreMemory;
   readonly #options: StoreOptions;
   #store: RaftStore | null = null;
+  #isCorrupt = false;
 
   constructor(database: Database, memory: StoreMemory, options: StoreOptions) {
     this.#database = database;
@@ -52,12 +72,20 @@ export class Storage {
     this.#options = options;
   }
 
-  /** Null if the node was never set up. Writes nothing. Throws `StorageError`. */
-  load(): Boot | null {
+  /**
+   * Null if the node was never set up. `found` is damage that is not marked yet. Writes nothing. Throws
+   * `StorageError`.
+   */
+  load(found: string | null = null): Boot | null {
+    // The damage may have interrupted a write.
+    if (found !== null) this.#store = null;
+    this.#isCorrupt ||= found === CORRUPT_FILE;
     if (this.isBlank) return null;
     const { sql } = this.#database;
     checkSchema(sql);
-    const { identity, isStarted, isEmptying, damage } = readNodeRow(sql);
+    const { identity, isStarted, isEmptying, damage: marked } = readNodeRow(sql);
+    const damage = marked ?? found;
+    this.#isCorrupt ||= marked === CORRUPT_FILE;
     const node = { identity, phase: isStarted ? "started" : "prepared", isEmptying } as const;
     const readRaft = (): StoredRaft => (isEmptying ? noRaft : this.store.stored);
     return damage === null
@@ -112,11 +140,28 @@ export class Storage {
     writeNodeRow(sql, { ...readNodeRow(sql), isStarted: true });
   }
 
-  /** Marks the storage as damaged, permanently. `load` returns the reason as `Boot.damage`. */
-  markDamaged(reason: string): void {
-    // The damage may have interrupted a write.
-    this.#store = null;
-    writeDamage(this.#database.sql, reason);
+  /** `load` returns the reason as `Boot.damage`. Without a `suspect`, the mark is final. */
+  markDamaged(reason: string, suspect: SuspectRow | null = null): void {
+    writeDamage(this.#database.sql, reason, suspect);
+  }
+
+  /** Removes the mark of damage if the row that caused it passes now. Returns whether it did. */
+  recheck(): boolean {
+    const { sql } = this.#database;
+    const suspect = readSuspect(sql);
+    if (suspect === null || !passesRecheck(sql, suspect)) return false;
+    writeNodeRow(sql, readNodeRow(sql));
+    return true;
+  }
+
+  /** Runs `body`, which calls `reset`. Throws `UndeletableRows` if `load` has learned of a corrupt file. */
+  emptying(identity: Identity, body: () => void): void {
+    if (this.#isCorrupt)
+      throw new UndeletableRows(() => {
+        this.prepare(identity);
+        body();
+      });
+    body();
   }
 
   /**

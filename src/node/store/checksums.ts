@@ -3,8 +3,8 @@
 import { viewOf } from "../../core/log/bytes.ts";
 import { type Codec, packShared, unpack } from "../../core/log/packed.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
-import type { SqlValue } from "./database.ts";
-import { StorageError } from "./errors.ts";
+import { firstValue, type Sql, type SqlValue } from "./database.ts";
+import { StorageError, type SuspectRow } from "./errors.ts";
 
 const CHECKSUM_BYTES = 4;
 
@@ -21,14 +21,41 @@ export function withChecksum<T>(codec: Codec<T, unknown[]>, value: T): Uint8Arra
   return shared.subarray(0, length);
 }
 
-/** The inverse of `withChecksum`. Throws `StorageError` if the column is missing or damaged. */
-export function readChecked<T>(codec: Codec<T, unknown[]>, column: SqlValue | undefined, what: string): T {
+/**
+ * The inverse of `withChecksum`. Throws `StorageError` if the column is missing or damaged.
+ *
+ * A `CodecError` is no damage. The checksum has just shown that the bytes are those that were written, so the
+ * mistake is a build's, and every node would report it.
+ */
+export function readChecked<T>(
+  codec: Codec<T, unknown[]>,
+  column: SqlValue | undefined,
+  what: string,
+  row?: SuspectRow,
+): T {
+  return codec.read(unpack(checkedBody(column, what, row)));
+}
+
+/** What follows the checksum. Throws `StorageError`. */
+export function checkedBody(column: SqlValue | undefined, what: string, row?: SuspectRow): Uint8Array {
   if (typeof column !== "object" || column === null) throw damage(`${what} is missing`);
   const bytes = new Uint8Array(column);
   const body = bytes.subarray(CHECKSUM_BYTES);
-  if (body.length === 0 || viewOf(bytes).getUint32(0) !== crc32c(body)) throw damage(`${what} is damaged`);
-  return codec.read(unpack(body));
+  if (body.length === 0 || viewOf(bytes).getUint32(0) !== crc32c(body))
+    throw damage(`${what} is damaged`, row);
+  return body;
+}
+
+/** Like `readChecked`, for a table that has one row. */
+export function readSingleRow<T>(
+  sql: Sql,
+  table: SuspectRow["table"],
+  codec: Codec<T, unknown[]>,
+  what: string,
+): T {
+  return readChecked(codec, firstValue(sql, `SELECT data FROM ${table}`), what, { table, rowid: 1 });
 }
 
 /** The message must not quote a key. It is stored and logged, where no erasure would reach it. */
-export const damage = (message: string): StorageError => new StorageError("damaged", message);
+export const damage = (message: string, row?: SuspectRow): StorageError =>
+  new StorageError("damaged", message, row);

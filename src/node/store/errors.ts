@@ -7,26 +7,49 @@
  */
 export type StorageFault = "damaged" | "unreadable" | "other-format" | "misuse";
 
+/** A row that has failed its checksum. It is named by its number, because no erasure would reach a key. */
+export interface SuspectRow {
+  readonly table: "pages" | "wal" | "wal_directory" | "checkpoint" | "raft_metadata";
+  readonly rowid: number;
+}
+
 /** Thrown when the stored data is invalid, or when the caller asks for something impossible. */
 export class StorageError extends Error {
   readonly fault: StorageFault;
+  /** Null if the damage is final: see `recheck.ts`. */
+  readonly suspect: SuspectRow | null;
 
-  constructor(fault: StorageFault, message: string) {
+  constructor(fault: StorageFault, message: string, suspect: SuspectRow | null = null) {
     super(message);
     this.name = "StorageError";
     this.fault = fault;
+    this.suspect = suspect;
   }
 }
 
 export const isFault = (error: unknown, fault: StorageFault): error is StorageError =>
   error instanceof StorageError && error.fault === fault;
 
+/** Whether SQLite has found that the structure of its file is broken (`SQLITE_CORRUPT`). */
+export const isCorruptFile = (error: unknown): boolean =>
+  error instanceof Error && error.message.startsWith("database disk image is malformed");
+
+export const CORRUPT_FILE = "the database file is corrupt";
+
+export const corruptFile = (): StorageError => new StorageError("damaged", CORRUPT_FILE);
+
+/** The damage that an error reports, or null if it is another error. */
+export function damageIn(error: unknown): StorageError | null {
+  if (isCorruptFile(error)) return corruptFile();
+  return isFault(error, "damaged") ? error : null;
+}
+
 /** The result of `read`, or null if it meets damage. */
 export function ifIntact<T>(read: () => T): T | null {
   try {
     return read();
   } catch (error) {
-    if (isFault(error, "damaged")) return null;
+    if (damageIn(error) !== null) return null;
     throw error;
   }
 }

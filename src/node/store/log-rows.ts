@@ -12,8 +12,9 @@
 import { toNatural, toRaftIndex, tuple } from "../../core/log/packed.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
 import { type Entry, type Index, type Term, toIndex } from "../../core/raft/types.ts";
-import { damage, readChecked, withChecksum } from "./checksums.ts";
+import { damage, readChecked, readSingleRow, withChecksum } from "./checksums.ts";
 import { firstValue, type Sql, type SqlValue } from "./database.ts";
+import type { SuspectRow } from "./errors.ts";
 import {
   type CompactionPoint,
   type Directory,
@@ -92,8 +93,7 @@ export class LogRows {
   constructor(sql: Sql, counter = new RowCounter()) {
     this.#sql = sql;
     this.#counter = counter;
-    const stored = firstValue(sql, "SELECT data FROM wal_directory");
-    this.#directory = readChecked(directoryCodec, stored, "the log's directory");
+    this.#directory = readSingleRow(sql, "wal_directory", directoryCodec, "the log's directory");
     const { first, rowsWritten } = this.#directory;
     const start = extentStart(first) + (extentCount(this.#directory) - 1) * EXTENT_ROWS;
     const headers = this.#readExtent(start);
@@ -150,8 +150,14 @@ export class LogRows {
   }
 
   data(header: RowHeader): Uint8Array {
-    const query = "SELECT data FROM wal WHERE slot = ?";
-    return checkedData(header, firstValue(this.#sql, query, this.#slotOf(header.number)));
+    const slot = this.#slotOf(header.number);
+    const data = dataIfIntact(header, firstValue(this.#sql, "SELECT data FROM wal WHERE slot = ?", slot));
+    if (data !== null) return data;
+    // The header may come from the cache. If the whole row has gone back to an earlier use, it is valid by
+    // itself, and a later start must not take that for a misreading.
+    const what = `row ${header.number} of the log`;
+    verifyLogRow(this.#sql, slot, what);
+    throw damage(`${what} is stale`);
   }
 
   /**
@@ -270,12 +276,10 @@ export class LogRows {
     const { first } = this.#directory;
     const wanted = this.#scrubbed === null ? first + (seed % (this.#next - first)) : this.#scrubbed + 1;
     const number = wanted >= first && wanted < this.#next ? wanted : first;
-    const query = "SELECT header, data FROM wal WHERE slot = ?";
-    const [row] = this.#sql.exec(query, this.#slotOf(number)).toArray();
-    const header = readChecked(headerCodec, row?.header, `row ${number} of the log`);
+    const { header, data } = verifyLogRow(this.#sql, this.#slotOf(number), `row ${number} of the log`);
     if (header.number !== number) throw damage(`row ${number} of the log is stale`);
     this.#scrubbed = number;
-    return checkedData(header, row?.data).length;
+    return data.length;
   }
 
   /** Clears the unused rows before the first row and after the last one, in their two extents. */
@@ -308,8 +312,9 @@ export class LogRows {
   }
 
   #readHeader(number: number): RowHeader {
-    const stored = firstValue(this.#sql, "SELECT header FROM wal WHERE slot = ?", this.#slotOf(number));
-    const header = readChecked(headerCodec, stored, `row ${number} of the log`);
+    const slot = this.#slotOf(number);
+    const stored = firstValue(this.#sql, "SELECT header FROM wal WHERE slot = ?", slot);
+    const header = readChecked(headerCodec, stored, `row ${number} of the log`, rowAt(slot));
     this.#cache(number, header);
     return header;
   }
@@ -325,7 +330,9 @@ export class LogRows {
     const query = "SELECT slot, header FROM wal WHERE slot >= ? AND slot < ? ORDER BY slot";
     const stored = this.#sql.exec(query, slot, slot + EXTENT_ROWS).toArray();
     if (stored.some((row, at) => row.slot !== slot + at)) throw damage("a row of the log is missing");
-    return stored.map(({ header }) => readChecked(headerCodec, header, "a header in the log"));
+    return stored.map(({ header }, at) =>
+      readChecked(headerCodec, header, "a header in the log", rowAt(slot + at)),
+    );
   }
 }
 
@@ -348,10 +355,20 @@ function lastWhere(start: number, end: number, test: (number: number) => boolean
   return low;
 }
 
-function checkedData({ number, dataChecksum }: RowHeader, stored: SqlValue | undefined): Uint8Array {
+const rowAt = (slot: number): SuspectRow => ({ table: "wal", rowid: slot });
+
+/** Reads a slot past the cache, and verifies both of its checksums. Throws `StorageError`. */
+export function verifyLogRow(sql: Sql, slot: number, what: string) {
+  const [row] = sql.exec("SELECT header, data FROM wal WHERE slot = ?", slot).toArray();
+  const header = readChecked(headerCodec, row?.header, what, rowAt(slot));
+  const data = dataIfIntact(header, row?.data);
+  if (data === null) throw damage(`${what} is damaged`, rowAt(slot));
+  return { header, data };
+}
+
+function dataIfIntact({ dataChecksum }: RowHeader, stored: SqlValue | undefined): Uint8Array | null {
   const data = typeof stored === "object" && stored !== null ? new Uint8Array(stored) : null;
-  if (data === null || crc32c(data) !== dataChecksum) throw damage(`row ${number} of the log is damaged`);
-  return data;
+  return data !== null && crc32c(data) === dataChecksum ? data : null;
 }
 
 function allocate(sql: Sql, slot: number): void {

@@ -15,8 +15,8 @@ import { AFTER_KEYS, type KeyValue, type MapView } from "../../core/map/keys.ts"
 import { Memtable } from "../../core/map/memtable.ts";
 import { type Index, invariant, toIndex } from "../../core/raft/types.ts";
 import type { StoreOptions } from "../../core/store-options.ts";
-import { readChecked, withChecksum } from "./checksums.ts";
-import { type Database, firstValue, type Sql } from "./database.ts";
+import { readSingleRow, withChecksum } from "./checksums.ts";
+import type { Database, Sql } from "./database.ts";
 import type { StoreMemory } from "./memory.ts";
 import { itemBytes, type MapPage, paginate, SMALL_SHARE } from "./page.ts";
 import { type CopyTarget, PageTable } from "./page-table.ts";
@@ -41,7 +41,7 @@ const indexesCodec = tuple<CheckpointRow>({
 
 /** Throws `StorageError`. */
 export const readCheckpoint = (sql: Sql): CheckpointRow =>
-  readChecked(indexesCodec, firstValue(sql, "SELECT data FROM checkpoint"), "the checkpoint");
+  readSingleRow(sql, "checkpoint", indexesCodec, "the checkpoint");
 
 /**
  * The most places that one step rewrites. Scattered pages take the longest for their bytes, and a step can

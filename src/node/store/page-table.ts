@@ -154,9 +154,11 @@ export class PageTable implements MapView {
   }
 
   #readUncached(comparison: "<" | "<=", key: string): MapPage {
-    const query = `SELECT start, data FROM pages WHERE start ${comparison} ? ORDER BY start DESC LIMIT 1`;
-    const [row] = this.#sql.exec<{ start: SqlValue; data: SqlValue }>(query, key).toArray();
-    const page = new MapPage(readChecked(pageCodec, row?.data, "a page"));
+    const query = `SELECT rowid, start, data FROM pages
+      WHERE start ${comparison} ? ORDER BY start DESC LIMIT 1`;
+    const [row] = this.#sql.exec<{ rowid: number; start: SqlValue; data: SqlValue }>(query, key).toArray();
+    const suspect = row && ({ table: "pages", rowid: row.rowid } as const);
+    const page = new MapPage(readChecked(pageCodec, row?.data, "a page", suspect));
     if (page.from !== row?.start) throw damage("a page is in the wrong row");
     return page;
   }

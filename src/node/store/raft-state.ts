@@ -16,8 +16,8 @@ import {
 } from "../../core/log/packed.ts";
 import type { IncomingCopy } from "../../core/raft/copy.ts";
 import type { Entry, HardState, Index, SleepState } from "../../core/raft/types.ts";
-import { readChecked } from "./checksums.ts";
-import { firstValue, type Sql } from "./database.ts";
+import { readSingleRow } from "./checksums.ts";
+import type { Sql } from "./database.ts";
 
 /** What changes often. Each row of the log repeats it, so it costs no row of its own. */
 export interface RowState {
@@ -110,4 +110,4 @@ export const raftMetadataCodec = tuple<RaftMetadata>({
 
 /** Throws `StorageError`. */
 export const readRaftMetadata = (sql: Sql): RaftMetadata =>
-  readChecked(raftMetadataCodec, firstValue(sql, "SELECT data FROM raft_metadata"), "Raft's metadata");
+  readSingleRow(sql, "raft_metadata", raftMetadataCodec, "Raft's metadata");

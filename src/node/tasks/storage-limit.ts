@@ -12,6 +12,7 @@ import type { LogView } from "../../core/log/view.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { Persist } from "../../core/raft/ready.ts";
 import type { NodeId } from "../../core/raft/types.ts";
+import { type SpaceHolder, spaceHolderOf } from "../../core/state-machine/space-holder.ts";
 import type { NodeDeps } from "../host.ts";
 import { BallastKeeper, ballastBytesMax } from "../storage/ballast.ts";
 import type { Storage } from "../storage/storage.ts";
@@ -58,11 +59,15 @@ export class StorageLimit implements BackgroundTask {
   #freedBytes = 0;
   /** Whether the last batch or new log was refused for lack of space. */
   #isFull = false;
+  readonly #findHolder: () => SpaceHolder | null;
+  /** The last result of `#findHolder`. An accepted entry may change it, but a refused one can't. */
+  #holder: { readonly index: number; readonly found: SpaceHolder | null } | null = null;
 
   constructor({ raft, storage, host: { ballast }, options }: Deps, hints: Hints) {
     this.#exhausted = new Set(hints.exhausted);
     this.#raft = raft;
     this.#store = storage.store;
+    this.#findHolder = () => spaceHolderOf(storage.latest, this.usedBytes, options.forgetting.afterMs);
     this.#reserveBytes = Math.min(options.storageBytesMax * RESERVE_SHARE, RESERVE_BYTES_MAX);
     this.highWaterMark = options.storageBytesMax - this.#reserveBytes;
     this.#keeper = ballast && new BallastKeeper(ballast, ballastBytesMax(this.#reserveBytes));
@@ -158,6 +163,13 @@ export class StorageLimit implements BackgroundTask {
   /** Why there is no room for a write. The room that a copy has pinned comes back without an operator. */
   get lack(): "waits-for-copy" | "storage-full" {
     return this.#store.pins.isFull(this.#raft.state) ? "waits-for-copy" : "storage-full";
+  }
+
+  /** What takes most of the leader's space, or null if records do. */
+  get holder(): SpaceHolder | null {
+    const index = this.#raft.state.lastIndex;
+    if (this.#holder?.index !== index) this.#holder = { index, found: this.#findHolder() };
+    return this.#holder.found;
   }
 
   /** Whether a full shard can still afford a write that lets it free space afterwards. */

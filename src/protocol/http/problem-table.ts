@@ -408,7 +408,8 @@ export const problemTable = {
     status: 500,
     title: "The server's configuration is not valid",
     description:
-      "`detail` says which variable, binding, export or migration is wrong, and how to fix it. Don't " +
+      "`detail` says which variable, binding, export or migration is wrong, and how to fix it. Or it " +
+      "says that the deployed build can't read the storage, and must be rolled back. Don't " +
       "retry. A deployed cluster refuses every request until it has `TIMBERLINE_ADMIN_TOKEN`, " +
       "`TIMBERLINE_JWT_SECRET` or `TIMBERLINE_JWKS_URL`: see docs/reference/authorization.md. " +
       "Nothing happened.",
@@ -444,7 +445,8 @@ export const problemTable = {
     title: "The cluster's storage is full",
     description:
       "The nodes have no room for these records, or for this log. Nothing was written, and further " +
-      "attempts are refused until there is room: trim or delete logs. If your account is on the paid " +
+      "attempts are refused until there is room: trim or delete logs. If most of the space holds " +
+      "something that no trim frees, `detail` says what, and until when. If your account is on the paid " +
       "plan, check that the variable `TIMBERLINE_PLAN` says so. Smaller batches may still fit. " +
       "Reads, trims and deletions still work, and existing consumers can save their positions. See " +
       "docs/guides/operating.md.",

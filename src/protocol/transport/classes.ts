@@ -1,4 +1,5 @@
-// Detects mistakes in the Wrangler configuration: a binding to the wrong class, or a class without SQLite.
+// Detects mistakes in a deployment: a binding to the wrong class, a class without SQLite, or a build that
+// can't read the storage.
 
 export const NODE_CLASS = "TimberlineNode";
 export const RUNNER_CLASS = "TimberlineRunner";
@@ -25,8 +26,24 @@ export const NO_SQLITE =
   '{ "tag": "timberline", "new_sqlite_classes": ["TimberlineNode", "TimberlineRunner"] }, ' +
   'not "new_classes". If you use exports instead, it needs "storage": "sqlite" for both.';
 
-/** A call has reached a node that can't start. Unlike a `TransportError`, this is never retried. */
+/** The same, if its rows have another format. Workers of other versions recognize this text, so keep it. */
+export const OTHER_FORMAT =
+  "This cluster's storage has a format that this version of Timberline can't read. Nothing was changed. " +
+  "Deploy the version that wrote it, or use a new cluster name.";
+
+/** The same, if the build fails on its golden rows (decision 56). */
+export const BAD_BUILD =
+  "This build of Timberline would misread its storage. Nothing was changed. Roll the deployment back.";
+
+/** A call has reached a node that can't start, so it had no effect. */
 export class UnusableStorageError extends Error {}
+
+/** Null unless a call has failed because its node can't start. */
+export function unusableStorageIn(error: unknown): UnusableStorageError | null {
+  const text = String(error);
+  const reason = [NO_SQLITE, OTHER_FORMAT, BAD_BUILD].find((one) => text.includes(one));
+  return reason === undefined ? null : new UnusableStorageError(text.slice(text.indexOf(reason)));
+}
 
 export function assertSqlite({ storage }: { storage: { sql: { databaseSize: number } } }): void {
   try {

@@ -15,12 +15,12 @@ import {
   toRaftIndex,
   toText,
   tuple,
-  unpack,
   unpackEntry,
 } from "../../core/log/packed.ts";
 import type { Chunk, CopyBase } from "../../core/raft/copy.ts";
 import type { Message } from "../../core/raft/messages.ts";
 import type { Fault } from "../../core/raft/types.ts";
+import { packWire, unpackWire } from "./wire-format.ts";
 
 type Layouts = { readonly [M in Message as M["type"]]: Layout<Omit<M, "type" | "from" | "to" | "term">> };
 
@@ -110,11 +110,14 @@ function codecAt(tag: number): Codec<Message> {
 
 /** Messages as the body of one fetch. */
 export const encodeMessages = (messages: readonly Message[], packer = pack): Uint8Array =>
-  packer(messages.map((message) => codecAt(types.indexOf(message.type)).write(message)));
+  packWire(
+    messages.map((message) => codecAt(types.indexOf(message.type)).write(message)),
+    packer,
+  );
 
 /**
  * The inverse of `encodeMessages`. A later version may add fields at the end of a message: they are
  * ignored. The data of entries are views on `body`. Throws `CodecError`.
  */
 export const decodeMessages = (body: Uint8Array): Message[] =>
-  unpack(body).map((packed) => codecAt(toNatural(toList(packed)[0])).read(packed));
+  unpackWire(body).map((packed) => codecAt(toNatural(toList(packed)[0])).read(packed));

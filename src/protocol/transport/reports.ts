@@ -1,13 +1,12 @@
 /** How a runner's reports reach the leader. Each is a frame in the response body, behind its length. */
 
 import type { Invocation, JobResult, Report } from "../../core/handlers/invocation.ts";
-import { encodeValue } from "../../core/handlers/typed-metadata.ts";
-import { unpack } from "../../core/log/packed.ts";
+import { packWire, unpackWire } from "./wire-format.ts";
 
 const LENGTH_BYTES = 4;
 
 export function frameOf(report: Report): Uint8Array {
-  const value = encodeValue(report);
+  const value = packWire([report]);
   const frame = new Uint8Array(LENGTH_BYTES + value.length);
   new DataView(frame.buffer).setUint32(0, value.length);
   frame.set(value, LENGTH_BYTES);
@@ -28,7 +27,7 @@ export function reportReader(onReport: (report: Report) => void): (chunk: Uint8A
       at += piece.length;
       filled += piece.length;
       if (filled < part.length) break;
-      if (part !== length) reports.push(unpack(part)[0] as Report);
+      if (part !== length) reports.push(unpackWire(part)[0] as Report);
       part = part === length ? new Uint8Array(new DataView(length.buffer).getUint32(0)) : length;
       filled = 0;
     }

@@ -1,7 +1,7 @@
 // The wire format of requests to a node, and of their replies. During a deployment the two ends may be one
 // version apart, so unknown fields are ignored, and unknown requests are refused before they have any effect.
 
-import { CodecError, pack, toNatural, unpack } from "../../core/log/packed.ts";
+import { CodecError, pack, toNatural } from "../../core/log/packed.ts";
 import { clipBatch, countInRange } from "../../core/log/records.ts";
 import type { StoredBatch } from "../../core/log/types.ts";
 import type { Members } from "../../core/raft/configuration.ts";
@@ -15,6 +15,7 @@ import {
   type Reply,
   type Request,
 } from "./requests.ts";
+import { packWire, unpackWire } from "./wire-format.ts";
 
 /** A request, and what the node needs to know about its caller. */
 export interface NodeCall {
@@ -33,11 +34,11 @@ export interface NodeCall {
 /**
  * Requests and answers travel as maps, so that a later version can add a field, which this version ignores.
  */
-export const encodeCall = (call: NodeCall, packer = pack): Uint8Array => packer([call]);
+export const encodeCall = (call: NodeCall, packer = pack): Uint8Array => packWire([call], packer);
 
 /** The inverse of `encodeCall`. Throws `CodecError`. */
 export function decodeCall(body: Uint8Array): NodeCall {
-  const call = withField<NodeCall>(unpack(body)[0], "request");
+  const call = withField<NodeCall>(unpackWire(body)[0], "request");
   // A node must not accept a request that it can't serve.
   if (!isKnown(call.request)) throw new CodecError("a request is of no known kind");
   return call;
@@ -50,7 +51,7 @@ export interface DatedReply<A extends Answer = Answer> extends Reply<A> {
 
 export function encodeReply({ answer, members, arrivedAt, shards }: DatedReply): Uint8Array {
   const fields = [narrowed(answer), members, arrivedAt];
-  return pack(shards === undefined ? fields : [...fields, shards]);
+  return packWire(shards === undefined ? fields : [...fields, shards]);
 }
 
 /**
@@ -71,7 +72,7 @@ function within({ from, next }: PageResult, batch: StoredBatch): StoredBatch {
 
 /** The inverse of `encodeReply`, which also checks that the answer fits `request`. Throws `CodecError`. */
 export function decodeReply<R extends Request>(request: R, body: Uint8Array): DatedReply<AnswerOf<R>> {
-  const [answer, members, arrivedAt, shards] = unpack(body);
+  const [answer, members, arrivedAt, shards] = unpackWire(body);
   return {
     answer: answerTo(request, toAnswer(withField<Answer>(answer, "kind"))),
     members: members === null ? null : withField<Members>(members, "configurationIndex"),

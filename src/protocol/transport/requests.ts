@@ -14,6 +14,7 @@ import type { ChangeRefusal, ConfigurationChange } from "../../core/raft/members
 import type { CopyChunk, LeaderDurable } from "../../core/raft/messages.ts";
 import type { Asker } from "../../core/raft/state.ts";
 import type { Entry, Index, NodeId, Term } from "../../core/raft/types.ts";
+import type { SpaceHolder } from "../../core/state-machine/space-holder.ts";
 import type { AccountLimitName } from "./account-limit.ts";
 import type {
   Archived,
@@ -555,8 +556,16 @@ export interface Pulled {
 
 export type PulledPart =
   | ({ readonly kind: "chunk" } & Pick<CopyChunk, "base" | "chunk" | "checksum">)
-  /** There may be none yet. If the last is the step `split`, `leader` is the new shard's first leader. */
-  | { readonly kind: "entries"; readonly entries: readonly Entry[]; readonly leader: NodeId | null }
+  /**
+   * There may be none yet. If the last is the step `split`, `leader` is the new shard's first leader, and
+   * `format` is the format that the old shard had at that step.
+   */
+  | {
+      readonly kind: "entries";
+      readonly entries: readonly Entry[];
+      readonly leader: NodeId | null;
+      readonly format: number;
+    }
   /** A majority of the new shard has started without this node. `term` is the source's. */
   | { readonly kind: "released"; readonly term: Term }
   /** The split is cancelled, or the node scans too late to be initialized. */
@@ -587,6 +596,8 @@ export interface Failure {
   readonly reason: FailureReason;
   /** The cause of `account-limit`, and of some `outcome-unknown`. */
   readonly limit?: AccountLimitName;
+  /** With `storage-full`: what takes most of the space, unless it is records. */
+  readonly holder?: SpaceHolder;
   /** The leader, as far as this node knows. */
   readonly leader: NodeId | null;
 }
@@ -608,6 +619,8 @@ export const failureReasons = [
   "overloaded",
   /** The storage of a member has no room for more records or logs. */
   "storage-full",
+  /** With all that it changes, the command's entry would not fit into a row. */
+  "entry-too-large",
   /** The tenant has reached one of its `TenantLimits`. */
   "appends-limit",
   "bytes-limit",

@@ -1,11 +1,10 @@
 // Classifies the errors of a call to a Durable Object. What matters is whether the object may have begun the
 // request. An error only counts as a refusal if it certainly did not, because callers repeat a refused write.
 
-import { OTHER_FORMAT } from "../../core/raft/format.ts";
 import { logRarely } from "../../isolate/logging.ts";
 import { type After, inTime, type SpareController, within } from "../../isolate/time.ts";
 import { type AccountLimitName, accountLimitIn } from "./account-limit.ts";
-import { NO_SQLITE, UnusableStorageError } from "./classes.ts";
+import { unusableStorageIn } from "./classes.ts";
 import type { FailureReason } from "./requests.ts";
 
 interface TransportErrorOptions extends ErrorOptions {
@@ -71,8 +70,8 @@ export interface CallLimits {
 const timedOut = (): Error => new DOMException("The time is over.", "AbortError");
 
 /**
- * Makes a call to an object, as `inTime` does. Throws `TransportError`, or `UnusableStorageError` if no
- * node can ever start. `callee` names the object in messages, such as "node main/1".
+ * Makes a call to an object, as `inTime` does. Throws `TransportError`, or `UnusableStorageError` if the
+ * node can't start. `callee` names the object in messages, such as "node main/1".
  */
 export async function reach<T>(
   callee: string,
@@ -84,9 +83,7 @@ export async function reach<T>(
     if (endsWithRequest) return await within(timeoutMs, use(null), timedOut, after);
     return await inTime(timeoutMs, use, after, spares);
   } catch (error) {
-    const reason = [NO_SQLITE, OTHER_FORMAT].find((text) => String(error).includes(text));
-    if (reason !== undefined) throw new UnusableStorageError(reason);
-    throw toTransportError(error, callee);
+    throw unusableStorageIn(error) ?? toTransportError(error, callee);
   }
 }
 

@@ -1,9 +1,10 @@
 import { expect, test } from "vitest";
-import { CodecError, pack, unpack } from "../../../src/core/log/packed.ts";
+import { CodecError, pack } from "../../../src/core/log/packed.ts";
 import { FIRST_FORMAT } from "../../../src/core/raft/format.ts";
 import { createEntry, type Message } from "../../../src/core/raft/messages.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { decodeMessages, encodeMessages } from "../../../src/protocol/transport/message-codec.ts";
+import { packWire, unpackWire, WIRE_FORMAT } from "../../../src/protocol/transport/wire-format.ts";
 
 const accepted: Message = {
   type: "AppendEntriesAccepted",
@@ -82,17 +83,21 @@ test.each<[message: Message, packed: readonly unknown[]]>([
     [12, 1, 2, 3, 16, 14, "a", 17],
   ],
 ])("$type keeps its form on the wire", (message, packed) => {
-  expect(encodeMessages([message])).toEqual(pack([packed]));
-  expect(decodeMessages(pack([packed]))).toEqual([message]);
+  expect(encodeMessages([message])).toEqual(packWire([packed]));
+  expect(decodeMessages(packWire([packed]))).toEqual([message]);
 });
 
-const [fields = []] = unpack(encodeMessages([accepted])) as readonly (readonly unknown[])[];
+const [fields = []] = unpackWire(encodeMessages([accepted])) as readonly (readonly unknown[])[];
 
 test("fields that a later version adds are ignored", () => {
-  expect(decodeMessages(pack([[...fields, "later"]]))).toEqual([accepted]);
+  expect(decodeMessages(packWire([[...fields, "later"]]))).toEqual([accepted]);
 });
 
 test("a message that lacks a field, or is of an unknown type, is refused", () => {
-  expect(() => decodeMessages(pack([fields.slice(0, -3)]))).toThrow(CodecError);
-  expect(() => decodeMessages(pack([fields.with(0, 99)]))).toThrow(CodecError);
+  expect(() => decodeMessages(packWire([fields.slice(0, -3)]))).toThrow(CodecError);
+  expect(() => decodeMessages(packWire([fields.with(0, 99)]))).toThrow(CodecError);
+});
+
+test.each([WIRE_FORMAT - 1, WIRE_FORMAT + 1])("a message of format %i is refused", (format) => {
+  expect(() => decodeMessages(pack([fields], format))).toThrow(CodecError);
 });

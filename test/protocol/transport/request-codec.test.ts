@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { CodecError, pack } from "../../../src/core/log/packed.ts";
+import { CodecError } from "../../../src/core/log/packed.ts";
 import { decodeRecords, encodeRecords, type RawRecord } from "../../../src/core/log/records.ts";
 import { createCommand, plainState } from "../../../src/core/log/state.ts";
 import { type StoredBatch, toSeq } from "../../../src/core/log/types.ts";
@@ -12,6 +12,7 @@ import {
   encodeReply,
 } from "../../../src/protocol/transport/request-codec.ts";
 import type { Answer, PageResult, Request } from "../../../src/protocol/transport/requests.ts";
+import { packWire } from "../../../src/protocol/transport/wire-format.ts";
 
 const request = { kind: "read-index" } as const;
 const answer: Answer = { kind: "read-index", index: toIndex(7) };
@@ -29,8 +30,8 @@ describe("a call and its reply", () => {
   });
 
   test("of a later version may have more members and fields", () => {
-    expect(decodeCall(pack([{ ...call, later: 1 }, "later"]))).toMatchObject(call);
-    const reply = decodeReply(request, pack([{ ...answer, later: 1 }, members, 5, 8, "later"]));
+    expect(decodeCall(packWire([{ ...call, later: 1 }, "later"]))).toMatchObject(call);
+    const reply = decodeReply(request, packWire([{ ...answer, later: 1 }, members, 5, 8, "later"]));
     expect(reply).toMatchObject({ answer, members, arrivedAt: 5, shards: 8 });
   });
 
@@ -38,8 +39,8 @@ describe("a call and its reply", () => {
     const later = { kind: "failure", reason: "later", leader: 2 };
     const known = { ...later, reason: "upgrade-in-progress" };
     const append = { kind: "commands", commands: [createCommand("a")] } as const;
-    expect(decodeReply(append, pack([later, null, 5])).answer).toEqual(known);
-    const each = pack([{ kind: "outcomes", answers: [later] }, null, 5]);
+    expect(decodeReply(append, packWire([later, null, 5])).answer).toEqual(known);
+    const each = packWire([{ kind: "outcomes", answers: [later] }, null, 5]);
     expect(decodeReply(append, each).answer).toEqual({ kind: "outcomes", answers: [known] });
   });
 
@@ -49,7 +50,7 @@ describe("a call and its reply", () => {
     { kind: "commands", commands: [createCommand("a"), { kind: "later", name: "a" }] },
     { kind: "query", query: { kind: "later" }, consistency: "local", minIndex: 0 },
   ])("of a later version with an unknown request are refused: %j", (later) => {
-    expect(() => decodeCall(pack([{ ...call, request: later }]))).toThrow(CodecError);
+    expect(() => decodeCall(packWire([{ ...call, request: later }]))).toThrow(CodecError);
   });
 
   test.each([
@@ -61,7 +62,7 @@ describe("a call and its reply", () => {
     [[answer, 4, 5]],
     [[answer, null]],
   ])("of fields %j are refused", (fields) => {
-    expect(() => decodeReply(request, pack(fields))).toThrow(CodecError);
+    expect(() => decodeReply(request, packWire(fields))).toThrow(CodecError);
   });
 
   const command = { kind: "command", command: createCommand("a") } as const;

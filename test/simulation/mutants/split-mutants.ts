@@ -126,7 +126,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "decay: the checksum of a row of the log is not checked",
     file: "src/node/store/log-rows.ts",
-    original: " || crc32c(data) !== dataChecksum",
+    original: " && crc32c(data) === dataChecksum",
     fault: "",
     seed: 123,
   },

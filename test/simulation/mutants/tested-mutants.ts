@@ -3,6 +3,7 @@ import { expiryMutants } from "./bank-mutants.ts";
 import { catchUpMutants } from "./catch-up-mutants.ts";
 import { testedCopyMutants } from "./copy-mutants.ts";
 import { cursorMutants } from "./cursor-mutants.ts";
+import { deploymentMutants } from "./deployment-mutants.ts";
 import { diskMutants } from "./disk-mutants.ts";
 import { testedCleanupMutants } from "./forgetting-mutants.ts";
 import type { TestedMutant } from "./mutant.ts";
@@ -371,6 +372,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...testedCleanupMutants,
   ...storeMutants,
   ...diskMutants,
+  ...deploymentMutants,
   ...outageMutants,
   ...backupMutants,
   ...testedCopyMutants,

@@ -63,8 +63,12 @@ export class InstanceStorage extends Storage {
     this.#connection.write(() => super.start(), "none");
   }
 
-  override markDamaged(reason: string): void {
-    this.#connection.write(() => super.markDamaged(reason), "none");
+  override markDamaged(...mark: Parameters<Storage["markDamaged"]>): void {
+    this.#connection.write(() => super.markDamaged(...mark), "none");
+  }
+
+  override recheck(): boolean {
+    return this.#connection.write(() => super.recheck(), "none");
   }
 
   override reset(identity: Identity): boolean {

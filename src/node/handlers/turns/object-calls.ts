@@ -9,7 +9,6 @@
  */
 
 import type { Declaration, Invocation, JobResult, Report } from "../../../core/handlers/invocation.ts";
-import { encodeValue } from "../../../core/handlers/typed-metadata.ts";
 import type { Outcome } from "../../../core/log/outcome.ts";
 import { clusterNameOf } from "../../../core/log/slot.ts";
 import type { AppendCommand } from "../../../core/log/types.ts";
@@ -22,6 +21,7 @@ import { howToBind } from "../../../protocol/transport/classes.ts";
 import { PendingJobs, reportReader } from "../../../protocol/transport/reports.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import { reach, TransportError } from "../../../protocol/transport/transport-error.ts";
+import { packWire } from "../../../protocol/transport/wire-format.ts";
 import { DELIVERY_MS, type HandlerHost } from "../../host.ts";
 
 /**
@@ -78,7 +78,7 @@ export class ObjectCalls implements HandlerHost {
         this.#runners.delete(runner);
       guard(() => report(results));
     });
-    const request = { handler, runner, pending, body: encodeValue(invocation) };
+    const request = { handler, runner, pending, body: packWire([invocation]) };
     void until(this.#invoke(request, timeoutMs, true)).then((result) => pending.end(result));
   }
 
