@@ -55,7 +55,7 @@ const nodeLayers = [
   ["backup.ts", "known-splits.ts", "transactions.ts"],
   ["propose.ts"],
   ["host.ts"],
-  ["sickness"],
+  ["comparison", "sickness"],
   ["tasks", "cycle-output.ts", "damaged.ts", "failure-detector.ts", "salvage.ts", "tombstone.ts"],
   ["archive", "alarm-scheduler.ts", "shared-cycles.ts"],
   ["reading"],

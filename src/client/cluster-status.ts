@@ -39,6 +39,8 @@ export interface ClusterStatus {
   readonly accountLimit?: AccountLimit | undefined;
   /** The newest known configuration; null if no node can be reached. */
   readonly configuration: ClusterConfiguration | null;
+  /** How far the nodes have compared their data. Absent without a leader, or with one node. */
+  readonly comparison?: ReplicaComparison | undefined;
   /** Whether leadership moves to the region where most appends enter. */
   readonly followsWriters: boolean;
   /**
@@ -47,7 +49,7 @@ export interface ClusterStatus {
    */
   readonly lastTransfer: {
     readonly to: number;
-    readonly cause: "writers" | "sickness" | "request";
+    readonly cause: "writers" | "sickness" | "divergence" | "request";
     readonly at: number;
   } | null;
   /** The state of each member. */
@@ -58,6 +60,25 @@ export interface ClusterStatus {
   readonly handlers?: readonly HandlerSummary[] | undefined;
   /** How the scheduled backups are doing. Absent if the Worker has no bucket for them. */
   readonly backup?: BackupStatus | undefined;
+}
+
+/** The nodes of a shard compare all their data, in one pass after another. */
+export interface ReplicaComparison {
+  /** The number of the running pass. */
+  readonly pass: number;
+  /** Whether it runs at full speed: after a snapshot, or after `Cluster.compare`. */
+  readonly fast: boolean;
+  /** How much it has compared. */
+  readonly doneBytes: number;
+  /**
+   * The last pass that has ended, if any. `endedAt` is in ms since the epoch. `missed` lists the members that
+   * were down or behind for a part of it.
+   */
+  readonly last: {
+    readonly pass: number;
+    readonly endedAt: number;
+    readonly missed: readonly number[];
+  } | null;
 }
 
 /** The state of the scheduled backups. */
@@ -225,6 +246,10 @@ export interface ClusterMember {
   readonly cutOff?: boolean | undefined;
   /** How the member does much worse than the others, according to the leader. */
   readonly sickness?: "failing-calls" | "slow-links" | "slow-writes" | undefined;
+  /** The members whose data was found to differ from this member's. Absent if there are none. */
+  readonly differsFrom?: readonly number[] | undefined;
+  /** Whether the member differs from a majority. It then only votes and stores entries. */
+  readonly diverged?: boolean | undefined;
   /** The estimated progress of a member that is far behind. The log follows each snapshot. */
   readonly catchUp?:
     | { readonly by: "snapshot" | "log"; readonly doneBytes: number; readonly leftBytes: number }

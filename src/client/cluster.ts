@@ -157,6 +157,21 @@ export class Cluster {
   }
 
   /**
+   * Makes the nodes of a shard compare all their data now, at about 2 MB a second. Returns the number of that
+   * pass, or null if there is only one node. The status shows its progress as `comparison`, and a difference
+   * as the verdict `replicas-differ`. Throws `not-found` if there is no such shard.
+   * @example const { pass } = await cluster.compare();
+   */
+  async compare(options: InShard = {}): Promise<{ readonly pass: number | null }> {
+    const { shard, signal } = checkedOptions(options, shardRules);
+    return this.#connection().ask("POST", "cluster/comparisons", {
+      query: { shard },
+      signal,
+      isRepeatable: true,
+    });
+  }
+
+  /**
    * Starts moving about half of a shard's logs to a new shard, without downtime. The split continues in the
    * background, and appears in the status as `split`. **Shards can't be merged again.** Throws
    * `conflict`, with the reason, if the shard can't split now.

@@ -27,6 +27,7 @@ export type {
   MemberReplacement,
   RefusedWrites,
   Region,
+  ReplicaComparison,
   ShardOverload,
   ShardSplit,
   ShardSummary,

@@ -10,6 +10,7 @@ export type VerdictKind =
   | "storage-nearly-full"
   | "writes-refused"
   | "writes-slowed"
+  | "replicas-differ"
   | "node-crashing"
   | "node-down"
   | "node-cut-off"

@@ -134,7 +134,7 @@ export class Member {
    * immediately, even if they are flushed only after the messages are sent.
    */
   #takeReady(reply: MessageReply | null = null): void {
-    const { raft, storage, splits, storageLimit, sickness } = this.deps;
+    const { raft, storage, splits, storageLimit, sickness, comparison } = this.deps;
     const { persist, afterPersist } = raft.ready();
     if (persist !== null) {
       const waits = raft.state.role.name === "leader" && onlyAppends(persist);
@@ -147,7 +147,7 @@ export class Member {
     }
     storage.commit(raft.state.commitIndex);
     const messages = afterPersist.messages.map((message) =>
-      sickness.withGossip(this.#withHostFields(message)),
+      comparison.withGossip(sickness.withGossip(this.#withHostFields(message))),
     );
     this.#output.add({ messages, reads: afterPersist.reads }, reply);
   }
@@ -221,6 +221,7 @@ export class Member {
         // This precedes the write, which may be the last one before a sleep.
         if (message.type === "AppendEntries" && message.from === raft.state.leader && message.slowestIndex)
           storage.store.lagging.heard(message.slowestIndex, raft.state);
+        this.deps.comparison.received(message);
         this.#takeReady(reply);
         detector.received(message);
       }

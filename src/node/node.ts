@@ -343,6 +343,11 @@ export class Node {
     return raft.state.role.name !== "leader" && sickness.of(raft.state.id) !== undefined;
   }
 
+  /** Whether this node's map differs from a majority's, so that it must serve no readers. */
+  get hasDiverged(): boolean {
+    return this.#member?.deps.divergence.hasDiverged ?? false;
+  }
+
   /** Tells the node whether it has live readers. If so, it needs to hear of commits without delay. */
   followed(isFollowed: boolean): void {
     this.#member?.deps.readers.followed(isFollowed);

@@ -22,6 +22,7 @@ interface Deps {
   readonly splits: Splits;
   readonly write: () => void;
   readonly logs: MapReads;
+  readonly divergence: { readonly hasDiverged: boolean };
   readonly store: { countRecords(records: number, bytes: number): void };
   readonly quotas: { proposed(name: string, entry: LogEntry): void };
   readonly sweeper: { proposed(entry: LogEntry): void };
@@ -65,6 +66,9 @@ export function proposeEntry(deps: Deps, proposal: NewEntry): ProposeResult {
 
   const { role, lastIndex, currentTerm: term } = raft.state;
   if (role.name !== "leader") return "not-leader";
+  // Suppose that this node's map has an old tail, and it wins an election. Before it has handed over, one
+  // append or trim would move that tail back on all nodes.
+  if (deps.divergence.hasDiverged) return "not-leader";
   if (transactions.mustWait) return "waits-for-checkpoint";
   const id = { index: toIndex(lastIndex + 1), term };
   const whole = withBookkeeping(withDerived(entry, id, logs.map), id, logs.map);

@@ -6,12 +6,14 @@ import { toIndex } from "../core/raft/types.ts";
 import { softInvariants } from "../core/soft-invariant.ts";
 import type {
   CatchUpStatus,
+  DifferingMember,
   HeldWrites,
   LoadStatus,
   MemberMeasures,
   PeerStatus,
   Status,
 } from "../protocol/transport/status.ts";
+import { rivalsOf } from "./comparison/divergence.ts";
 import type { Boot } from "./storage/storage.ts";
 import type { MemberDeps } from "./wiring.ts";
 
@@ -29,6 +31,8 @@ type Deps = Pick<
   | "placement"
   | "compaction"
   | "sickness"
+  | "comparison"
+  | "divergence"
   | "growth"
   | "splitter"
   | "now"
@@ -76,11 +80,20 @@ export function statusOf(boot: Boot, member: Deps | null, clock: number): Status
   const isRemoved = state?.isRemoved === true;
   const erasure = member?.compaction.waitingErasure;
   if (erasure) Object.assign(status, { erasure });
+  const comparison = member?.comparison.progress;
+  if (comparison) Object.assign(status, { comparison });
+  if (member?.divergence.differences.length) Object.assign(status, { differing: differingOf(member) });
   if (member === null || (overload === null && !isRemoved && member.splits.all.length === 0)) return status;
   const { splitPoints } = member.splits;
   const split = member.splitter.status;
   const rare = { ...(isRemoved && { isRemoved }), ...(split && { split }), ...(overload && { overload }) };
   return { ...status, splitPoints, plannedSlots: member.splits.all.map(({ at }) => at), ...rare };
+}
+
+function differingOf({ raft, divergence: { differences, divergedNodes } }: Deps): readonly DifferingMember[] {
+  return membersOf(raft.state.configuration)
+    .map((id) => ({ id, differsFrom: rivalsOf(id, differences), hasDiverged: divergedNodes.includes(id) }))
+    .filter(({ differsFrom }) => differsFrom.length > 0);
 }
 
 /** Only a leader knows the state of its peers. */

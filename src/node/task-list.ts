@@ -1,5 +1,6 @@
 import { Archiver } from "./archive/archiver.ts";
 import { Reclaimer } from "./archive/reclaimer.ts";
+import type { Divergence } from "./comparison/divergence.ts";
 import type { NodeDeps } from "./host.ts";
 import type { Quotas } from "./requests/quotas.ts";
 import type { SicknessMonitor } from "./sickness/monitor.ts";
@@ -20,7 +21,11 @@ import type { BackgroundTask } from "./tasks/task.ts";
  * also returned by name.
  */
 export function createTasks(
-  deps: NodeDeps & { readonly permitted: TrimPermit; readonly sickness: SicknessMonitor },
+  deps: NodeDeps & {
+    readonly permitted: TrimPermit;
+    readonly sickness: SicknessMonitor;
+    readonly divergence: Divergence;
+  },
   hints: object,
   splitter: Splitter,
   quotas: Quotas,

@@ -4,6 +4,8 @@ import { Clock } from "../isolate/time.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import { AlarmScheduler } from "./alarm-scheduler.ts";
 import { BlockCache } from "./archive/block-cache.ts";
+import { Comparison } from "./comparison/comparison.ts";
+import { Divergence } from "./comparison/divergence.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import { Handlers } from "./handlers/handlers.ts";
 import type { Host, NodeDeps } from "./host.ts";
@@ -63,11 +65,15 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
   // A node that starts asleep knows its leader already.
   counters.watchLeader(raft.state);
   const transactions = new Transactions(raft, storage.store, loop.write);
-  const transaction: NodeDeps["transaction"] = (body, format) => transactions.run(body, format);
+  const divergence = new Divergence({ raft, storage });
+  const transaction: NodeDeps["transaction"] = (body, format) =>
+    !divergence.hasDiverged && transactions.run(body, format);
+  const { store } = storage;
+  const { write } = loop;
   // Proposals need the quotas and two tasks, which are created below. No constructor proposes.
   const proposeToRaft = (entry: NewEntry): ProposeResult =>
     proposeEntry(
-      { raft, transactions, splits, logs, store: storage.store, quotas, sweeper, growth, write: loop.write },
+      { write, raft, transactions, splits, logs, store, quotas, sweeper, growth, divergence },
       entry,
     );
   const sharedCycles = new SharedCycles({ ...loop, host, storage, now });
@@ -87,6 +93,7 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
     now,
     propose,
     transaction,
+    divergence,
   };
 
   const hints: object = JSON.parse(boot.hints ?? "{}");
@@ -110,7 +117,8 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
     hints,
   );
   const roundTrips = new RoundTrips(node);
-  const tasks: readonly BackgroundTask[] = [handlers, ...background.tasks, roundTrips];
+  const comparison = new Comparison(node);
+  const tasks: readonly BackgroundTask[] = [comparison, handlers, ...background.tasks, roundTrips];
   const serving = { ...node, load: new Load(options), waiting: new Waiting(node) };
   return {
     ...serving,
@@ -127,6 +135,7 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
     readers: new WaitingReaders(serving),
     detector,
     sickness,
+    comparison,
     roundTrips,
     writeThrottle: new WriteThrottle({ ...node, storageLimit, backupRate: replica.backupRate }),
     queue: new RequestQueue(),

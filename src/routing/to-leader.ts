@@ -27,6 +27,7 @@ import type {
   Answer,
   CommandRequest,
   CommandsRequest,
+  CompareRequest,
   Failure,
   MembersRequest,
   NodeAddress,
@@ -46,6 +47,7 @@ export type RoutedRequest =
   | CommandRequest
   | CommandsRequest
   | TransferRequest
+  | CompareRequest
   | MembersRequest
   | SplitRequest
   | EraseRequest
@@ -330,7 +332,7 @@ function mayRepeat(request: RoutedRequest): boolean {
   if (request.kind === "command") return canRepeat(request.command);
   if (request.kind === "commands") return request.commands.every(canRepeat);
   if (request.kind === "handler" || request.kind === "idle" || request.kind === "state") return true;
-  if (request.kind === "erase") return true;
+  if (request.kind === "erase" || request.kind === "compare") return true;
   if (request.kind === "set-state") return false;
   if (request.kind === "split") return request.cancel !== undefined;
   return request.kind === "transfer" || request.change.add.length + request.change.remove.length === 0;

@@ -54,6 +54,7 @@ export function ailmentOf(member: ClusterMember): Ailment | null {
   if (state === "prepared") return { level: "warning", text: "is waiting for its peers" };
   if (storageExhausted) return { level: "down", text: "is out of storage" };
   if (keepsCrashing(member)) return { level: "down", text: "keeps crashing" };
+  if (member.diverged) return { level: "down", text: "has diverged" };
   if (cutOff) return { level: "down", text: "is cut off" };
   if (sickness !== undefined) return { level: "warning", text: "is sick" };
   if (!isBehind(member)) return null;

@@ -214,6 +214,7 @@ const methods: [string, Call, Record<string, Allowed>][] = [
     (o) => cluster.changeMembers(o),
     { add: ["array"], remove: ["array"], expectedIndex: count },
   ],
+  ["Cluster.compare", (o) => cluster.compare(o), inShard],
   ["Cluster.transfer", (o) => cluster.transfer(1, o), inShard],
   ["Cluster.split", (o) => cluster.split(o), inShard],
   ["Cluster.cancelSplit", (o) => cluster.cancelSplit("8", o), inShard],

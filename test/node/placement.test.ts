@@ -21,6 +21,7 @@ function setUp(
   const cluster = new Cluster({ size: 3, regions, options: { sleepAfterMs } });
   const leader = cluster.elect(1);
   const placement = new Placement({
+    divergence: { hasDiverged: false, divergedNodes: [] },
     raft: leader.raft,
     options: { ...options, followWriters },
     now: () => cluster.clock.now,

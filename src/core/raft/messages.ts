@@ -90,6 +90,8 @@ export interface AppendEntries extends RequestEnvelope {
   readonly gossip?: string | undefined;
   /** The base of the leader's oldest copy, if it has one. Whoever leads next needs the entries after it. */
   readonly pinnedIndex?: Index | undefined;
+  /** What the hosts tell each other to compare their maps. Opaque to consensus. */
+  readonly comparison?: string | undefined;
 }
 
 export interface AppendEntriesAccepted extends Envelope {
@@ -109,6 +111,8 @@ export interface AppendEntriesAccepted extends Envelope {
   readonly gossip?: string | undefined;
   /** The bytes a second that a backup at the follower can keep up with. The host adds and reads it. */
   readonly writeRateMax?: number | undefined;
+  /** As in `AppendEntries`. */
+  readonly comparison?: string | undefined;
 }
 
 export interface AppendEntriesRejected extends Envelope {

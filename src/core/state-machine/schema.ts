@@ -97,6 +97,10 @@ export function ownerOfKey(key: string): LogId | null {
   return toIndex(ascendingNumber.read(id));
 }
 
+/** A key up to the first text that a user may have chosen, such as the name of a log or of a producer. */
+export const withoutNames = (key: string): string =>
+  /^(l\/\w+\/[bfghi].*|[st]\/.*|l\/\w+\/.\/|.\/)/.exec(key)?.[0] ?? "";
+
 /** Entries that are due at the same time keep the order in which they were written. */
 export const dueId = (due: string, version: Index): string => `${due} ${sortable(version)}`;
 

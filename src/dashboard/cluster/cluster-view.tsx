@@ -119,6 +119,7 @@ function withChanges(
 /** The reasons for a leadership transfer, in words. */
 const causes = {
   sickness: "the last leader was slow or failing",
+  divergence: "the last leader's data differed from the others'",
   writers: "it is closest to most writers",
   request: "someone asked for it",
 } as const;

@@ -72,8 +72,8 @@ export function admit(
 }
 
 /** Adds what the Worker needs to route its next requests. The leader's own news, if forwarded, is newer. */
-function withRoutingNews({ splits, sickness }: Deps, given: Answer): Answer {
-  const sick = sickness.sickNodes;
+function withRoutingNews({ splits, sickness, divergence }: Deps, given: Answer): Answer {
+  const sick = sickness.sickNodes.concat(divergence.divergedNodes);
   const answer = sick.length === 0 ? given : { sick, ...given };
   return splits.all.length === 0 ? answer : { splitPoints: splits.splitPoints, ...answer };
 }

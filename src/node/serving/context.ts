@@ -87,6 +87,7 @@ const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {
   idle: "timeout",
   state: "timeout",
   transfer: "timeout",
+  compare: "timeout",
   "read-index": "timeout",
 };
 

@@ -30,7 +30,10 @@ import {
 } from "./context.ts";
 
 export type QueryDeps = ForwardDeps &
-  Pick<MemberDeps, "storage" | "splits" | "options" | "replica" | "limiter" | "storageLimit" | "sickness">;
+  Pick<
+    MemberDeps,
+    "storage" | "splits" | "options" | "replica" | "limiter" | "storageLimit" | "sickness" | "divergence"
+  >;
 
 type ReadRequest = RequestHeader & QueryRequest;
 
@@ -90,7 +93,9 @@ function answerQuery(
   if (pending.isAnswered) return;
   const { tenant = "" } = request;
   const { readableIndex } = deps.storage;
-  if (readableIndex === null || index > readableIndex)
+  // The Worker asks another node then. A new isolate does not know yet that it should avoid this one.
+  if (deps.divergence.hasDiverged) pending.answer(failure(deps, "not-leader"));
+  else if (readableIndex === null || index > readableIndex)
     pending.atEnd(deps.waiting.commits.add({ index, run: () => answerQuery(deps, request, index, pending) }));
   else if (hasTurn || !deps.limiter.mustWait(tenant)) answerNow(deps, request, pending);
   else awaitTurn(deps, tenant, pending, () => answerQuery(deps, request, index, pending, true));

@@ -35,7 +35,7 @@ import { serveCall, serveState } from "./serve-call.ts";
 import { type CommandDeps, serveCoalesced, serveCommand, serveCommands } from "./serve-command.ts";
 import { type QueryDeps, serveQuery } from "./serve-query.ts";
 
-export type ServeDeps = CommandDeps & QueryDeps & Pick<MemberDeps, "recent" | "splitter">;
+export type ServeDeps = CommandDeps & QueryDeps & Pick<MemberDeps, "recent" | "splitter" | "comparison">;
 
 /** Serves a request, or forwards it to the leader. Must be called within a cycle. */
 export function serve(deps: ServeDeps, request: MemberRequest, context: ServeContext): void {
@@ -52,6 +52,7 @@ export function serve(deps: ServeDeps, request: MemberRequest, context: ServeCon
   }
   if (request.kind === "query") serveQuery(deps, request, context);
   else if (raft.state.role.name !== "leader") forward(deps, request, context, pending);
+  else if (deps.divergence.hasDiverged && usesMap(request)) pending.answer(failure(deps, "not-leader"));
   else lead(deps, request, context);
 }
 
@@ -104,6 +105,9 @@ function lead(deps: ServeDeps, request: LeaderRequest, context: ServeContext): v
       // A leader refuses proposals during a transfer, so first propose the appends that are queued.
       serveCoalesced(deps);
       serveTransfer(deps, request.to, pending);
+      break;
+    case "compare":
+      pending.answer({ kind: "comparing", pass: deps.comparison.beginFastPass() });
       break;
     case "members":
       serveMembers(deps, request.change, pending);
@@ -215,6 +219,10 @@ function needsBeganAt(
   const now = host.now();
   return commands.some((command) => isOvertaken(command, logs, now, now - TRANSIT_MS_MAX));
 }
+
+/** Whether the answer depends on the leader's map, if only to refuse. */
+const usesMap = ({ kind }: LeaderRequest): boolean =>
+  kind !== "transfer" && kind !== "members" && kind !== "read-index";
 
 /** Whether a request must wake the shard. A node that is asleep answers local reads from its own map. */
 const needsLeader = (request: Request): boolean =>

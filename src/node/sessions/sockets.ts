@@ -138,6 +138,7 @@ export class Sockets implements SessionNode {
     const opening = decodeOpening(new URL(request.url).searchParams.get("opening") ?? "");
     const { replica } = this.#deps.node;
     if (replica === null || replica.isRemoved) return new Response("no member", { status: 404 });
+    if (this.#deps.node.hasDiverged) return new Response("diverged", { status: 503 });
     const { tenant = "" } = opening;
     const hasRoom =
       this.#permits.hasRoom(tenant, 1) && this.unread.hasRoomForRecords(chargedTenantOf(opening));
@@ -193,6 +194,7 @@ export class Sockets implements SessionNode {
     // A removed node learns of no more commits.
     if (this.#sessions.size > 0 && (this.#deps.node.replica?.isRemoved ?? true))
       this.#closeAll("the node is no longer a member");
+    if (this.#deps.node.hasDiverged) this.#closeAll("the node has diverged");
     this.#leaveIfSick();
     this.#endExpired();
     const term = this.#deps.node.replica?.ledTerm ?? null;

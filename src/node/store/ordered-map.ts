@@ -152,6 +152,10 @@ export class OrderedMap implements MapView {
     return this.#pages.scrub(seed);
   }
 
+  get pages(): Pick<PageTable, "pastCache" | "rowAfter" | "startOfRow"> {
+    return this.#pages;
+  }
+
   get copyTarget(): CopyTarget {
     return this.#pages;
   }

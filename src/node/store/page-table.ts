@@ -25,6 +25,7 @@ export class PageTable implements MapView {
   readonly #memory: StoreMemory;
   readonly #cached = keyTree<MapPage>();
   #scrubbedFrom: string | null = null;
+  #usesCache = true;
 
   constructor(sql: Sql, memory: StoreMemory) {
     this.#sql = sql;
@@ -51,10 +52,10 @@ export class PageTable implements MapView {
 
   /** The page whose range has a key. Like the next two methods, it throws `StorageError`. */
   pageAt(key: string): MapPage {
-    const cached = this.#cached.getPairOrNextLower(key)?.[1];
+    const cached = this.#usesCache ? this.#cached.getPairOrNextLower(key)?.[1] : undefined;
     const page = cached !== undefined && key < cached.until ? cached : this.#read("<=", key);
     if (key >= page.until) throw damage("a page is missing");
-    this.#memory.touch(page);
+    if (this.#usesCache) this.#memory.touch(page);
     return page;
   }
 
@@ -147,9 +148,31 @@ export class PageTable implements MapView {
     return bytes;
   }
 
+  /** Runs reads that must see the disk. They push no page out of the cache. */
+  pastCache<T>(read: () => T): T {
+    this.#usesCache = false;
+    try {
+      return read();
+    } finally {
+      this.#usesCache = true;
+    }
+  }
+
+  /** The row of the page with the first key at or after a place, if there is one. */
+  rowAfter(place: string): number | null {
+    const query = "SELECT rowid FROM pages WHERE start <= ? ORDER BY start DESC LIMIT 1";
+    const [first] = this.scan(place, AFTER_KEYS);
+    return first === undefined ? null : firstValue<number>(this.#sql, query, first[0]);
+  }
+
+  /** Where the page in a row begins, or null if that row is gone. */
+  startOfRow(row: number): string | null {
+    return firstValue<string>(this.#sql, "SELECT start FROM pages WHERE rowid = ?", row);
+  }
+
   #read(comparison: "<" | "<=", key: string): MapPage {
     const page = this.#readUncached(comparison, key);
-    this.#cache(page);
+    if (this.#usesCache) this.#cache(page);
     return page;
   }
 

@@ -17,6 +17,12 @@ import {
 import type { IncomingCopy } from "../../core/raft/copy.ts";
 import type { Entry, HardState, Index, SleepState } from "../../core/raft/types.ts";
 import { readSingleRow } from "./checksums.ts";
+import {
+  comparisonCodec,
+  type Difference,
+  differencesCodec,
+  type StoredComparison,
+} from "./comparison-state.ts";
 import type { Sql } from "./database.ts";
 
 /** What changes often. Each row of the log repeats it, so it costs no row of its own. */
@@ -34,12 +40,15 @@ export interface RowExtras {
   /** The records that this node has appended for requests as a leader, and their encoded size. */
   records: number;
   recordBytes: number;
+  /** Null until this node has taken part in one. */
+  comparison: StoredComparison | null;
 }
 
 const extrasCodec = tuple<RowExtras>({
   slowestIndex: toRaftIndex,
   records: toNatural,
   recordBytes: toNatural,
+  comparison: nullable(comparisonCodec),
 });
 
 const hardStateCodec = tuple<Omit<HardState, "isRemoved"> & { readonly isRemoved: boolean }>({
@@ -80,7 +89,7 @@ export function decodeRowState(bytes: Uint8Array): RowState {
   };
 }
 
-/** What changes only with the members, or during a copy. It has a row of its own. */
+/** What changes only with the members, during a copy, or if replicas differ. It has a row of its own. */
 export interface RaftMetadata {
   /**
    * The configurations in the log, after the newest compacted one. Raft needs that one for ever, and a wake
@@ -91,6 +100,7 @@ export interface RaftMetadata {
   /** The E of the last copy that this node received, or 0. */
   readonly readableIndex: Index;
   readonly pins: StoredPins;
+  readonly differences: readonly Difference[];
 }
 
 /** After a restart, the log must still keep the entries after these indexes: see `pins.ts`. */
@@ -106,6 +116,7 @@ export const raftMetadataCodec = tuple<RaftMetadata>({
   ),
   readableIndex: toRaftIndex,
   pins: tuple<StoredPins>({ snapshot: nullable(toRaftIndex), backup: nullable(toRaftIndex) }),
+  differences: differencesCodec,
 });
 
 /** Throws `StorageError`. */

@@ -14,6 +14,7 @@ import { type Entry, type Index, type LogReader, toIndex } from "../../core/raft
 import { defaultStoreOptions, type StoreOptions } from "../../core/store-options.ts";
 import { withChecksum } from "./checksums.ts";
 import { firstEntries, itemsOfChunk, scanChunk } from "./chunks.ts";
+import { type Difference, firstComparison, type StoredComparison } from "./comparison-state.ts";
 import { column, type Database, type Sql } from "./database.ts";
 import { LaggingMembers } from "./lagging-members.ts";
 import type { StoreMemory } from "./memory.ts";
@@ -76,10 +77,17 @@ export class RaftStore {
 
   static create(database: Database): void {
     const pins = { snapshot: null, backup: null };
-    const metadata = { configurations: [], incomingCopy: null, readableIndex: toIndex(0), pins };
+    const metadata = {
+      configurations: [],
+      incomingCopy: null,
+      readableIndex: toIndex(0),
+      pins,
+      differences: [],
+    };
     const state = { hardState: { currentTerm: 0, votedFor: null }, sleepState: null, hints: null };
+    const extras = { slowestIndex: toIndex(0), records: 0, recordBytes: 0, comparison: null };
     database.transactionSync(() => {
-      Store.create(database, encodeRowState(state, { slowestIndex: toIndex(0), records: 0, recordBytes: 0 }));
+      Store.create(database, encodeRowState(state, extras));
       database.sql.exec("CREATE TABLE IF NOT EXISTS raft_metadata (data BLOB)");
       database.sql.exec("INSERT INTO raft_metadata VALUES (?)", withChecksum(raftMetadataCodec, metadata));
     });
@@ -141,7 +149,40 @@ export class RaftStore {
     if (this.#metadata.incomingCopy === null) this.#store.scrub(pages, rows, seed);
   }
 
+  /** See `Store.watch`. `read` is skipped before a copy's E, when the map still mixes several indexes. */
+  watch(index: Index, read: (map: MapView) => void): void {
+    this.#store.watch(index, () => {
+      const exact = this.map;
+      if (exact !== null) read(exact);
+    });
+  }
+
+  /** The E of the last copy that this node received, or 0. */
+  get lastCopyEnd(): Index {
+    return this.#metadata.readableIndex;
+  }
+
+  get comparison(): StoredComparison {
+    return this.#extras.comparison ?? firstComparison;
+  }
+
+  set comparison(comparison: StoredComparison) {
+    this.#extras.comparison = comparison;
+  }
+
+  get differences(): readonly Difference[] {
+    return this.#metadata.differences;
+  }
+
+  writeDifferences(differences: readonly Difference[]): void {
+    this.#writeMetadata({ differences });
+  }
+
   // These are the same as in `Store`, even during a copy.
+
+  get pages(): Store["pages"] {
+    return this.#store.pages;
+  }
 
   get log(): Store["log"] {
     return this.#store.log;

@@ -76,6 +76,7 @@ export class Store {
   #freeingBytes = 0;
   /** The steps that have compacted the log since the last checkpoint began. */
   #logSteps = 0;
+  #watcher: { readonly index: Index; readonly run: () => void } | null = null;
 
   /** Opens a store without writing, so a node with a full disk can still read. Throws `StorageError`. */
   constructor(database: Database, machine: StateMachine, memory: StoreMemory, options = defaultStoreOptions) {
@@ -250,6 +251,16 @@ export class Store {
     for (let left = rows; left > 0; ) left -= countOf(this.#log.scrub(seed));
   }
 
+  /** Calls `run` while the map is at exactly `index`, if it ever is. A later call replaces this one. */
+  watch(index: Index, run: () => void): void {
+    this.#watcher = { index, run };
+    if (index === this.#appliedIndex) run();
+  }
+
+  get pages(): OrderedMap["pages"] {
+    return this.#map.pages;
+  }
+
   /** Whoever changes these pages must not read the map, commit or step until `restartAt`. */
   get copyTarget(): CopyTarget {
     return this.#map.copyTarget;
@@ -294,6 +305,7 @@ export class Store {
     }
     this.#appliedIndex = entry.index;
     this.#memory.reserve(this.#id, this.#map.recentBytes);
+    if (entry.index === this.#watcher?.index) this.#watcher.run();
   }
 
   /** What a restart would apply again, once a running checkpoint has ended. */

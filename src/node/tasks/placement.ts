@@ -2,13 +2,15 @@
 // member, the leader hands over to that member. This affects only latency, so the counts are kept in memory
 // and start over in each term.
 //
-// A sick leader hands over at once, and no leader hands over to a sick member (decision 52).
+// A sick leader hands over at once, and no leader hands over to a sick member (decision 52). The same
+// goes for a node that has diverged (decision 57).
 
 import { isMember } from "../../core/raft/configuration.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { Index, NodeId, Options } from "../../core/raft/types.ts";
 import { roundTripMs } from "../../protocol/platform/round-trips.ts";
 import type { LeadershipTransfer } from "../../protocol/transport/status.ts";
+import type { Divergence } from "../comparison/divergence.ts";
 import type { Host, NodeDeps } from "../host.ts";
 import type { SicknessMonitor } from "../sickness/monitor.ts";
 import type { BackgroundTask } from "./task.ts";
@@ -25,6 +27,7 @@ const RETRY_TIMEOUTS = 3;
 type Deps = Pick<NodeDeps, "raft" | "options" | "now"> & {
   readonly host: Pick<Host, "now">;
   readonly sickness: Pick<SicknessMonitor, "review" | "of">;
+  readonly divergence: Pick<Divergence, "hasDiverged" | "divergedNodes">;
 };
 
 export class Placement implements BackgroundTask {
@@ -67,15 +70,21 @@ export class Placement implements BackgroundTask {
     this.#writers = new Writers(this.#deps.options.writers, now);
   }
 
+  /** A leader that has diverged serves nobody, so it must not fall asleep before it has handed over. */
+  get isBusy(): boolean {
+    return this.#deps.divergence.hasDiverged;
+  }
+
   beforeReplication(): void {
-    const { raft, sickness } = this.#deps;
+    const { raft, sickness, divergence, now } = this.#deps;
     if (raft.state.role.name !== "leader" || raft.state.sleepState !== null) return;
     sickness.review();
-    if (sickness.of(raft.state.id) !== undefined) this.#handOver(this.#deps.now());
+    if (divergence.hasDiverged) this.#handOver("divergence", now());
+    else if (sickness.of(raft.state.id) !== undefined) this.#handOver("sickness", now());
   }
 
   /** The successor is in the most preferred region, or else the nearest to this leader and its writers. */
-  #handOver(now: number): void {
+  #handOver(cause: "sickness" | "divergence", now: number): void {
     if (now < this.#retryAt) return;
     const { raft, options } = this.#deps;
     const { voters, regions } = raft.state.configuration;
@@ -87,7 +96,7 @@ export class Placement implements BackgroundTask {
       .sort((a, b) => rank(a) - rank(b) || distanceMs(a) - distanceMs(b));
     if (to === undefined) return;
     this.#retryAt = now + RETRY_TIMEOUTS * options.electionTimeoutMs;
-    this.transfer(to, "sickness");
+    this.transfer(to, cause);
   }
 
   /** Starts a leadership transfer, which may still fail later, and records it for the status. */
@@ -103,15 +112,20 @@ export class Placement implements BackgroundTask {
   }
 
   /**
-   * Whether a peer can take over: it answers, it is not sick, it lacks only a few entries up to `index`,
+   * Whether a peer can take over: it answers, it is healthy, it lacks only a few entries up to `index`,
    * and no other leadership transfer is in progress.
    */
   #isReady(to: NodeId, index: Index, now: number): boolean {
     const { role } = this.#deps.raft.state;
     if (role.name !== "leader" || role.transfer !== null) return false;
-    if (this.#deps.sickness.of(to) !== undefined) return false;
+    const { hasDiverged, divergedNodes } = this.#deps.divergence;
+    if (divergedNodes.includes(to)) return false;
+    // A slow successor is better than a leader that serves nobody.
+    if (this.#deps.sickness.of(to) !== undefined && !hasDiverged) return false;
     const progress = role.peers.get(to);
     if (progress === undefined || index - progress.matchIndex > LAG_MAX) return false;
+    // A leader that was just elected would otherwise choose the node whose death caused that election.
+    if (hasDiverged && progress.matchIndex < role.termStart) return false;
     return now - progress.ackedAt < this.#deps.options.electionTimeoutMs;
   }
 

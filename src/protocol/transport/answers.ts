@@ -28,6 +28,7 @@ const answerKinds = {
   "read-index": ["read-index"],
   leader: ["leader"],
   transfer: ["transferring"],
+  compare: ["comparing"],
   members: ["members", "members-refused"],
   split: ["split", "split-refused"],
   erase: ["erase"],

@@ -63,6 +63,7 @@ const layouts: Layouts = {
     slowestIndex: optional(index),
     gossip: optional(toText),
     pinnedIndex: optional(index),
+    comparison: optional(toText),
   },
   AppendEntriesAccepted: {
     round: number,
@@ -73,6 +74,7 @@ const layouts: Layouts = {
     format: number,
     gossip: optional(toText),
     writeRateMax: optional(number),
+    comparison: optional(toText),
   },
   AppendEntriesRejected: {
     round: number,

@@ -65,6 +65,7 @@ export type Request = RequestHeader &
      */
     | { readonly kind: "leader" }
     | TransferRequest
+    | CompareRequest
     | MembersRequest
     | SplitRequest
     | EraseRequest
@@ -158,6 +159,11 @@ export interface CommandsRequest<C extends Command = Command> extends Dated {
 export interface TransferRequest {
   readonly kind: "transfer";
   readonly to: NodeId;
+}
+
+/** Asks the leader to begin a fast pass of the comparison of replicas (decision 57). */
+export interface CompareRequest {
+  readonly kind: "compare";
 }
 
 /** Asks the leader to change the members. */
@@ -328,7 +334,7 @@ export interface UsageQuery {
 
 /** The fields that any answer can carry. A follower keeps them when it forwards the answer. */
 interface AnswerHeader {
-  /** The members that the leader has found sick. Absent if there are none. */
+  /** The members that the leader has found sick, or that have diverged. Absent if there are none. */
   readonly sick?: readonly NodeId[];
   /** The committed splits that the node knew when it answered. Absent if there are none. */
   readonly splitPoints?: readonly SplitPoint[];
@@ -361,6 +367,8 @@ export type Answer = AnswerHeader &
     | ProvisionalAnswer
     /** The leader has begun to hand over, or is the target itself. The status shows the result. */
     | { readonly kind: "transferring" }
+    /** The number of the pass that has begun, or null if the leader has no peers. */
+    | { readonly kind: "comparing"; readonly pass: number | null }
     | MembersAnswer
     | MembersRefused
     | SplitAnswer

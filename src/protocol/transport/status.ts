@@ -59,12 +59,34 @@ export interface Status {
   readonly erasure?: { readonly waitsFor: readonly NodeId[]; readonly until: number };
   /** Only a leader reports it. Absent while it takes writes at full speed. */
   readonly writes?: HeldWrites;
+  /** Only a leader with peers reports it. */
+  readonly comparison?: ComparisonStatus;
+  /** The members whose data differs from another's. Absent if there are none. */
+  readonly differing?: readonly DifferingMember[];
   /** Only a leader reports them. */
   readonly handlers?: readonly ShardHandlerStatus[];
   /** Only a node that runs in a Durable Object has measures. */
   readonly measures?: Measures;
   /** Only `Node.report` includes it. */
   readonly recent?: RecentStatus;
+}
+
+/** How far the comparison of replicas has come (decision 57). */
+export interface ComparisonStatus {
+  readonly pass: number;
+  readonly isFast: boolean;
+  readonly bytes: number;
+  readonly last: {
+    readonly pass: number;
+    readonly endedAt: number;
+    readonly missed: readonly NodeId[];
+  } | null;
+}
+
+export interface DifferingMember {
+  readonly id: NodeId;
+  readonly differsFrom: readonly NodeId[];
+  readonly hasDiverged: boolean;
 }
 
 /** Why a leader holds writes back. */
@@ -131,7 +153,7 @@ export type Sickness = "failing-calls" | "slow-links" | "slow-writes";
 /** A transfer of leadership that has begun. It may have failed. */
 export interface LeadershipTransfer {
   readonly to: NodeId;
-  readonly cause: "writers" | "sickness" | "request";
+  readonly cause: "writers" | "sickness" | "divergence" | "request";
   /** When the transfer began, in ms since the epoch on the old leader's clock. */
   readonly at: number;
 }

@@ -14,6 +14,7 @@ export const runbooks: Readonly<Record<VerdictKind, string>> = {
   "majority-lost": "when-a-majority-is-lost",
   "no-majority": "no-leader",
   "storage-full": "storage-is-full",
+  "replicas-differ": "replicas-differ",
   "node-crashing": "a-node-keeps-crashing",
   "no-leader": "no-leader",
   "storage-nearly-full": "storage-is-full",

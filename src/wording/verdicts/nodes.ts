@@ -25,6 +25,7 @@ const symptoms = {
 export function* nodeVerdicts(shard: ShardSummary, wording: ShardWording): Generator<VerdictDraft> {
   const { members, configuration } = shard;
   yield* crashes(shard, wording);
+  yield* differences(members, wording);
   // Without a majority nobody can replace a member, and the shard's own verdict names them.
   if (configuration !== null && !lostQuorum(shard, (member) => !isUp(member)))
     yield* absences(members, wording);
@@ -92,6 +93,32 @@ function crashes(shard: ShardSummary, wording: ShardWording): readonly VerdictDr
       advice: `${SEE_LOG} ${step}`,
     };
   });
+}
+
+/** Nothing is replaced automatically, because two nodes with a bad build could outvote the right one. */
+function* differences(members: readonly ClusterMember[], { flag }: ShardWording): Generator<VerdictDraft> {
+  const alarm = { kind: "replicas-differ", mustAct: true } as const;
+  const blamed = idsOf(members.filter(({ diverged }) => diverged));
+  yield* about(
+    members,
+    ({ diverged }) => diverged,
+    (nodes) => ({
+      ...alarm,
+      text: `The data of ${nodeList(nodes)} differs from the majority's, so reads and leadership avoid it.`,
+      advice:
+        "If you have just deployed, roll back and read the incident guide. Otherwise run " +
+        `\`timberline members replace ${blamed[0]}${flag}\`.`,
+    }),
+  );
+  const disputed = members.filter(
+    ({ diverged, differsFrom = [] }) => !diverged && differsFrom.some((id) => !blamed.includes(id)),
+  );
+  if (disputed.length > 0)
+    yield {
+      ...alarm,
+      text: `The data of ${nodeList(disputed)} differs, and no majority shows which is right.`,
+      advice: "Replace no node yet. Run `timberline doctor --compare` once all nodes are up.",
+    };
 }
 
 /** The members that take no part. */

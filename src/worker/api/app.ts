@@ -80,6 +80,9 @@ const modules = [
     transferLeadership: `post ${CLUSTER}/leader`,
     abortNode: "post /v1/local/nodes/{id}/abort",
   }),
+  routesIn(() => import("./cluster/comparison.ts"), "cluster", {
+    compareReplicas: `post ${CLUSTER}/comparisons`,
+  }),
   routesIn(() => import("./cluster/members.ts"), "cluster", {
     changeMembers: `post ${CLUSTER}/members`,
   }),

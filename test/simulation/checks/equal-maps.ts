@@ -6,7 +6,7 @@ import { require } from "./finding.ts";
 /** A scan after each entry would take most of a run. A difference lasts, so a later scan finds it too. */
 const SAMPLE_EVERY = 16;
 
-/** The replicas of one shard have equal maps at equal applied indexes. */
+/** The replicas of one shard have equal maps at equal applied indexes, and never claim otherwise. */
 export class EqualMaps {
   /** How often a map was compared with an earlier one. */
   comparisons = 0;
@@ -15,7 +15,8 @@ export class EqualMaps {
 
   /** Checks at some indexes only, so it is cheap enough for each step. */
   sample(name: string, store: RaftStore): void {
-    const { appliedIndex } = store;
+    const { appliedIndex, differences } = store;
+    require(differences.length === 0, "no false alarm", () => `${name} has ${JSON.stringify(differences)}`);
     if (appliedIndex % SAMPLE_EVERY !== 0 || this.#sampledAt.get(store) === appliedIndex) return;
     this.#sampledAt.set(store, appliedIndex);
     this.check(name, store);

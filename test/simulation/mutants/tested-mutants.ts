@@ -1,6 +1,7 @@
 import { backupMutants } from "./backup-mutants.ts";
 import { expiryMutants } from "./bank-mutants.ts";
 import { catchUpMutants } from "./catch-up-mutants.ts";
+import { comparisonMutants } from "./comparison-mutants.ts";
 import { testedCopyMutants } from "./copy-mutants.ts";
 import { cursorMutants } from "./cursor-mutants.ts";
 import { deploymentMutants } from "./deployment-mutants.ts";
@@ -15,6 +16,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...cursorMutants,
   ...expiryMutants,
   ...sicknessMutants,
+  ...comparisonMutants,
   {
     name: "handlers: a replay runs a call that has failed",
     file: "src/node/handlers/stored/app-state.ts",

@@ -1,4 +1,5 @@
 /** `timberline status` and `timberline doctor`. Both are read-only, and work without a leader. */
+
 import { setTimeout } from "node:timers/promises";
 import type { ClusterMember, ClusterStatus, ShardSummary } from "../../../client/cluster-status.ts";
 import { isProblem } from "../../../client/errors.ts";
@@ -32,7 +33,8 @@ import { manifest } from "../../local/manifest.ts";
 import { basePathOption, command, globalOptions, option, shardOption } from "../command.ts";
 import { type Client, connect, projectFolder } from "../connect.ts";
 import { CliError, exitCodes, sentenceOf } from "../failure.ts";
-import { printOutput, styled, table } from "../output.ts";
+import { printOutput, say, styled, table } from "../output.ts";
+import { comparisonChecks } from "./compare.ts";
 import { handlerColumns, handlerNotes, handlerRow } from "./handler-text.ts";
 
 /** The refresh interval of `--watch`. */
@@ -146,14 +148,20 @@ export const doctor = command({
   example: "--context prod",
   takes: {
     files: option("--files", "check only the files, in all environments; needs no server"),
+    compare: option("--compare", "also compare all data between the nodes; needs an admin token"),
     path: basePathOption,
   },
-  async run({ files = false, path }) {
+  async run({ files = false, compare = false, path }) {
     const namesCluster = globalOptions.url || globalOptions.context || process.env.TIMBERLINE_URL;
     if (files || !namesCluster) await report(fileChecks(path, files));
     if (!files) await report(checksOf(connect(), manifest().version));
+    if (compare) await report(dataChecks(connect()));
   },
 });
+
+async function* dataChecks({ timberline }: Client): AsyncGenerator<Check> {
+  for await (const health of comparisonChecks(timberline.cluster(), say)) yield { what: "data", ...health };
+}
 
 async function report(checks: AsyncIterable<Check>): Promise<void> {
   for await (const check of checks) {

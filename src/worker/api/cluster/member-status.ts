@@ -3,7 +3,12 @@
 import { suffrageOf } from "../../../core/raft/configuration.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
-import { type PeerStatus, refusalReasons, type Status } from "../../../protocol/transport/status.ts";
+import {
+  type DifferingMember,
+  type PeerStatus,
+  refusalReasons,
+  type Status,
+} from "../../../protocol/transport/status.ts";
 import { membersFound, type ShardStatus } from "../../../routing/shard-status.ts";
 import type { ShardReport } from "./cluster-status.ts";
 
@@ -13,7 +18,7 @@ export const memberStates = ({ shard, status }: ShardReport): MemberOutput[] =>
 
 function memberOf(
   { id, region }: NodeAddress,
-  { found, errors, leader, configuration }: ShardStatus,
+  { found, errors, leader, configuration, statuses }: ShardStatus,
 ): MemberOutput {
   const suffrage = configuration === null ? "voter" : suffrageOf(configuration, id);
   const status = found.get(id) ?? "unreachable";
@@ -22,7 +27,11 @@ function memberOf(
     return { id, region, suffrage, state: "absent" };
   const own = status === "unreachable" ? undefined : status;
   const peer = leader?.peers.find((candidate) => candidate.id === id);
-  const facts = Object.entries(memberFacts).map(([name, { read }]) => [name, read({ own, peer, leader })]);
+  const differing = (leader ? [leader] : statuses)
+    .flatMap((one) => one.differing ?? [])
+    .find((one) => one.id === id);
+  const reports = { own, peer, leader, differing };
+  const facts = Object.entries(memberFacts).map(([name, { read }]) => [name, read(reports)]);
   const state = own
     ? { state: own.damage === undefined ? own.phase : "damaged" }
     : { state: "unreachable", error: errors.get(id)?.message };
@@ -40,6 +49,7 @@ interface Reports {
   readonly own: Status | undefined;
   readonly peer: PeerStatus | undefined;
   readonly leader: Status | null;
+  readonly differing: DifferingMember | undefined;
 }
 
 function fact<S extends z.ZodType>(
@@ -186,6 +196,16 @@ export const memberFacts = {
     z.enum(["failing-calls", "slow-links", "slow-writes"]),
     "How the member does much worse than the others, according to the leader.",
     ({ peer }) => peer?.sickness,
+  ),
+  differs_from: fact(
+    z.array(z.int()),
+    "The members whose data was found to differ from this member's. Absent if there are none.",
+    ({ differing }) => differing?.differsFrom.toSorted((a, b) => a - b),
+  ),
+  diverged: fact(
+    z.boolean(),
+    "Whether the member differs from a majority. It then only votes and stores entries.",
+    ({ differing }) => differing?.hasDiverged,
   ),
   catch_up: fact(
     z.object({ by: z.enum(["snapshot", "log"]), done_bytes: z.number(), left_bytes: z.number() }),

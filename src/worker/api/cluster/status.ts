@@ -16,6 +16,7 @@ import { backupStatus } from "../../backup-record.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import { handlerSummary, knownHandlers } from "../handlers/status.ts";
 import { reachShard, type ShardReport, statusOfCluster, statusOfShard, withGrace } from "./cluster-status.ts";
+import { comparisonOf, comparisonOutput } from "./comparison.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { memberOutput, memberStates } from "./member-status.ts";
 import { growthOf, growthOutput } from "./splits.ts";
@@ -62,6 +63,7 @@ function factsOf({ api, call, shard }: RequestContext, reports: Reports): Omit<S
     ...(api.membership.hasSeveral(shard) && { shard: shardIdOf(shown.shard.name) }),
     ...state,
     ...(limit && { account_limit: describeLimit(limit, Date.now()) }),
+    ...(leader?.comparison && { comparison: comparisonOf(leader.comparison) }),
     follows_writers: leader?.followsWriters ?? false,
     last_transfer: transfers.toSorted((a, b) => b.at - a.at)[0] ?? null,
     configuration,
@@ -112,6 +114,8 @@ const healthFacts = [
   "refused_writes",
   "cut_off",
   "sickness",
+  "differs_from",
+  "diverged",
   "catch_up",
 ] as const;
 
@@ -199,15 +203,18 @@ export const statusOutput = z
       .optional()
       .describe("The limit of the Cloudflare account that keeps nodes from answering."),
     configuration: shardOutput.shape.configuration,
+    comparison: comparisonOutput
+      .optional()
+      .describe("How far the nodes have compared their data. Absent without a leader, or with one node."),
     follows_writers: z.boolean().describe("Whether leadership moves to the region where most appends enter."),
     last_transfer: z
       .object({
         to: z.int().describe("The target of the transfer."),
         cause: z
-          .enum(["writers", "sickness", "request"])
+          .enum(["writers", "sickness", "divergence", "request"])
           .describe(
             "`writers`: most appends entered near that node. `sickness`: the leader was slow or failing. " +
-              "`request`: someone asked for it.",
+              "`divergence`: its data differed from the others'. `request`: someone asked for it.",
           ),
         at: z.int().describe("When the transfer began, in ms since the epoch."),
       })

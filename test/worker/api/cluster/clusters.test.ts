@@ -275,6 +275,12 @@ describe("the status of a cluster", () => {
     const follows = { silent_ms: 5, cut_off: false, mode: "replicate", append_share: 0 };
     expect(json).toEqual({
       name: "main",
+      comparison: {
+        pass: 6,
+        fast: false,
+        done_bytes: 0,
+        last: { pass: 5, ended_at: expect.any(Number), missed: [] },
+      },
       verdicts: [
         {
           kind: "node-down",

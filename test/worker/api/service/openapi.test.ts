@@ -111,6 +111,7 @@ describe("the OpenAPI document", () => {
       "get /v1/cluster/tenants/{prefix}",
       "put /v1/cluster/tenants/{prefix}/limits",
       "post /v1/cluster/leader",
+      "post /v1/cluster/comparisons",
       "post /v1/cluster/members",
       "post /v1/cluster/shards/{shard}/splits",
       "delete /v1/cluster/shards/{shard}/splits/{into}",

@@ -1,0 +1,72 @@
+// Remembers which members differ, and decides who is to blame (decision 57).
+//
+// A difference is a fact about two nodes, and is never taken back. So nodes can tell each other in any order
+// and in any term. It ceases to matter when one of the two leaves the shard, because no id is used again.
+
+import { type Configuration, isMember, membersOf } from "../../core/raft/configuration.ts";
+import type { NodeId } from "../../core/raft/types.ts";
+import type { NodeDeps } from "../host.ts";
+import type { Difference } from "../store/comparison-state.ts";
+
+type Deps = Pick<NodeDeps, "raft" | "storage">;
+
+export class Divergence {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** The differences among the present members. */
+  get differences(): readonly Difference[] {
+    const { configuration } = this.#deps.raft.state;
+    return this.#deps.storage.store.differences.filter(
+      ({ low, high }) => isMember(configuration, low) && isMember(configuration, high),
+    );
+  }
+
+  /** See `divergedAmong`. */
+  get divergedNodes(): readonly NodeId[] {
+    const { raft, storage } = this.#deps;
+    if (storage.store.differences.length === 0) return [];
+    return divergedAmong(raft.state.configuration, this.differences);
+  }
+
+  /** Whether this node has diverged. It then votes and stores entries, but nothing may rely on its map. */
+  get hasDiverged(): boolean {
+    return this.divergedNodes.includes(this.#deps.raft.state.id);
+  }
+
+  /** Stores the differences that are new, and returns whether there were any. */
+  add(found: readonly Difference[]): boolean {
+    const { store } = this.#deps.storage;
+    const added = found.filter(({ low, high }) => !rivalsOf(low, store.differences).includes(high));
+    if (added.length === 0) return false;
+    for (const { low, high } of added) console.error(`the data of the nodes ${low} and ${high} differs`);
+    store.writeDifferences([...store.differences, ...added]);
+    return true;
+  }
+}
+
+/** The nodes from which a node differs. */
+export const rivalsOf = (id: NodeId, differences: readonly Difference[]): readonly NodeId[] =>
+  differences.flatMap(({ low, high }) => [...(low === id ? [high] : []), ...(high === id ? [low] : [])]);
+
+/**
+ * The members that differ from a majority. Nodes that are outvoted themselves don't count towards it. So if
+ * no two of three nodes agree, nobody is blamed. Nor is anybody if there are only two.
+ */
+export function divergedAmong(configuration: Configuration, differences: readonly Difference[]): NodeId[] {
+  const majority = Math.max(2, Math.floor(configuration.voters.length / 2) + 1);
+  const isCredible = (id: NodeId): boolean => rivalsOf(id, differences).length < majority;
+  return membersOf(configuration).filter(
+    (id) => rivalsOf(id, differences).filter(isCredible).length >= majority,
+  );
+}
+
+export function differencesIn(hashes: ReadonlyMap<NodeId, number>): readonly Difference[] {
+  const ids = [...hashes.keys()];
+  return ids.flatMap((low) =>
+    ids.filter((high) => low < high && hashes.get(low) !== hashes.get(high)).map((high) => ({ low, high })),
+  );
+}

@@ -1,0 +1,54 @@
+import { expect, it, vi } from "vitest";
+import { pack } from "../../../src/core/log/packed.ts";
+import { Memtable } from "../../../src/core/map/memtable.ts";
+import { bootstrapIdentity } from "../../../src/core/raft/configuration.ts";
+import { createEntry } from "../../../src/core/raft/messages.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import { differencesIn, divergedAmong } from "../../../src/node/comparison/divergence.ts";
+import { hashRange } from "../../../src/node/comparison/range-hash.ts";
+import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
+
+function hashOf(items: Readonly<Record<string, string>>): number {
+  const map = new Memtable({ get: () => null, scan: () => [] });
+  for (const [key, text] of Object.entries(items))
+    map.apply({ kind: "put", key, value: new TextEncoder().encode(text) });
+  return hashRange(map, { from: "", bytesMax: 100 }).hash;
+}
+
+it("a hash covers keys, values and the borders between them", () => {
+  const maps = [{}, { a: "" }, { b: "" }, { a: "x" }, { a: "y" }, { a: "x", b: "" }, { a: "", b: "x" }];
+  expect(new Set(maps.map(hashOf)).size).toBe(maps.length);
+});
+
+it("every build of this wire format has the same hash", () => {
+  expect(hashOf({ a: "one", b: "two" })).toMatchInlineSnapshot(`3922282520`);
+});
+
+it("exactly the nodes outside of an agreeing majority are blamed, whatever their hashes are", () => {
+  for (const size of [2, 3, 4, 5]) {
+    const { configuration } = bootstrapIdentity("main", 1, Array(size).fill("weur"));
+    const { voters } = configuration;
+    for (let digits = 0; digits < 3 ** size; digits += 1) {
+      const hashes = new Map(voters.map((id, at) => [id, Math.floor(digits / 3 ** at) % 3]));
+      const others = [0, 1, 2].map((hash) => voters.filter((id) => hashes.get(id) !== hash));
+      const minority = others.find(({ length }) => length < size / 2) ?? [];
+      expect(divergedAmong(configuration, differencesIn(hashes))).toEqual(minority);
+    }
+  }
+});
+
+it("a copy is not hashed before its replay has ended", () => {
+  const machine = new ScriptedCluster({ manual: true }).machine(1);
+  const { store } = machine.storage;
+  const write = { hardState: null, sleep: null, truncateFrom: null, append: [] };
+  const base = { index: toIndex(5), term: 1, configuration: null };
+  store.write({ ...write, copy: { kind: "end", base, readableIndex: toIndex(7), data: pack([]) } });
+  const reads = [6, 7].map(toIndex).map((index) => {
+    const read = vi.fn();
+    store.watch(index, read);
+    store.write({ ...write, append: [createEntry(index, 1, "noop", new Uint8Array(0))] });
+    store.commit(index);
+    return read.mock.calls.length;
+  });
+  expect(reads).toEqual([0, 1]);
+});
