@@ -87,9 +87,13 @@ export async function* followEvents(
 function updatesOf(events: string): readonly (Update | LiveEnd)[] {
   const records: WireRecord[] = [];
   let name = "";
+  let id = "";
   for (const line of events.split("\n")) {
     if (line.startsWith("event: ")) name = line.slice(7);
+    else if (line.startsWith("id: ")) id = line;
     else if (line.startsWith("data: ") && name === "record") records.push(parseRecord(line.slice(6)));
   }
-  return name === "closed" || name === "deleted" ? [{ records }, name] : [{ records }];
+  const [, epoch] = id.split("@");
+  const update = { records, ...(epoch && { epoch: Number(epoch) }) };
+  return name === "closed" || name === "deleted" ? [update, name] : [update];
 }

@@ -13,12 +13,15 @@ import { isProblem, isRefusal, TimberlineError } from "./errors.ts";
 import { followEvents, holdConnection, shortPollTurn } from "./live-http.ts";
 import { backoffMs, pause, unlessAborted, whenAborted } from "./pause.ts";
 import {
+  fromParameter,
   type LiveEnd,
   type PageOptions,
   type PageRequest,
   type Position,
   pageOfLoop,
+  positionAfter,
   type ReadOptions,
+  type ResumePoint,
   recordsQuery,
   type Start,
   type Updates,
@@ -92,6 +95,8 @@ export class LiveReader {
   #eventsFailedAt = Number.NEGATIVE_INFINITY;
   /** The first record that is not read yet. */
   #next = 0;
+  /** The epoch of the record before it, with which the server notices a restore. */
+  #epoch: number | undefined;
   #failures = 0;
   /** The log's tail when this live reader began. Infinite once the caller has caught up with it. */
   #catchUpTo = 0;
@@ -125,6 +130,7 @@ export class LiveReader {
       this.#catchUpTo = page.tail;
       while (page !== null) {
         this.#next = page.next;
+        this.#epoch = page.epoch;
         this.#liveAt ??= page.tail;
         yield page;
         this.#reportProgress();
@@ -149,7 +155,7 @@ export class LiveReader {
       }
       const beganAt = performance.now();
       this.#fruitless += 1;
-      const live = subscriptions.follow(this.#log, this.#next, this.#allowMissing, this.#signal);
+      const live = subscriptions.follow(this.#log, this.#resumePoint, this.#allowMissing, this.#signal);
       const end = yield* this.#read(live);
       if (end === "closed") return null;
       if (end === "skipped") return this.#nextPage();
@@ -211,7 +217,7 @@ export class LiveReader {
   async *#followEvents(signal: AbortSignal): Pages<WirePage | null> {
     const beganAt = performance.now();
     const query = {
-      from: this.#next,
+      from: fromParameter(this.#from),
       ...recordsQuery(this.#connection, this.#consistency, this.#allowMissing),
     };
     const end = yield* this.#read(followEvents(this.#connection, this.#path, query, signal));
@@ -225,6 +231,14 @@ export class LiveReader {
       this.#eventsFailedAt = Number.NEGATIVE_INFINITY;
     };
     return this.#nextPage({ onRetry, signal });
+  }
+
+  get #resumePoint(): ResumePoint {
+    return { next: this.#next, epoch: this.#epoch };
+  }
+
+  get #from(): Position {
+    return positionAfter(this.#resumePoint);
   }
 
   get #path(): string {
@@ -262,6 +276,7 @@ export class LiveReader {
       isOpen = true;
       this.#liveAt ??= tail;
       this.#next = advanced(this.#next, (records.at(-1)?.seq ?? this.#next - 1) + 1, "a live reader");
+      this.#epoch = update.epoch ?? this.#epoch;
       yield { records };
       this.#reportProgress();
       if (records.length > 0 || this.#next >= tail) this.#fruitless = 0;
@@ -276,6 +291,8 @@ export class LiveReader {
   #skipTowards(tail: number): boolean {
     const before = this.#next;
     this.#next = Math.max(before, tail - (this.#options.maxLag ?? Infinity));
+    // The skipped records may reach into another epoch. The next page tells.
+    if (this.#next > before) this.#epoch = undefined;
     return this.#next > before;
   }
 
@@ -311,7 +328,7 @@ export class LiveReader {
    */
   async #pollOnce(options: PageRequest): Promise<WirePage> {
     try {
-      return await this.#page({ ...options, from: this.#next, retryForMs: 0 });
+      return await this.#page({ ...options, from: this.#from, retryForMs: 0 });
     } catch (error) {
       if (isRefusal(error)) throw error;
       options.signal?.throwIfAborted();
@@ -331,7 +348,7 @@ export class LiveReader {
     for (let attempt = 1; ; attempt += 1) {
       try {
         // The connection does most retries, because it honours `Retry-After` and the retry budget.
-        return await this.#page({ ...options, from: this.#next, retryForMs: Number.POSITIVE_INFINITY });
+        return await this.#page({ ...options, from: this.#from, retryForMs: Number.POSITIVE_INFINITY });
       } catch (error) {
         if (isRefusal(error)) throw error;
         if (isProblem(error, "no-token")) this.#options.onStatus?.("connecting", error);

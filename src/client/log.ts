@@ -124,7 +124,8 @@ export class Log<In = unknown, Out = In> {
 
   /**
    * Reads one page of records. Pass its `next` as `from` to get the following page. Throws `log-not-found` if
-   * there is no such log, and `trimmed` or `beyond-tail` if the sequence number `from` is outside it.
+   * there is no such log, and `trimmed` or `beyond-tail` if the sequence number `from` is outside it. With an
+   * epoch in `from`, it can also throw `history-changed`.
    * @example const { records, next } = await log.page({ from: { last: 10 } });
    */
   async page<State = unknown>(options: PageOptions = {}): Promise<Page<Out, State>> {
@@ -168,7 +169,8 @@ export class Log<In = unknown, Out = In> {
    * connection).
    *
    * The loop throws `log-not-found` if the log is deleted, and `trimmed` if its next records are gone. It
-   * also throws if the token isn't allowed to read the log.
+   * throws `history-changed` if a restore has removed records that it has yielded. It also throws if the
+   * token isn't allowed to read the log.
    * @example for await (const { seq, json } of log.tail({ from: "earliest" })) console.log(seq, json);
    */
   tail(options?: TailOptions): Records<Out>;

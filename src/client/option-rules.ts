@@ -50,11 +50,18 @@ export const producerRules = {
   batchRecords: anAmount,
 };
 
+function isCheckedPosition(value: unknown): boolean {
+  const { seq, epoch = 0, ...others } = Object(value);
+  const [, isCount] = aCount;
+  return isCount(seq) && isCount(epoch) && Object.keys(others).length === 0;
+}
+
 const aStart = either(
   aCount,
   among("earliest", "tail", "snapshot"),
   only("last", aCount),
   only("time", either(aCount, aDate)),
+  ["{ seq, epoch }", isCheckedPosition],
 );
 
 export const queryRules = { consistency: among("linearizable", "local", "cached"), signal: aSignal };

@@ -16,9 +16,13 @@ import { streamOf } from "./stream-of.ts";
 /**
  * A position in a log: a sequence number, either end of the log, the last N records, or a time (a `Date`, or
  * milliseconds since the epoch).
+ *
+ * To resume after a page, pass `{ seq: page.next, epoch: page.epoch }`. The read then throws
+ * `history-changed` if a restore has removed your last record. A plain number is not checked.
  */
 export type Position =
   | number
+  | { readonly seq: number; readonly epoch: number | undefined }
   | "earliest"
   | "tail"
   | { readonly last: number }
@@ -93,6 +97,8 @@ export interface Page<Json = unknown, State = unknown> {
   readonly records: readonly LogRecord<Json>[];
   /** Where the next page begins. */
   readonly next: number;
+  /** The epoch of the record before `next`, if there is one: see `Position`. */
+  readonly epoch?: number;
   /** The log's next sequence number. */
   readonly tail: number;
   /** False if a limit cut the page short. */
@@ -112,6 +118,8 @@ export interface WirePage extends Omit<Page, "records" | "snapshot"> {
 /** Records that have arrived for a live reader. A session also gives the log's tail, and the credit used. */
 export interface Update {
   readonly records: readonly WireRecord[];
+  /** The epoch of the last record. */
+  readonly epoch?: number | undefined;
   readonly tail?: number;
   readonly bytes?: number;
 }
@@ -150,12 +158,26 @@ export function wirePage(connection: Connection, path: string, options: PageRequ
   return connection.request(call, ({ text, headers }) => {
     const page = parseWithRecords<WirePage>(text);
     if (!Array.isArray(page.records)) throw new TypeError("The response is not a page of records.");
-    return { ...page, ...hintIn(headers) };
+    return { ...page, ...fieldsIn(headers) };
   });
 }
 
-const hintIn = (headers: Headers): Pick<WirePage, "isCrowded"> =>
-  headers.has("Timberline-Crowded") ? { isCrowded: true } : {};
+function fieldsIn(headers: Headers): Pick<WirePage, "epoch" | "isCrowded"> {
+  const epoch = headers.get("Timberline-Epoch");
+  return {
+    ...(epoch !== null && { epoch: Number(epoch) }),
+    ...(headers.has("Timberline-Crowded") && { isCrowded: true }),
+  };
+}
+
+/** Where a reader continues. */
+export interface ResumePoint {
+  readonly next: number;
+  readonly epoch?: number | undefined;
+}
+
+export const positionAfter = ({ next, epoch }: ResumePoint): Position =>
+  epoch === undefined ? next : { seq: next, epoch };
 
 /** How old a cached page may be, in milliseconds. */
 const CACHED_MS = 2_000;
@@ -209,7 +231,7 @@ export function linesPage(connection: Connection, path: string, options: PageOpt
       next: Number(next),
       tail: Number(tail),
       closed: headers.get("Timberline-Closed") === "true",
-      ...hintIn(headers),
+      ...fieldsIn(headers),
     };
   });
 }
@@ -238,8 +260,10 @@ function callOf(connection: Connection, path: string, accept: string, options: P
 }
 
 /** A position as the parameter `from`. */
-function fromParameter(position: Start): string {
+export function fromParameter(position: Start): string {
   if (typeof position !== "object") return String(position);
+  if ("seq" in position)
+    return position.epoch === undefined ? `${position.seq}` : `${position.seq}@${position.epoch}`;
   return "last" in position ? `-${position.last}` : `time:${Number(position.time)}`;
 }
 
@@ -249,13 +273,13 @@ function fromParameter(position: Start): string {
  */
 export async function* readPages<
   Options extends ReadOptions<Start>,
-  Found extends Pick<Page, "next" | "tail">,
+  Found extends Pick<Page, "next" | "epoch" | "tail">,
 >(options: Options, pageAt: (options: Options) => Promise<Found>): AsyncGenerator<Found, void, undefined> {
   let page = await pageAt(options);
   const until = Math.min(options.until ?? page.tail, page.tail);
   yield page;
   while (page.next < until) {
-    page = await pageAt({ ...options, from: page.next, until });
+    page = await pageAt({ ...options, from: positionAfter(page), until });
     yield page;
   }
 }

@@ -1,5 +1,6 @@
 // Turns a leader's refusals into the problems (RFC 9457) that clients see.
 
+import { type History, hasDiverged } from "../core/log/epochs.ts";
 import type { Refusal } from "../core/log/outcome.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
@@ -23,7 +24,7 @@ function membersOf(refusal: Refusal): Readonly<Record<string, unknown>> {
   // A client can't use a slot: it names the log, and the Worker finds the shard.
   if (refusal.reason === "moved") return {};
   if (refusal.reason === "handler-blocked") return {};
-  const { reason: _, ...fields } = refusal;
+  const { reason: _, tailEpoch: __, ...fields } = { tailEpoch: undefined, ...refusal };
   const snakeCase = (name: string): string => name.replace(/[A-Z]/g, "_$&").toLowerCase();
   return Object.fromEntries(Object.entries(fields).map(([name, value]) => [snakeCase(name), value]));
 }
@@ -79,6 +80,21 @@ const details: { readonly [R in Refusal as R["reason"]]: Detail<R> } = {
 /** The problem for a node id that is not a member of the shard. */
 export function nodeNotFound(shard: string, id: NodeId): ProblemError {
   return new ProblemError("not-found", `The cluster ${shard} has no node ${id}.`);
+}
+
+/** Throws the problem `history-changed` if a reader's last record is no longer part of the log. */
+export function assertInHistory(from: PageStart, history: History, log: string): void {
+  if (from.at !== "seq") return;
+  const end = from.isWithin ? from.seq + 1 : from.seq;
+  if (!hasDiverged(history, end, from.epoch)) return;
+  const detail = `The log ${log} was restored or replaced, and the record ${end - 1} that you read is gone.`;
+  throw new ProblemError("history-changed", detail);
+}
+
+/** Throws the problem `history-changed`, `beyond-tail` or `trimmed` unless a reader can go on with a page. */
+export function assertContinues(from: PageStart, page: PageResult, log: string): void {
+  assertInHistory(from, page.state, log);
+  assertInRange(from, page, log);
 }
 
 /** Throws the problem `beyond-tail` or `trimmed` if the requested start of a page is outside the log. */

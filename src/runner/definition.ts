@@ -117,7 +117,8 @@ export interface HandlerOptions<
 export interface HandlerRecord<Json = unknown> extends LogRecord<Json> {
   /**
    * An idempotency key of 32 hexadecimal digits. It is the same each time this handler receives this record,
-   * and clients can't predict it.
+   * and clients can't predict it. If `handle` emits the same record again after a restore, it has the same
+   * id too.
    */
   readonly id: string;
   /**

@@ -23,8 +23,9 @@ import type { After } from "../isolate/time.ts";
 import type { PoolOptions } from "../protocol/platform/node-options.ts";
 import type { Definition, HandlerContext, HandlerRecord } from "./definition.ts";
 import { failureOf } from "./errors.ts";
+import { OutputIds } from "./ids.ts";
 import { dueOf, invalid, Outputs, targetOf } from "./outputs.ts";
-import { jobRecords, validate } from "./records.ts";
+import { type JobRecord, jobRecords, validate } from "./records.ts";
 import { byteLength, JobState, resultJson } from "./state.ts";
 import { type RunnerUsage, Watchdog } from "./watchdog.ts";
 
@@ -157,16 +158,17 @@ export class RunningJob {
   async #handleAll(): Promise<void> {
     const { name, form } = this.#handler;
     const omitted = new Set(this.#job.omitted);
-    const batch: HandlerRecord[] = [];
-    for (const { record, wantsResult } of jobRecords(this.#job, name)) {
+    const batch: JobRecord[] = [];
+    for (const input of jobRecords(this.#job, name)) {
+      const { record, wantsResult } = input;
       const isOmitted = omitted.has(record.seq);
       if (form === "batch" && !wantsResult && !isOmitted) {
-        if (await this.#collect(record, batch)) continue;
+        if (await this.#collect(input, batch)) continue;
         break;
       }
       if (batch.length > 0 && !(await this.#handleBatch(batch.splice(0)))) return;
       if (isOmitted) this.#next += 1;
-      else if (!(await this.#handleOne(record, wantsResult))) return;
+      else if (!(await this.#handleOne(input))) return;
     }
     if (batch.length > 0) await this.#handleBatch(batch);
   }
@@ -175,21 +177,23 @@ export class RunningJob {
    * Adds a record to a batch, and returns whether the batch may grow. Invalid records at its start are
    * skipped, and a later one ends it.
    */
-  async #collect(record: HandlerRecord, batch: HandlerRecord[]): Promise<boolean> {
+  async #collect(input: JobRecord, batch: JobRecord[]): Promise<boolean> {
+    const { record } = input;
     const { schema } = this.#handler;
     const thrown = schema && (await this.#attempt(() => this.#watchdog.watch(validate(record, schema))));
     if (thrown) return batch.length === 0 && this.#fail(thrown, 1, false);
-    batch.push(record);
+    batch.push(input);
     return this.#hasRoom;
   }
 
-  #handleBatch(batch: readonly HandlerRecord[]): Promise<boolean> {
-    return this.#handle(batch, false, async (run) => run(batch));
+  #handleBatch(batch: readonly JobRecord[]): Promise<boolean> {
+    return this.#handle(batch, false, async (run) => run(batch.map(({ record }) => record)));
   }
 
-  #handleOne(record: HandlerRecord, wantsResult: boolean): Promise<boolean> {
+  #handleOne(input: JobRecord): Promise<boolean> {
+    const { record, wantsResult } = input;
     const { schema, form } = this.#handler;
-    return this.#handle([record], wantsResult, async (run) => {
+    return this.#handle([input], wantsResult, async (run) => {
       if (schema !== undefined) await validate(record, schema);
       return run(form === "batch" ? [record] : record);
     });
@@ -197,14 +201,14 @@ export class RunningJob {
 
   /** Runs the function once for the next records, and returns whether the job goes on. */
   async #handle(
-    records: readonly HandlerRecord[],
+    records: readonly JobRecord[],
     wantsResult: boolean,
     body: (run: (input: unknown) => unknown) => Promise<unknown>,
   ): Promise<boolean> {
     const count = records.length;
-    const isOverdue = wantsResult && records.some((record) => this.#isOverdue(record));
+    const isOverdue = wantsResult && records.some(({ record }) => this.#isOverdue(record));
     const scope = { emitted: new Outputs(this.#handler.name), isOver: false };
-    const context = this.#contextOf(scope);
+    const context = this.#contextOf(scope, new OutputIds(records, this.#job));
     this.#copiedBytes += this.#state?.json.length ?? 0;
     this.#deps.slice.copiedBytes += this.#state?.json.length ?? 0;
     const run = (input: unknown) => runAs(this.#running, () => this.#handler.run(input, context));
@@ -229,7 +233,7 @@ export class RunningJob {
     return this.#handler.failsFast && timestamp < (this.#job.overdueBefore ?? 0);
   }
 
-  #contextOf(scope: { readonly emitted: Outputs; readonly isOver: boolean }): HandlerContext {
+  #contextOf(scope: { readonly emitted: Outputs; readonly isOver: boolean }, ids: OutputIds): HandlerContext {
     const { host } = this.#deps;
     const handler = this.#handler;
     const seq = this.#next;
@@ -240,7 +244,7 @@ export class RunningJob {
         const due = options === undefined ? null : dueOf(options, host.now());
         if (due === null && typeof log === "string" && !handler.allowLoops && handles(handler, log))
           throw invalid(`the handler would get its own output in ${log}. Set allowLoops if you want that`);
-        scope.emitted.add({ log, due, seq }, record, schema);
+        scope.emitted.add({ log, due, seq }, record, ids, schema);
       },
       state: this.#state?.copy(),
       log: this.#job.log,

@@ -20,6 +20,7 @@ import { blanksEnd, isHeaders, JSON_DEPTH_MAX, NONE, valueEnd } from "../protoco
 import { isLogName } from "../protocol/http/log-name.ts";
 import type { EmitOptions } from "./definition.ts";
 import { NonRetryableError } from "./errors.ts";
+import { OUTPUT_ID_LENGTH, type OutputIds } from "./ids.ts";
 
 /** The most logs that one run of a handler's function may emit to. */
 export const EMIT_LOGS_MAX = 100;
@@ -27,11 +28,14 @@ export const EMIT_LOGS_MAX = 100;
 /** How far ahead a timer may be: a leap year. */
 export const TIMER_MS_MAX = 366 * 86_400_000;
 
+/** What its id adds to an emitted record. */
+const ID_BYTES = 1 + OUTPUT_ID_LENGTH;
+
 /**
  * A job ends once its outputs reach one of these. They are only checked between runs of the function, so the
  * leader needs room for all that one more run may emit.
  */
-const enough = { bytes: 262_144, batches: 300, timers: 200 };
+const enough = { bytes: 262_144 - BATCH_RECORDS_MAX * ID_BYTES, batches: 300, timers: 200 };
 
 /** An upper bound on the encoded fields of an `Output`, apart from its log's name and its records. */
 const OUTPUT_FRAMING_BYTES = 96;
@@ -75,7 +79,7 @@ export class Outputs {
   }
 
   /** Adds a copy of a record. Throws `NonRetryableError` if it is invalid or exceeds a limit. */
-  add(envelope: Envelope, input: RecordInput, schema?: StandardSchemaV1): void {
+  add(envelope: Envelope, input: RecordInput, ids: OutputIds, schema?: StandardSchemaV1): void {
     const { log, due } = envelope;
     if (!isLogName(log)) throw invalid(`${JSON.stringify(log)} is not a valid log name`);
     const given = (input ?? {}) as Partial<ClientRecord>;
@@ -84,7 +88,7 @@ export class Outputs {
     if (this.#bytes + recordBytes(record) > BATCH_BYTES_MAX) throw tooMuch(`${BATCH_BYTES_MAX} bytes`);
     if (due === null && this.#logs.size === EMIT_LOGS_MAX && !this.#logs.has(log))
       throw tooMuch(`records for ${EMIT_LOGS_MAX} logs`);
-    this.#push(envelope, { ...record, emittedBy: this.#handler });
+    this.#push(envelope, { ...record, emittedBy: this.#handler, outputId: ids.next(log, record) });
   }
 
   /**
@@ -113,7 +117,7 @@ export class Outputs {
     this.#count += 1;
     this.#bytes += bytes;
     // MessagePack adds at most 11 bytes to a record and its emitter, and 10 to a header.
-    this.#framingBytes += 11 + this.#handler.length + 10 * record.headers.length;
+    this.#framingBytes += 11 + this.#handler.length + ID_BYTES + 10 * record.headers.length;
   }
 
   #batchWithRoom(envelope: Envelope, bytes: number): OpenBatch {

@@ -1,8 +1,5 @@
 /** Turns the batches of a job into the records that a handler's function receives. */
 
-import { hmac } from "@noble/hashes/hmac.js";
-import { sha256 } from "@noble/hashes/sha2.js";
-import { bytesToHex } from "@noble/hashes/utils.js";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { withJsonText } from "../client/json-text.ts";
 import { applySchema, describeIssues } from "../client/schema.ts";
@@ -11,12 +8,14 @@ import type { Job } from "../core/handlers/invocation.ts";
 import { decodeRecords, type RawRecord } from "../core/log/records.ts";
 import type { HandlerRecord } from "./definition.ts";
 import { NonRetryableError } from "./errors.ts";
+import { recordId, recordKey } from "./ids.ts";
 
-const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
-interface JobRecord {
+export interface JobRecord {
   readonly record: HandlerRecord;
+  /** Computes the `recordKey`. */
+  readonly key: () => string;
   /** Whether a caller waits for what this handler returns. */
   readonly wantsResult: boolean;
 }
@@ -24,19 +23,23 @@ interface JobRecord {
 /** Decodes lazily, because a job may end before its last record. */
 export function* jobRecords(job: Job, handler: string): Generator<JobRecord> {
   for (const { start, timestamp, records } of job.batches)
-    for (const [at, raw] of decodeRecords(records).entries())
+    for (const [at, raw] of decodeRecords(records).entries()) {
+      const seq = start + at;
+      const key = (): string => recordKey(job, handler, { ...raw, seq, timestamp });
       yield {
-        record: recordOf(job, raw, start + at, timestamp),
+        record: recordOf(raw, seq, timestamp, key),
+        key,
         wantsResult: raw.headers.some(([name, value]) => name === CALL_HEADER && value === handler),
       };
+    }
 }
 
-function recordOf({ log, secret }: Job, raw: RawRecord, seq: number, timestamp: number): HandlerRecord {
+function recordOf(raw: RawRecord, seq: number, timestamp: number, key: () => string): HandlerRecord {
   const { format, headers, value, emittedBy = null } = raw;
   const record = {
     // This is a getter because many handlers never use the id, which costs more than the rest of the record.
     get id() {
-      return idOf(secret, `${log} ${seq} ${timestamp}`);
+      return recordId(key());
     },
     seq,
     timestamp,
@@ -49,15 +52,6 @@ function recordOf({ log, secret }: Job, raw: RawRecord, seq: number, timestamp: 
   if (format === "text") return Object.assign(record, { data: text });
   record.json = JSON.parse(text);
   return withJsonText(record, () => text);
-}
-
-/**
- * A record's idempotency key. It is an HMAC (RFC 2104), because a client that could predict the key could use
- * it first, and the handler's own request would be dropped as a duplicate. The input includes the timestamp,
- * because a position can be used again for another record after an older backup is restored.
- */
-function idOf(secret: string, record: string): string {
-  return bytesToHex(hmac(sha256, encoder.encode(secret), encoder.encode(record)).subarray(0, 16));
 }
 
 /** Replaces a record's value with the schema's output. Throws `NonRetryableError` if it does not fit. */

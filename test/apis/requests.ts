@@ -115,7 +115,8 @@ export async function show(target: Target, api: Api, name: string): Promise<unkn
   if (api === "stream")
     return {
       body: await response.text(),
-      next: response.headers.get("Stream-Next-Offset"),
+      // The model has no epochs.
+      next: response.headers.get("Stream-Next-Offset")?.split("_", 2).join("_"),
       closed: response.headers.get("Stream-Closed") === "true",
     };
   const { records, tail } = (await response.json()) as NativePage;

@@ -177,3 +177,18 @@ it.each<[string, View<object>, object]>([
   await pass(1_000);
   expect(store.current()).toMatchObject(expected);
 });
+
+it.each<[View<object>, object]>([
+  [counting(), { state: 0 }],
+  [new List({}), { records: [] }],
+])("starts again when a restore has removed its records (%#)", async (view, empty) => {
+  const { server, store } = watch(view, { WebSocket: null });
+  server.tail = 3;
+  await pass(1_000);
+  expect(store.current()).not.toMatchObject(empty);
+  server.answers.push(problem("history-changed", 410));
+  while (server.answers.length > 0) await pass(1_000);
+  server.tail = 0;
+  await pass(40_000);
+  expect(store.current()).toEqual({ status: "live", ...empty });
+});

@@ -117,7 +117,7 @@ describe("a snapshot", () => {
     const events = async (lastId = "") => {
       const headers = { Accept: "text/event-stream", "Last-Event-ID": lastId };
       const answer = await fetch(`${cluster.url}/v1/logs/events/records?from=snapshot`, { headers });
-      return [...(await answer.text()).matchAll(/^(?:id|event): (.*)$/gm)]
+      return [...(await answer.text()).matchAll(/^(?:id|event): (\d+(?=@\d+$)|[a-z-]+$)/gm)]
         .map(([, value]) => value)
         .join(" ");
     };

@@ -57,6 +57,26 @@ describe("a live reader", () => {
     await values;
   });
 
+  it("shares no subscription with a reader from another epoch", async () => {
+    const server = new FakeServer();
+    const log = logOf(server);
+    const stop = new AbortController();
+    for (const epoch of ["7", "8"]) {
+      const headers = { "Timberline-Epoch": epoch };
+      server.answers.push(Response.json({ records: [], next: 3, tail: 3 }, { headers }));
+      void Array.fromAsync(log.tail({ signal: stop.signal })).catch(() => {});
+    }
+    const socket = await server.socket(0);
+    await socket.begin();
+    await expect
+      .poll(() => socket.sent.map(({ from }) => from))
+      .toEqual([
+        { seq: 3, epoch: 7 },
+        { seq: 3, epoch: 8 },
+      ]);
+    stop.abort();
+  });
+
   it("goes on after it was dropped, or a replica could not read the log", async () => {
     const server = new FakeServer();
     const values = valuesOf(server);

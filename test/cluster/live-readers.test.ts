@@ -44,7 +44,7 @@ describe("a reader that follows a log", () => {
     }).then((response) => response.text());
     await send(cluster.url, "POST", "/v1/logs/closing/close");
     expect(await events).toMatch(
-      /^id: 1\nevent: record\n.*\n\n(event: caught-up\n.*\n\n)?id: 1\nevent: closed\ndata: \{"next":1\}\n\n$/m,
+      /^id: 1@\d+\nevent: record\n.*\n\n(event: caught-up\n.*\n\n)?id: 1@\d+\nevent: closed\ndata: \{"next":1\}\n\n$/m,
     );
     const headers = { Accept: "text/event-stream", "Last-Event-ID": "1" };
     const again = await fetch(new URL("/v1/logs/closing/records", cluster.url), { headers });

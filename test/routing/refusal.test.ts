@@ -18,7 +18,7 @@ test.each([
   [409, "log-exists", {}, {}],
   [409, "log-incomplete", {}, {}],
   [409, "overtaken", {}, {}],
-  [409, "log-closed", { tail: 9 }, { tail: 9 }],
+  [409, "log-closed", { tail: 9, tailEpoch: 1 }, { tail: 9 }],
   [409, "content-type-mismatch", { contentType: "text/css" }, { content_type: "text/css" }],
   [409, "writer-sequence-regression", { writerSeq: "b" }, { writer_seq: "b" }],
   [412, "sequence-mismatch", mismatch, shownMismatch],

@@ -3,7 +3,7 @@ import * as z from "zod";
 import { CALL_HEADER, STATE_BYTES_MAX } from "../../src/core/handlers/app-state.ts";
 import { encodeValue } from "../../src/core/handlers/typed-metadata.ts";
 import { BATCH_BYTES_MAX, ENTRY_BYTES_MAX, HANDLERS_LOG } from "../../src/core/log/limits.ts";
-import { decodeRecords, encodeRecords, sliceBatch } from "../../src/core/log/records.ts";
+import { decodeRecords, encodeRecords } from "../../src/core/log/records.ts";
 import type { HandlerContext, HandlerOptions } from "../../src/runner/definition.ts";
 import { batchOfTexts, range, textsIn, valuesIn } from "../core/handlers/records.ts";
 import { eachRecord, jobOf, runner } from "./invoking.ts";
@@ -46,10 +46,11 @@ describe("a record that is passed on whole", () => {
       { format: "json", headers: [], value: encode("[1e999, -0, 1.0]") },
     ]);
     const { outputs } = await runner().run(copying(), jobOf({ count: 5, records }));
-    const copies = encodeRecords(decodeRecords(records).map((record) => ({ ...record, emittedBy: "bill" })));
-    expect(outputs).toEqual([
-      { log: "out", seq: 10, ...sliceBatch(copies, 0, 3), isJson: false },
-      { log: "out", seq: 13, ...sliceBatch(copies, 3, 5), isJson: true },
+    const emitter = { emittedBy: "bill", outputId: expect.any(String) };
+    const copies = decodeRecords(records).map((record) => ({ ...record, ...emitter }));
+    expect(outputs.map((output) => ({ ...output, records: decodeRecords(output.records) }))).toEqual([
+      { log: "out", seq: 10, count: 3, records: copies.slice(0, 3), isJson: false },
+      { log: "out", seq: 13, count: 2, records: copies.slice(3), isJson: true },
     ]);
   });
 });
@@ -164,7 +165,7 @@ describe("a job whose records each emit 100 times", () => {
 it("the largest outputs of a job fit into one entry with a state", async () => {
   const headers = Object.fromEntries(range(10, 74).map((name) => [name, name < 38 ? "x".repeat(32) : ""]));
   const handler = eachRecord(({ json }, { emit }) => {
-    if (json === 0) return emit("out", { bytes: new Uint8Array(261_950) });
+    if (json === 0) return emit("out", { bytes: new Uint8Array(240_929) });
     for (const at of range(0, 1_000))
       emit(`${at % 100}`.padEnd(255, "x"), { bytes: new Uint8Array(24), headers });
   });

@@ -36,6 +36,7 @@ export function useLog<Json, State>(
 /**
  * Returns the newest records of a log, and re-renders when more arrive. It waits for a log that does not
  * exist yet, and reconnects automatically. After `client.reset()` it drops its records and starts again.
+ * It does the same if a restore has removed some of them.
  * Throws a `TypeError` unless `limit` is a positive integer.
  * @param client create it once, outside the component, because a new client restarts the read
  * @param log a definition or a name. With `null`, nothing is read and the status stays `connecting`.

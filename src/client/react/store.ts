@@ -1,7 +1,7 @@
 // Connects a live reader to React. It batches changes into about one render per frame, and holds them back
 // while the reader is catching up.
 
-import { TimberlineError } from "../errors.ts";
+import { isProblem, TimberlineError } from "../errors.ts";
 import type { Log } from "../log.ts";
 import type { LogDefinition } from "../log-definition.ts";
 import { backoffMs, eitherSignal, pause } from "../pause.ts";
@@ -114,7 +114,7 @@ export class LogStore<Value extends object> {
 
 /**
  * Retries `follow` after temporary errors. A live reader gives up if its first request fails, but a tab that
- * is opened during an outage must recover.
+ * is opened during an outage must recover. After a restore, starting over drops the lost records.
  */
 async function throughOutages(
   follow: () => Promise<void>,
@@ -125,7 +125,7 @@ async function throughOutages(
     try {
       return await follow();
     } catch (error) {
-      if (!isOutage(error)) throw error;
+      if (!isOutage(error) && !isProblem(error, "history-changed")) throw error;
       onOutage(error);
       await pause(backoffMs(attempt), signal);
     }

@@ -93,6 +93,8 @@ export class Fold<State> implements View<{ readonly state: State }> {
   }
 
   async follow(log: Log, options: TailOptions, onChange: () => void): Promise<void> {
+    // The log may be empty after a restore, and then no record would report the change.
+    if (this.#state !== this.#initial) onChange();
     this.#state = this.#initial;
     let next = 0;
     const add = (record: LogRecord): void => {

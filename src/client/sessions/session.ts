@@ -22,6 +22,7 @@ export interface NodeMessage {
   readonly reader: number;
   readonly records: readonly WireRecord[];
   readonly next: number;
+  readonly epoch?: number;
   readonly log_tail: number;
   readonly bytes: number;
   readonly ttl_s?: number;

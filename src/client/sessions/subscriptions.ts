@@ -12,7 +12,14 @@ import { parseWithRecords } from "../codec.ts";
 import { type Connection, logPath } from "../connection.ts";
 import type { Problem } from "../errors.ts";
 import { pause, whenAborted } from "../pause.ts";
-import { type LiveEnd, type Update, type Updates, wirePage } from "../reading.ts";
+import {
+  type LiveEnd,
+  positionAfter,
+  type ResumePoint,
+  type Update,
+  type Updates,
+  wirePage,
+} from "../reading.ts";
 import type { NodeMessage, SharedSession } from "./session.ts";
 
 /** How far a reader may fall behind the fastest one of its subscription. */
@@ -43,16 +50,18 @@ class Subscription {
   readonly inboxes = new Set<Inbox>();
   readonly over = new AbortController();
   next: number;
+  epoch: number | undefined;
   /** The log's tail in the latest message, or null until the node has confirmed the subscription. */
   tail: number | null = null;
   /** In bytes. The node's figure is never higher. */
   credit: number;
   receivedBytes = 0;
 
-  constructor(id: number, log: string, next: number, credit: number) {
+  constructor(id: number, log: string, { next, epoch }: ResumePoint, credit: number) {
     this.id = id;
     this.log = log;
     this.next = next;
+    this.epoch = epoch;
     this.credit = credit;
   }
 
@@ -90,7 +99,7 @@ export class Subscriptions {
     return this.#all.size;
   }
 
-  async *follow(log: string, from: number, allowMissing: boolean, signal: AbortSignal): Updates {
+  async *follow(log: string, from: ResumePoint, allowMissing: boolean, signal: AbortSignal): Updates {
     const [shared] = this.#at(log, from);
     const subscription = shared ?? this.#subscribe(log, from, allowMissing);
     if (subscription === null) return yield "lost";
@@ -135,13 +144,14 @@ export class Subscriptions {
     if (inbox.subscription?.inboxes.has(inbox)) this.#topUp(inbox.subscription);
   }
 
-  #at(log: string, next: number): readonly Subscription[] {
+  /** A reader from before a restore must not join one from after it, because the node would not check it. */
+  #at(log: string, { next, epoch }: ResumePoint): readonly Subscription[] {
     return [...this.#all.values()].filter(
-      (one) => one.next === next && one.log === log && one.inboxes.size > 0,
+      (one) => one.next === next && one.epoch === epoch && one.log === log && one.inboxes.size > 0,
     );
   }
 
-  #subscribe(log: string, from: number, allowMissing: boolean): Subscription | null {
+  #subscribe(log: string, from: ResumePoint, allowMissing: boolean): Subscription | null {
     const session = this.#session;
     this.isFull ||= this.count >= session.welcome.readers_max;
     if (this.isFull || session.ended.aborted) return null;
@@ -153,7 +163,7 @@ export class Subscriptions {
       kind: "follow",
       reader: id,
       log,
-      from,
+      from: positionAfter(from),
       credit,
       allow_missing: allowMissing,
     });
@@ -175,9 +185,10 @@ export class Subscriptions {
   }
 
   #deliver(subscription: Subscription, message: NodeMessage, text: string): void {
-    const { next, bytes, log_tail: tail } = message;
-    const twin = this.#at(subscription.log, next).find(({ receivedBytes }) => receivedBytes > 0);
+    const { next, epoch, bytes, log_tail: tail } = message;
+    const twin = this.#at(subscription.log, message).find(({ receivedBytes }) => receivedBytes > 0);
     subscription.next = next;
+    subscription.epoch = epoch;
     subscription.tail = tail;
     subscription.credit -= bytes;
     subscription.receivedBytes += bytes;
@@ -187,7 +198,7 @@ export class Subscriptions {
       const { records } = at === 0 ? message : parseWithRecords<NodeMessage>(text);
       inbox.isGuest = false;
       if (inbox.bytes > bytesMax) this.#detach(inbox);
-      else inbox.add({ records, tail, bytes });
+      else inbox.add({ records, epoch, tail, bytes });
     }
     if (subscription.inboxes.size === 0) return;
     if (twin !== undefined && twin !== subscription) this.#merge(subscription, twin);

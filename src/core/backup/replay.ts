@@ -8,6 +8,7 @@
  * - Logs are finished last, because finishing a source may trim records that its forks need.
  */
 
+import { branchedAt } from "../log/epochs.ts";
 import { FORGOTTEN_LOG, PRODUCER_MEMORY_MS } from "../log/limits.ts";
 import { decodeAppSnapshot } from "../log/metadata.ts";
 import { sliceBatch } from "../log/records.ts";
@@ -23,6 +24,8 @@ import type { Section } from "./sections.ts";
 export interface BackupReplayOptions {
   /** The name of the backup file. */
   readonly from: string;
+  /** A random id for the new epoch. A log that an earlier run has begun keeps its own. */
+  readonly epoch: number;
   /**
    * Whether to drop retention and expiry settings, which could remove old records right after the restore.
    */
@@ -211,6 +214,8 @@ class Replay {
     this.#move(target, start);
     const { anchor = start, subOffset = 0 } = fork ?? {};
     const forked = source === undefined ? null : { sourceName: source.name, anchor, subOffset };
+    // A copy may take the name of a deleted log, whose readers have none of its records.
+    const shared = this.#selection.extent === "copy" ? toSeq(0) : target.log.tail;
     return this.#step(target, {
       kind: "begin",
       start,
@@ -219,6 +224,7 @@ class Replay {
       fork: forked,
       contentType,
       archive,
+      epochs: branchedAt(target.log.state, shared, this.#options.epoch),
     });
   }
 

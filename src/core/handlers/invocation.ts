@@ -69,6 +69,8 @@ export interface Job {
   readonly overdueBefore?: number;
   /** False if the records are being replayed and their outputs are to be dropped. */
   readonly emits: boolean;
+  /** The stamp of the replay that repeats these records, if any. It gives their outputs new ids. */
+  readonly replayedAt?: number;
   /** How many permanently failing records the runner may skip before it has to stop. */
   readonly skipsMax: number;
   /** The secret from which record ids are derived. */

@@ -140,6 +140,7 @@ export const toLetter = objectOf<Letter>({
   attempts: toNatural,
   failedAt: toNumber,
   emits: toBoolean,
+  replayedAt: optional(toNumber),
 });
 
 export const toAppState = objectOf<AppState>({
@@ -227,7 +228,7 @@ const logCursorFields = {
   suspects: orNull(objectOf<NonNullable<Cursor["suspects"]>>({ until: toNatural, size: toNatural })),
   lostCalls: toNatural,
   retry: orNull(toRetryState),
-  replay: orNull(objectOf<RunningReplay>({ until: toNatural, emits: toBoolean })),
+  replay: orNull(objectOf<RunningReplay>({ at: toNumber, until: toNatural, emits: toBoolean })),
   replayedAt: toNumber,
 };
 

@@ -26,6 +26,23 @@ export interface Letter {
   readonly failedAt: number;
   /** False if the record failed in a replay that drops outputs. A retry then drops them too. */
   readonly emits: boolean;
+  /** The stamp of the replay in which the record failed, if any. A retry belongs to that replay. */
+  readonly replayedAt?: number;
+}
+
+type Emission = Pick<Letter, "emits" | "replayedAt">;
+
+/** How a run emits. A job passes that on to its letters, and a letter to the job that retries it. */
+export const emissionOf = ({ emits, replayedAt }: Emission): Emission =>
+  replayedAt === undefined ? { emits } : { emits, replayedAt };
+
+/**
+ * The letter that replaces an open one. Suppose that a record becomes a dead letter, and fails again in a
+ * replay. The outputs of its first run were never stored, so a retry must still emit them, with their ids.
+ */
+export function reopened(before: Letter | null, letter: Letter): Letter {
+  const { replayedAt: _, ...rest } = letter;
+  return before?.emits ? { ...rest, ...emissionOf(before) } : letter;
 }
 
 /** A dead letter includes a copy of its record up to this size. */

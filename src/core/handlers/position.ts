@@ -112,6 +112,6 @@ export const skipsFailure = (from: Replay["from"], cursor: Cursor, source: Handl
 export function replayed(cursor: Cursor, { at, from, emits }: Replay, source: HandlerSource): Cursor {
   const start = startOf(from, source);
   const until = cursor.position;
-  const replay = start.position < until ? { until, emits } : cursor.replay;
+  const replay = start.position < until ? { at, until, emits } : cursor.replay;
   return { ...cursor, ...start, suspects: null, lostCalls: 0, retry: null, replay, replayedAt: at };
 }

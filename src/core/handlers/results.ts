@@ -10,6 +10,7 @@ import type { Incarnation } from "../log/view.ts";
 import { type CallResult, isCallTo } from "./app-state.ts";
 import type { Declaration, Handled, Job, RecordFailure } from "./invocation.ts";
 import {
+  emissionOf,
   gapError,
   gapLetter,
   LETTER_COPY_BYTES_MAX,
@@ -258,6 +259,6 @@ function letterOf(job: Job, seq: number, error: string, { incarnation, now }: Re
     output: null,
     error,
     attempts: 1 + (seq === job.batches[0]?.start ? job.attempts : 0),
-    emits: job.emits,
+    ...emissionOf(job),
   };
 }

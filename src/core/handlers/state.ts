@@ -124,9 +124,8 @@ export interface Cursor extends LogCursor, Obligations {
 }
 
 /** The records before `until` are being handled for the second time. Never with state. */
-export interface RunningReplay {
+export interface RunningReplay extends Pick<Replay, "at" | "emits"> {
   readonly until: number;
-  readonly emits: boolean;
 }
 
 export const blankCursor: Cursor = {

@@ -19,6 +19,7 @@ import {
   type Subject,
   trimmed,
 } from "./decision.ts";
+import { epochBefore } from "./epochs.ts";
 import { BATCH_RECORDS_MAX, PRODUCER_MEMORY_MS } from "./limits.ts";
 import type { Altered, AppendOutcome, Outcome, Refusal } from "./outcome.ts";
 import { joinBatches } from "./records.ts";
@@ -32,6 +33,7 @@ import {
   type LogState,
   type ProducerTuple,
   type RenewCommand,
+  type Seq,
   type StoredBatch,
   type TrimCommand,
   toSeq,
@@ -70,7 +72,7 @@ export function decideFirstAppend(command: AppendCommand, now: number, scope: Sc
   return propose(
     { kind: "create", name, ...position, state, batch: { count, records }, producer },
     (index, term) => ({
-      ...appended({ ...position, count }, index, term, producer?.seq ?? null, closes),
+      ...appended(state, { ...position, count }, index, term, producer?.seq ?? null, closes),
       created: true,
     }),
   );
@@ -85,7 +87,7 @@ function unmetCondition(
 ): Refusal | null {
   const { expectedSeq, fencingToken: token, writerSeq, contentType } = command;
   const { fencingToken } = state;
-  if (state.closed) return { reason: "log-closed", tail };
+  if (state.closed) return logClosed(state, tail);
   if (!acceptsType(state.contentType, contentType))
     return { reason: "content-type-mismatch", contentType: state.contentType };
   if (writerSeq !== null && state.writerSeq !== null && compareUtf8(writerSeq, state.writerSeq) <= 0)
@@ -103,6 +105,7 @@ function acceptsType(logType: string | null, type: string | null): boolean {
 /** Most appends leave the log's state unchanged, so their entry only needs to hold the batch. */
 function proposeAppend(command: AppendCommand, subject: Subject): Decision {
   const { count, records, producer, writerSeq, closes } = command;
+  const { state } = subject.incarnation;
   const change: Partial<LogState> = {
     ...(writerSeq === null ? {} : { writerSeq }),
     ...(closes ? { closed: true, closedBy: producer } : {}),
@@ -111,11 +114,21 @@ function proposeAppend(command: AppendCommand, subject: Subject): Decision {
   const isPlain = writerSeq === null && !closes;
   const entry = isPlain ? plain : { ...alteration(subject, change), batch: { count, records }, producer };
   const outcome = (index: Index, term: Term): AppendOutcome =>
-    appended(plain, index, term, producer?.seq ?? null, closes);
+    appended(state, plain, index, term, producer?.seq ?? null, closes);
   return propose(entry, outcome);
 }
 
+function logClosed(state: LogState, tail: Seq): Refusal {
+  return { reason: "log-closed", ...endAt(state, tail) };
+}
+
+function endAt(state: LogState, tail: Seq) {
+  const tailEpoch = epochBefore(state, tail);
+  return tailEpoch === undefined ? { tail } : { tail, tailEpoch };
+}
+
 function appended(
+  state: LogState,
   { start, count, timestamp }: Omit<StoredBatch, "records">,
   index: Index,
   term: Term,
@@ -128,6 +141,7 @@ function appended(
     start,
     end,
     tail: end,
+    tailEpoch: epochBefore(state, end),
     timestamp,
     index,
     term,
@@ -156,8 +170,7 @@ function checkProducer(tuple: ProducerTuple, subject: Subject): Outcome | null {
   const isNewEpoch = last !== null && tuple.epoch > last.epoch;
   const expectedSeq = last !== null && tuple.epoch === last.epoch ? last.seq + 1 : 0;
   if (tuple.seq === expectedSeq) return null;
-  if (tuple.seq > expectedSeq && state.closed)
-    return refused({ reason: "log-closed", tail: view.tail(id).seq });
+  if (tuple.seq > expectedSeq && state.closed) return refused(logClosed(state, view.tail(id).seq));
   if (tuple.seq > expectedSeq)
     return refused({ reason: "producer-sequence-gap", expectedSeq, receivedSeq: tuple.seq, isNewEpoch });
   return checkRetry(tuple, expectedSeq - 1, subject);
@@ -183,17 +196,18 @@ function checkRetry(tuple: ProducerTuple, lastSeq: number, subject: Subject): Ou
   const { earliest, closed, closedBy } = incarnation.state;
   const batch = view.batch(incarnation.id, tuple.id, tuple.epoch, tuple.seq);
   if (batch !== null && !isForgotten(batch, subject)) {
-    const first = appended(batch, batch.index, batch.term, lastSeq, closed);
+    const first = appended(incarnation.state, batch, batch.index, batch.term, lastSeq, closed);
     const { start, end, timestamp } = first;
     if (hasOtherRecords(tuple, batch)) return refused({ reason: "batch-mismatch", start, end, timestamp });
     return { ...first, duplicate: true };
   }
   const tail = subject.tail.seq;
   if (closedBy !== null && hasSameNumber(tuple, closedBy) && hasOtherRecords(tuple, closedBy))
-    return refused({ reason: "log-closed", tail });
+    return refused(logClosed(incarnation.state, tail));
   // An epoch's batches have no gaps, so a batch with this number was stored. It was removed when its
   // records were trimmed or archived.
-  return refused({ reason: "batch-trimmed", earliest, tail, producerSeq: lastSeq, closed });
+  const end = endAt(incarnation.state, tail);
+  return refused({ reason: "batch-trimmed", earliest, ...end, producerSeq: lastSeq, closed });
 }
 
 /** The last batch of a producer, unless the log has forgotten it. */
@@ -271,7 +285,7 @@ export function decideClose({ producer }: CloseCommand, subject: Subject): Decis
   // A trimmed batch counts as a retry too: a close does not need the positions of the batch's records.
   const isRetry = verdict?.kind === "appended" || refusal?.reason === "batch-trimmed";
   if (refusal !== null && !isRetry) return refuse(refusal);
-  if (closed) return refuse({ reason: "log-closed", tail: tail.seq });
+  if (closed) return refuse(logClosed(incarnation.state, tail.seq));
   // The tuple belongs to an append that did not close the log.
   if (isRetry) return retry(subject);
   const state = { closed: true, closedBy: producer };

@@ -91,8 +91,12 @@ export function decideRestore(command: RestoreCommand, view: LogView, now: numbe
 
 export const isHandlerStep = (step: RestoreStep): step is HandlerStep => "handler" in step;
 
-/** The bytes of the records or the value in a step. */
+/** About the memory that a decoded epoch takes. */
+const EPOCH_BYTES = 64;
+
+/** The bytes of the records, the value or the epochs in a step. */
 export function stepBytes(step: RestoreStep): number {
+  if (step.kind === "begin") return (step.epochs?.length ?? 0) * EPOCH_BYTES;
   if (step.kind === "cursor") return step.value.length + (step.state?.length ?? 0);
   if ("value" in step) return step.value.length;
   return step.kind === "batch" ? step.records.length : 0;
@@ -121,7 +125,8 @@ function begin(
     beyond: toSeq(Math.max(step.beyond, endOfName(name, view))),
     contentType,
     archive,
-    restored: { from, denseFrom: start, until: null },
+    restored: { from, denseFrom: start },
+    epochs: step.epochs ?? [{ id: now, start: toSeq(0) }],
     changedAt: { incarnation: now, fencingToken: now, settings: now },
   };
   const state =
@@ -149,7 +154,7 @@ function forked(
   return {
     ...own,
     earliest,
-    restored: { from, denseFrom, until: null },
+    restored: { from, denseFrom },
     fork: { ...fork, source: source.id, lineage: lineageOf(source, own.start), slot: slotOfLog(source) },
   };
 }
@@ -234,7 +239,7 @@ function finish({ tail: end, state, producer, deleted }: FinishStep, subject: Su
   const change: Partial<LogState> = {
     ...rest,
     ...(earliest > first ? trimmed(subject, earliest) : {}),
-    restored: restored && { ...restored, denseFrom: null, until: tail.seq },
+    restored: restored && { ...restored, denseFrom: null },
     // Keep the times from `begin`. `alteration` would use `subject.now`, which may be a time from the backup.
     changedAt: incarnation.state.changedAt,
   };

@@ -39,6 +39,7 @@ import {
   refuse,
   type Subject,
 } from "./decision.ts";
+import { branchedAt } from "./epochs.ts";
 import { endOfName, forgottenEnd, forgottenUpTo } from "./forgotten.ts";
 import { ALIASES_LOG, FORK_DEPTH_MAX, TENANTS_LOG } from "./limits.ts";
 import type { Refusal } from "./outcome.ts";
@@ -311,7 +312,9 @@ function decideFork(
   // `createdAt` must not precede the inherited records, whose timestamps may be in the future. `changedAt`
   // still uses this leader's clock, because it has to detect late commands.
   const created = { ...plainState(at, now), createdAt: notBefore(tail, now) };
-  return begin(command, { ...created, ...settings, earliest: source.state.earliest, fork, beyond });
+  // A fork that branches off within a record begins with a part of it, where the source's offsets are valid.
+  const epochs = branchedAt(source.state, subOffset > 0 && at === anchor ? toSeq(at + 1) : at, now);
+  return begin(command, { ...created, ...settings, earliest: source.state.earliest, fork, beyond, epochs });
 }
 
 function forkRefusal(earliest: Seq, tail: Seq, first: number, last: number): Refusal | null {

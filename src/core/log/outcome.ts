@@ -60,7 +60,12 @@ export interface Created {
   readonly state: LogState;
 }
 
-export interface AppendOutcome {
+/** An offset of Durable Streams needs the epoch of the record before `tail`: see `epochs.ts`. */
+interface TailEpoch {
+  readonly tailEpoch?: number | undefined;
+}
+
+export interface AppendOutcome extends TailEpoch {
   readonly kind: "appended";
   readonly start: Seq;
   readonly end: Seq;
@@ -128,7 +133,7 @@ export type Refusal =
   | { readonly reason: "name-taken" }
   /** The log is still being restored. */
   | { readonly reason: "log-incomplete" }
-  | { readonly reason: "log-closed"; readonly tail: Seq }
+  | ({ readonly reason: "log-closed"; readonly tail: Seq } & TailEpoch)
   /** When a fork is refused, `source` names the log whose `contentType` this is. */
   | {
       readonly reason: "content-type-mismatch";
@@ -158,13 +163,13 @@ export type Refusal =
   /** The log has other records under this batch's number. The fields describe that first batch. */
   | { readonly reason: "batch-mismatch"; readonly start: Seq; readonly end: Seq; readonly timestamp: number }
   /** A retry of a batch whose records have been trimmed or archived since. */
-  | {
+  | ({
       readonly reason: "batch-trimmed";
       readonly earliest: Seq;
       readonly tail: Seq;
       readonly producerSeq: number;
       readonly closed: boolean;
-    }
+    } & TailEpoch)
   /** A trim would drop records that a handler with state has not handled. `position` is the first of them. */
   | { readonly reason: "unhandled-records"; readonly handler: string; readonly position: number }
   /** The log keeps too much beyond its retention, because a handler still needs it. */

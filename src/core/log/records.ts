@@ -17,6 +17,8 @@ export interface RawRecord {
   readonly value: Uint8Array;
   /** The handler that emitted the record. This is not a header, so no append has a way to set it. */
   readonly emittedBy?: string;
+  /** The secret from which handlers derive the `id` of an emitted record. No reader may see it. */
+  readonly outputId?: string;
 }
 
 /** The form in which a record was sent, and in which it is returned. */
@@ -36,8 +38,10 @@ export function encodeRecords(records: readonly RawRecord[]): Uint8Array {
     records.length,
     records.reduce((sum, { value }) => sum + value.length, 0),
   );
-  for (const { format, headers, value, emittedBy } of records)
-    batch.add(format, headers, value, 0, value.length, emittedBy);
+  for (const { format, headers, value, emittedBy, outputId } of records) {
+    const emitter = outputId === undefined ? emittedBy : `${emittedBy} ${outputId}`;
+    batch.add(format, headers, value, 0, value.length, emitter);
+  }
   return batch.finish().records;
 }
 
@@ -47,9 +51,9 @@ export function decodeRecords(bytes: Uint8Array): RawRecord[] {
   const batch = new BatchReader(bytes);
   while (batch.next()) {
     const { format } = batch;
-    const emittedBy = batch.emittedBy();
+    const [emittedBy, outputId] = batch.emitter()?.split(" ") ?? [];
     const record = { format, headers: batch.headers(), value: batch.value() };
-    records.push(emittedBy === null ? record : { ...record, emittedBy });
+    records.push(emittedBy === undefined ? record : { ...record, emittedBy, ...(outputId && { outputId }) });
   }
   return records;
 }
@@ -104,8 +108,8 @@ const FRAMING_BYTES = 7;
 
 /**
  * Writes a batch, with each record as the list `[format, value, header name, header value, …]`. An emitted
- * record ends with its handler's name. The output is identical to that of `pack`, but takes a fraction of the
- * time.
+ * record ends with its emitter: the handler's name, a space, and its `outputId`. The result is identical to
+ * that of `pack`, but takes a fraction of the time.
  */
 export class BatchWriter {
   readonly #out: ByteWriter;
@@ -128,15 +132,15 @@ export class BatchWriter {
     source: Uint8Array,
     start = 0,
     end = source.length,
-    emittedBy?: string,
+    emitter?: string,
   ): void {
     this.#count += 1;
-    writeArray(this.#out, 2 + 2 * headers.length + (emittedBy === undefined ? 0 : 1));
+    writeArray(this.#out, 2 + 2 * headers.length + (emitter === undefined ? 0 : 1));
     this.#out.number(recordFormats.indexOf(format), 1);
     writeBinary(this.#out, end - start);
     this.#out.bytes(source, start, end);
     for (const pair of headers) for (const text of pair) this.#out.bytes(packText(text));
-    if (emittedBy !== undefined) this.#out.bytes(packText(emittedBy));
+    if (emitter !== undefined) this.#out.bytes(packText(emitter));
   }
 
   /** Adds all records of another batch, without looking at them. */
@@ -251,8 +255,8 @@ export class BatchReader {
     return headers;
   }
 
-  /** The handler that emitted the current record, if any. */
-  emittedBy(): string | null {
+  /** The emitter of the current record, if any: see `BatchWriter`. */
+  emitter(): string | null {
     if (this.#texts % 2 === 0) return null;
     this.#at = this.end;
     for (let text = 1; text < this.#texts; text += 1) this.#skipText();

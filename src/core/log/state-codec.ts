@@ -21,7 +21,7 @@ import {
 } from "./packed.ts";
 import { isSame, type Settings } from "./settings.ts";
 import { plainSettings } from "./state.ts";
-import type { ChangeTimes, FencedAt, Fork, LogState, ProducerTuple } from "./types.ts";
+import type { ChangeTimes, Epoch, FencedAt, Fork, LogState, ProducerTuple } from "./types.ts";
 
 /** Most appends have a producer, so this is coded by hand, and leaves out the fields that are not set. */
 export const producerCodec: Codec<ProducerTuple, unknown[]> = {
@@ -51,7 +51,7 @@ const forkCodec = tuple<Fork>({
 });
 
 /** The fields that few states have. They follow the settings, and are stored only if they are needed. */
-type RareField = "slot" | "fencedAt" | "isAutoCreated";
+type RareField = "slot" | "fencedAt" | "isAutoCreated" | "epochs";
 
 /**
  * `changedAt` is stored as null while all its times equal `createdAt`. Most logs never change their state,
@@ -72,12 +72,13 @@ const layout: Layout<StoredState> = {
   fork: nullable(forkCodec),
   trimmedBytes: toNatural,
   beyond: toPosition,
-  restored: nullable(tuple({ from: toText, denseFrom: nullable(toPosition), until: nullable(toPosition) })),
+  restored: nullable(tuple({ from: toText, denseFrom: nullable(toPosition) })),
   archived: toPosition,
   changedAt: nullable(tuple({ incarnation: toNatural, fencingToken: toNatural, settings: toNatural })),
 };
 
 const stateCodec = tuple<StoredState>(layout);
+const epochsCodec = listOf(tuple<Epoch>({ id: toNatural, start: toPosition }));
 const fencedAtCodec = tuple<FencedAt>({ tail: toPosition, earliest: toPosition, closed: toBoolean });
 
 /**
@@ -86,7 +87,7 @@ const fencedAtCodec = tuple<FencedAt>({ tail: toPosition, earliest: toPosition, 
  * Every unknown key counts as a setting. Suppose that a newer version adds one, and after a rollback this
  * version trims the log. The trim rewrites the whole state, and must not drop that setting.
  */
-export function settingsOf({ slot, fencedAt, isAutoCreated, ...state }: LogState): Partial<Settings> {
+export function settingsOf({ slot, fencedAt, isAutoCreated, epochs, ...state }: LogState): Partial<Settings> {
   const settings = Object.entries(state).filter(([key]) => !(key in layout));
   return Object.fromEntries(settings.filter(([key, set]) => !isSame(set, Reflect.get(plainSettings, key))));
 }
@@ -95,20 +96,26 @@ export function settingsOf({ slot, fencedAt, isAutoCreated, ...state }: LogState
 export function encodeLogState(state: LogState): Uint8Array {
   const isAsCreated = Object.values(state.changedAt).every((at) => at === state.createdAt);
   const fields = stateCodec.write(isAsCreated ? { ...state, changedAt: null } : state);
-  const { slot = null, fencedAt = null, isAutoCreated = null } = state;
-  const rare = [slot, fencedAt && fencedAtCodec.write(fencedAt), isAutoCreated];
+  const { slot = null, fencedAt = null, isAutoCreated = null, epochs = null } = state;
+  const rare = [
+    slot,
+    fencedAt && fencedAtCodec.write(fencedAt),
+    isAutoCreated,
+    epochs && epochsCodec.write(epochs),
+  ];
   const lastUsed = rare.findLastIndex((field) => field !== null);
   return pack([fields, settingsOf(state), ...rare.slice(0, lastUsed + 1)]);
 }
 
 /** The inverse of `encodeLogState`. Throws `CodecError`. */
 function decodeLogState(bytes: Uint8Array): LogState {
-  const [fields, settings, slot = null, fencedAt = null, isAutoCreated = null] = unpack(bytes);
+  const [fields, settings, slot = null, fencedAt = null, isAutoCreated = null, epochs = null] = unpack(bytes);
   if (settings?.constructor !== Object) throw new CodecError("the settings are missing");
   const state = Object.assign(stateCodec.read(fields), plainSettings, settings);
   if (slot !== null) Object.assign(state, { slot: toNatural(slot) });
   if (isAutoCreated !== null) Object.assign(state, { isAutoCreated: toBoolean(isAutoCreated) });
   if (fencedAt !== null) Object.assign(state, { fencedAt: fencedAtCodec.read(fencedAt) });
+  if (epochs !== null) Object.assign(state, { epochs: epochsCodec.read(epochs) });
   const { createdAt: at, changedAt } = state;
   return Object.assign(state, {
     changedAt: changedAt ?? { incarnation: at, fencingToken: at, settings: at },

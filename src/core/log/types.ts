@@ -73,6 +73,14 @@ export interface LogState extends Settings {
   readonly fencedAt?: FencedAt;
   /** Set if an append created this incarnation, which implies that it is the first of its name. */
   readonly isAutoCreated?: true;
+  /** The epochs of a fork or a restored log, oldest first. Other logs have just one: see `epochs.ts`. */
+  readonly epochs?: readonly Epoch[];
+}
+
+/** A part of a log's history. It has the records from `start` up to the start of the next epoch. */
+export interface Epoch {
+  readonly id: number;
+  readonly start: Seq;
 }
 
 /** The log at the moment when its fencing token took effect. A repeated fence answers with this. */
@@ -99,8 +107,6 @@ export interface Restored {
   readonly from: string;
   /** The position after the last gap in the records restored so far. Null once the restore is complete. */
   readonly denseFrom: Seq | null;
-  /** The records before this one came from the file. Null until the restore is complete. */
-  readonly until: Seq | null;
 }
 
 /** Where a fork's inherited records are. */
@@ -343,6 +349,8 @@ export interface BeginStep extends Pick<LogState, "start" | "beyond" | "createdA
   readonly fork: Omit<Fork, "source" | "lineage" | "slot"> | null;
   /** Lets old records be archived while the restore is still running. Defaults to the cluster's rule. */
   readonly archive?: ArchiveRule | undefined;
+  /** The last one is new, and begins where the backup ends. By default, all records get a new epoch. */
+  readonly epochs?: readonly Epoch[] | undefined;
 }
 
 /**

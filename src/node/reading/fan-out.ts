@@ -14,6 +14,7 @@
  *   positions, and join again when it wakes.
  */
 
+import { epochBefore } from "../../core/log/epochs.ts";
 import { type LogId, toSeq } from "../../core/log/types.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import { advanced } from "../../core/soft-invariant.ts";
@@ -338,13 +339,14 @@ export class FanOut {
 /** The position after a page that used `bytes` of credit. */
 function positionAfter(
   { awaitsSnapshot: _, catchUpTo = toSeq(0), ...position }: ReaderPosition,
-  { next }: PageResult,
+  { next, state }: PageResult,
   bytes: number,
 ): ReaderPosition {
   return {
     ...position,
     credit: position.credit - bytes,
     next,
+    epoch: epochBefore(state, next),
     stalledAt: null,
     ...(next < catchUpTo && { catchUpTo }),
   };

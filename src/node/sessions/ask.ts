@@ -13,7 +13,7 @@ import { type AnswerOf, isMissing } from "../../protocol/transport/answers.ts";
 import { type Answer, type Failure, isFailure, type Request } from "../../protocol/transport/requests.ts";
 import { failureProblem } from "../../routing/attempts.ts";
 import { found } from "../../routing/context.ts";
-import { assertInRange, refusalProblem } from "../../routing/refusal.ts";
+import { assertContinues, refusalProblem } from "../../routing/refusal.ts";
 import type { LeaderWaits } from "./leader-waits.ts";
 
 /** The node of a session, which serves its requests. */
@@ -113,7 +113,7 @@ export function isUndone(answer: Answer): boolean {
 
 /**
  * Finds where a live reader starts, with a linearizable read. Throws `ProblemError` if the read fails, and
- * for `log-not-found`, `log-gone`, `moved`, `trimmed` and `beyond-tail`.
+ * for `log-not-found`, `log-gone`, `moved`, `history-changed`, `trimmed` and `beyond-tail`.
  */
 export async function openReader(
   node: AskableNode,
@@ -126,7 +126,7 @@ export async function openReader(
   const asked = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
   const answer = answered(await askWithRetries(node, asked), cluster);
   const page = found(answer, name);
-  assertInRange(from, page, name);
+  assertContinues(from, page, name);
   const { ttlS, expiresAt } = page.state;
   if (ttlS !== null || expiresAt !== null) await renewAt(node, name, cluster);
   return { position: positionAt(name, { page, index: answer.index }, credit), ttlS };

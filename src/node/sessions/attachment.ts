@@ -13,15 +13,16 @@ export function toAttachment(state: SessionState): Attachment {
     const { id, name, log, next, credit, minIndex, stalledAt, awaitsSnapshot = false, catchUpTo } = reader;
     const suffix = name.slice(state.grant.prefix.length);
     const fields = [id, suffix, log, next, credit, minIndex, stalledAt, awaitsSnapshot];
-    // Only an event stream announces that it has caught up.
-    return state.kind === "events" && catchUpTo !== undefined ? [...fields, catchUpTo] : fields;
+    // Only an event stream announces that it has caught up, and has an epoch in its last message.
+    return state.kind === "events" ? [...fields, catchUpTo ?? null, reader.epoch ?? null] : fields;
   });
   return { ...state, readers: pack(readers) };
 }
 
 export function fromAttachment(attachment: Attachment): SessionState {
   const readers = unpack(attachment.readers).map((fields): SavedReader => {
-    const [id, suffix, log, next, credit, minIndex, stalledAt, awaitsSnapshot, catchUpTo] = toList(fields);
+    const [id, suffix, log, next, credit, minIndex, stalledAt, awaitsSnapshot, ...more] = toList(fields);
+    const [catchUpTo = null, epoch = null] = more;
     return {
       id: toNatural(id),
       name: attachment.grant.prefix + toText(suffix),
@@ -31,7 +32,8 @@ export function fromAttachment(attachment: Attachment): SessionState {
       minIndex: toRaftIndex(minIndex),
       stalledAt: stalledAt === null ? null : Number(stalledAt),
       ...(awaitsSnapshot === true && { awaitsSnapshot }),
-      ...(catchUpTo !== undefined && { catchUpTo: toPosition(catchUpTo) }),
+      ...(epoch !== null && { epoch: toNatural(epoch) }),
+      ...(catchUpTo !== null && { catchUpTo: toPosition(catchUpTo) }),
     };
   });
   return { ...attachment, readers };

@@ -284,9 +284,9 @@ export class Session implements ReaderSession {
     const open = () => openReader(this.#asked, message, cluster);
     const { position, ttlS } = await this.#readers.reserve(message, grant.prefix, open);
     const send = (): void => {
-      const { next, credit, catchUpTo: log_tail = next } = this.#readers.begin(reader, position);
+      const { next, epoch, credit, catchUpTo: log_tail = next } = this.#readers.begin(reader, position);
       const ttl = ttlS !== null && { ttl_s: ttlS };
-      this.deliver(encodeServerMessage({ kind: "following", reader, next, log_tail, credit, ...ttl }));
+      this.deliver(encodeServerMessage({ kind: "following", reader, next, epoch, log_tail, credit, ...ttl }));
       this.save();
     };
     return { outcome: "following", seq: position.next, send };

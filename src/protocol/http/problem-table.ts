@@ -213,6 +213,13 @@ export const logProblems = {
       "so its position and fingerprint are no longer known. Continue after `producer_seq`, the " +
       "producer's newest batch, unless the log is `closed`. Nothing was written now.",
   },
+  "history-changed": {
+    status: 410,
+    title: "The log's history has changed",
+    description:
+      "The position follows a record that is no longer part of the log, usually because an older backup " +
+      "was restored. Discard what you have read from this log, and read it again.",
+  },
   "sequence-mismatch": {
     status: 412,
     title: "The log's tail is not the expected one",

@@ -27,12 +27,14 @@ const start = z
   .union([
     natural,
     z.enum(["earliest", "tail", "snapshot"]),
+    z.strictObject({ seq: natural, epoch: natural }),
     z.strictObject({ last: natural.min(1) }),
     z.strictObject({ time: natural }),
   ])
   .transform((from): PageStart => {
     if (typeof from === "number") return { at: "seq", seq: from };
     if (typeof from === "string") return { at: from };
+    if ("seq" in from) return { at: "seq", ...from };
     return "last" in from ? { at: "last", count: from.last } : { at: "time", timestamp: from.time };
   });
 
@@ -63,7 +65,7 @@ const follow = z
     from: start.default({ at: "tail" }).meta({
       description:
         "Where to begin: a sequence number, `earliest`, `tail`, `snapshot`, the last N records, or a " +
-        "time, in ms since the epoch.",
+        "time, in ms since the epoch. To resume, pass the last `next` as `seq`, with its `epoch`.",
       default: "tail",
     }),
     allow_missing: z.boolean().optional().meta({

@@ -2,8 +2,10 @@
 // client, server-sent events that the Worker relays, or a single word for a watch.
 
 import { ByteWriter } from "../../core/log/bytes.ts";
+import { epochBefore } from "../../core/log/epochs.ts";
 import type { Slots } from "../../core/log/slot.ts";
 import { memoize } from "../../isolate/memoize.ts";
+import { formatPosition } from "../http/position.ts";
 import { escapeLineBreaks } from "../records/line-breaks.ts";
 import { eachRecord, pageBytes, RecordJson, snapshotJson, snapshotMember } from "../records/page-body.ts";
 import type { PageResult } from "../transport/requests.ts";
@@ -48,7 +50,7 @@ export interface ReaderFormat {
   end(
     reader: number,
     why: ReaderEnd,
-    at: Pick<ReaderPosition, "next" | "awaitsSnapshot">,
+    at: Pick<ReaderPosition, "next" | "epoch" | "awaitsSnapshot">,
   ): string | Uint8Array | null;
 }
 
@@ -86,14 +88,15 @@ const eventFormat: ReaderFormat = {
     return { message, bytes: message.length };
   },
   caughtUp: (next) => utf8.encode(`event: caught-up\ndata: {"next":${next}}\n\n`),
-  end(_reader, why, { next, awaitsSnapshot }) {
+  end(_reader, why, { next, epoch, awaitsSnapshot }) {
     // A stream that ends without an event makes its reader connect again.
     if (why.kind === "dropped" || why.kind === "unreadable" || why.kind === "moved") return null;
     // The reader has not received its snapshot yet. If we sent an event id, it would reconnect with that
     // `Last-Event-ID`, and get the records without the snapshot.
     if (awaitsSnapshot) return null;
     const more = why.kind === "trimmed" ? { earliest: why.earliest } : {};
-    return utf8.encode(`id: ${next}\nevent: ${why.kind}\ndata: ${JSON.stringify({ next, ...more })}\n\n`);
+    const id = formatPosition(next, epoch);
+    return utf8.encode(`id: ${id}\nevent: ${why.kind}\ndata: ${JSON.stringify({ next, ...more })}\n\n`);
   },
 };
 
@@ -130,22 +133,26 @@ function recordsOutput(reader: number, page: PageResult): ReaderOutput {
 }
 
 function pageText(page: PageResult): { readonly text: string; readonly bytes: number } {
-  const end = `],"next":${page.next},"log_tail":${page.tail},"bytes":`;
+  const epoch = epochBefore(page.state, page.next);
+  const epochMember = epoch === undefined ? "" : `"epoch":${epoch},`;
+  const end = `],"next":${page.next},${epochMember}"log_tail":${page.tail},"bytes":`;
   const sent = pageBytes(page, "json", `${snapshotMember(page)}"records":[`, end);
   return { text: `${decoder.decode(sent)}${sent.length}}`, bytes: sent.length };
 }
 
-/**
- * A page as events. Each id is the sequence number after the record, so that `Last-Event-ID` says where to
- * continue.
- */
+/** The id of an event after which a reader continues at `next`. It comes back as `Last-Event-ID`. */
+export const eventId = ({ state }: PageResult, next: number): string =>
+  formatPosition(next, epochBefore(state, next));
+
 function pageEvents(page: PageResult): Uint8Array {
   const out = new ByteWriter(page.batches.reduce((sum, { records }) => sum + records.length, 0));
   if (page.snapshot)
-    out.text(`id: ${page.from}\nevent: snapshot\ndata: ${snapshotJson(page.snapshot, true)}\n\n`);
+    out.text(
+      `id: ${eventId(page, page.from)}\nevent: snapshot\ndata: ${snapshotJson(page.snapshot, true)}\n\n`,
+    );
   const json = new RecordJson(out, { isLine: true });
   eachRecord(page, (batch, seq, timestamp) => {
-    out.text(`id: ${seq + 1}\nevent: record\ndata: `);
+    out.text(`id: ${eventId(page, seq + 1)}\nevent: record\ndata: `);
     json.write(batch, seq, timestamp);
     out.text("\n\n");
   });

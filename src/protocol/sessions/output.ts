@@ -6,6 +6,9 @@ const natural = z.int().min(0);
 const appendId = natural.describe("The client's number for the append.");
 const readerId = natural.describe("The client's number for the reader.");
 const next = natural.describe("The first record that was not sent.");
+const epoch = natural
+  .optional()
+  .describe("The epoch of the record before `next`, if there is one. Resume with both.");
 const max = z.int().min(1);
 
 /** A message with its name and its description in the OpenAPI document. */
@@ -39,6 +42,7 @@ export const serverMessage = z
       kind: z.literal("following"),
       reader: readerId,
       next: natural.describe("The first record that the reader gets."),
+      epoch,
       log_tail: natural.describe(
         "The log's next sequence number. The reader has caught up when it gets there.",
       ),
@@ -68,6 +72,7 @@ export const serverMessage = z
       snapshot: snapshotOfPage,
       records: z.array(recordOutput),
       next: natural.describe("Where to resume if the connection is lost."),
+      epoch,
       log_tail: natural.describe("The log's next sequence number."),
       bytes: natural.describe("The credit that these records used."),
     }),

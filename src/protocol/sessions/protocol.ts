@@ -1,6 +1,7 @@
 // What the Worker and the nodes must agree on about WebSockets: limits, close codes, and the state of a
 // socket. That state is plain data, because it is stored with the socket and must survive hibernation.
 
+import { epochBefore } from "../../core/log/epochs.ts";
 import type { LogId, Seq } from "../../core/log/types.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import type { Grant } from "../auth/grant.ts";
@@ -123,6 +124,8 @@ export interface ReaderPosition {
   readonly log: LogId;
   /** The next record to send. */
   readonly next: Seq;
+  /** The epoch of the record before it. Only an event stream keeps this through hibernation. */
+  readonly epoch?: number | undefined;
   /**
    * Bytes that may still be sent, as `LiveReader.send` counts them. It is negative if the last page exceeded
    * the credit.
@@ -157,7 +160,8 @@ export type ReaderEnd =
 /** The position of a live reader that begins where a page begins. */
 export function positionAt(name: string, { page, index }: FoundPage, credit: number): ReaderPosition {
   const { log, from: next, tail, snapshot } = page;
-  const position = { name, log, next, credit, minIndex: toIndex(index), stalledAt: null };
+  const epoch = epochBefore(page.state, next);
+  const position = { name, log, next, epoch, credit, minIndex: toIndex(index), stalledAt: null };
   if (snapshot !== undefined) return { ...position, catchUpTo: tail, awaitsSnapshot: true };
   return next < tail ? { ...position, catchUpTo: tail } : position;
 }

@@ -278,10 +278,19 @@ export interface PageQuery {
  * epoch.
  */
 export type PageStart =
-  | { readonly at: "seq"; readonly seq: number }
+  | SeqStart
   | { readonly at: "earliest" | "tail" | "snapshot" }
   | { readonly at: "last"; readonly count: number }
   | { readonly at: "time"; readonly timestamp: number };
+
+export interface SeqStart {
+  readonly at: "seq";
+  readonly seq: number;
+  /** The epoch of the reader's last record. If it is set, that record must still be part of the log. */
+  readonly epoch?: number;
+  /** The reader has a part of the record `seq`, so that one is its last. */
+  readonly isWithin?: true;
+}
 
 /** Which names or keys a query lists. */
 interface Listing {

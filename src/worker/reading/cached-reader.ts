@@ -13,7 +13,7 @@ import type { ProblemName } from "../../protocol/http/problem-table.ts";
 import { type FoundPage, isEmptyPage } from "../../protocol/transport/answers.ts";
 import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
 import { type Api, RENEWALS_MAX } from "../../routing/context.ts";
-import { assertInRange } from "../../routing/refusal.ts";
+import { assertContinues } from "../../routing/refusal.ts";
 import { ANONYMOUS } from "../auth/anonymous.ts";
 import { overMemoryQuota, workingSets } from "../http/account.ts";
 import type { AppEnv } from "../http/request-context.ts";
@@ -186,7 +186,7 @@ export class CachedReader implements Pages {
       }
       // A page that was read after the head needs no check.
       if (kept.incarnation !== head.incarnation || kept.index >= head.index) return await this.#load(kept);
-      assertInRange(key.from, present, key.log);
+      assertContinues(key.from, present, key.log);
       const { from, next, complete, batches } = (await this.#load(kept)).page;
       return { page: { ...present, from, next, complete, batches }, index: head.index };
     } finally {

@@ -10,6 +10,10 @@ export const pageHeaderDocs = {
     "The commit index at which the page was read. You can pass it as `min_index`.",
   ),
   "Timberline-Next": header("integer", "Where the next page begins."),
+  "Timberline-Epoch": header(
+    "integer",
+    "The epoch of the record before `Timberline-Next`, if there is one. Continue with `from=NEXT@EPOCH`.",
+  ),
   "Timberline-Tail": header("integer", "The log's next sequence number."),
   "Timberline-Complete": header("boolean", "False if a limit cut the page short."),
   "Timberline-Closed": header("boolean", "True if the log is closed and this page reaches its end."),

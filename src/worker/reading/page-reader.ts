@@ -2,6 +2,7 @@
 // from different nodes, but never go back in time: each read carries the commit index of the previous one.
 
 import type { Context } from "hono";
+import { epochBefore } from "../../core/log/epochs.ts";
 import { type NodeId, toIndex } from "../../core/raft/types.ts";
 import { type FoundPage, isEnd, isMissing, withoutRecords } from "../../protocol/transport/answers.ts";
 import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
@@ -13,7 +14,7 @@ import {
   renew,
   waitWithin,
 } from "../../routing/context.ts";
-import { assertInRange, refusalProblem } from "../../routing/refusal.ts";
+import { assertContinues, refusalProblem } from "../../routing/refusal.ts";
 import type { Shard } from "../../routing/shard.ts";
 import type { Call } from "../../routing/world.ts";
 import { type AppEnv, callOf } from "../http/request-context.ts";
@@ -111,7 +112,7 @@ export class PageReader {
 
   /**
    * Reads a page, and waits only if it is empty. The first read shows whether more can come, and how long the
-   * log lives. Throws the problems `log-not-found`, `log-gone`, `trimmed` and `beyond-tail`.
+   * log lives. Throws the problems `log-not-found` and `log-gone`, and those of `assertContinues`.
    */
   page(from: PageStart, waitMs: number): Promise<FoundPage> {
     return this.#read(from, waitMs, null).finally(() => this.close());
@@ -127,7 +128,8 @@ export class PageReader {
   async follow(seq: number, waitMs: number): Promise<PageResult | null> {
     if (this.#renewals.areUsedUp(this.#ctx.api.world.now())) return null;
     const known = this.#end?.page.from === seq ? this.#end : null;
-    return (await this.#read({ at: "seq", seq }, waitMs, known)).page;
+    const epoch = known === null ? undefined : epochBefore(known.page.state, seq);
+    return (await this.#read({ at: "seq", seq, ...(epoch !== undefined && { epoch }) }, waitMs, known)).page;
   }
 
   /**
@@ -148,7 +150,7 @@ export class PageReader {
     const { timeout_ms, consistency, until } = this.#options;
     const call = callOf(this.#c, this.#ctx.api.world, timeout_ms);
     const first = known ?? (await this.#ask(call, from, 0, consistency));
-    assertInRange(from, first.page, this.#log);
+    assertContinues(from, first.page, this.#log);
     await this.#renew(call, first.page);
     if (waitMs === 0 || from.at === "snapshot" || !mayGrow(first.page, until)) return first;
     // A fixed deadline keeps the wait from starting over if it moves to another node or shard. Otherwise a
@@ -156,7 +158,7 @@ export class PageReader {
     const ms = waitWithin(first.page.state, waitMs);
     const second = await this.#wait({ ...call, deadline: call.deadline + ms }, first, ms);
     // Records that came meanwhile may be trimmed already.
-    assertInRange(from, second.page, this.#log);
+    assertContinues(from, second.page, this.#log);
     return second;
   }
 

@@ -2,7 +2,9 @@
 // response.
 
 import { streamOf } from "../../client/stream-of.ts";
-import { type LogId, toSeq } from "../../core/log/types.ts";
+import { epochBefore } from "../../core/log/epochs.ts";
+import { incarnationTag } from "../../core/log/state.ts";
+import { toSeq } from "../../core/log/types.ts";
 import { mediaTypes, type PageFormat } from "../../protocol/http/media-type.ts";
 import {
   type ManyFormat,
@@ -30,16 +32,18 @@ type HeaderValues = Readonly<Record<string, string>>;
 
 function headersOf(asked: AskedPage, page: PageResult, index: number): HeaderValues {
   const headers = { ...pageHeaders(page, index), "Content-Type": mediaTypes[asked.format] };
-  return isImmutable(asked, page) ? { ...headers, ...immutableHeaders(asked, page.log) } : headers;
+  return isImmutable(asked, page) ? { ...headers, ...immutableHeaders(asked, page) } : headers;
 }
 
 /** The headers of every page, in every format. */
 export function pageHeaders(page: PageResult, index: number): HeaderValues {
+  const epoch = epochBefore(page.state, page.next);
   return {
     "Cache-Control": "no-store",
     "X-Content-Type-Options": "nosniff",
     "Timberline-Index": String(index),
     "Timberline-Next": String(page.next),
+    ...(epoch !== undefined && { "Timberline-Epoch": String(epoch) }),
     "Timberline-Tail": String(page.tail),
     "Timberline-Complete": String(page.complete),
     "Timberline-Closed": String(isEnd(page)),
@@ -130,11 +134,14 @@ function isImmutable({ from }: AskedPage, { next, tail }: PageResult): boolean {
  * check tokens. It is `no-cache` because its records may be trimmed or deleted. `Vary` separates formats and
  * tokens.
  */
-export function immutableHeaders(asked: AskedPage, log: LogId): HeaderValues {
+export function immutableHeaders(
+  asked: AskedPage,
+  { log, state }: Pick<PageResult, "log" | "state">,
+): HeaderValues {
   return {
     "Cache-Control": "private, no-cache",
     Vary: "Accept, Authorization",
-    ETag: tagOf(asked, log),
+    ETag: tagOf(asked, incarnationTag(log, state)),
   };
 }
 
@@ -153,8 +160,8 @@ export function cachedIncarnation(asked: AskedPage, ifNoneMatch: string): string
  * other records. The tag is weak for JSON, whose body also has the log's current tail (RFC 9110 §8.8.1). In
  * the other formats no byte of the body ever changes.
  */
-function tagOf(asked: AskedPage, log: LogId): string {
-  const tag = `"${log}.${parametersKey(asked)}"`;
+function tagOf(asked: AskedPage, incarnation: string): string {
+  const tag = `"${incarnation}.${parametersKey(asked)}"`;
   return asked.format === "json" ? `W/${tag}` : tag;
 }
 

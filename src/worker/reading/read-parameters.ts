@@ -1,5 +1,6 @@
 import { instantOf } from "../../protocol/http/instant.ts";
 import { consistencyQuery, naturalParameter } from "../../protocol/http/parameters.ts";
+import { parsePosition } from "../../protocol/http/position.ts";
 import * as z from "../../protocol/http/zod.ts";
 import type { PageStart } from "../../protocol/transport/requests.ts";
 import { accessTokenQuery } from "../http/query-and-headers.ts";
@@ -27,7 +28,7 @@ const fromParameter = z
       "Where to begin: a sequence number, `earliest`, `tail` (the next record), `snapshot` (the " +
       "log's snapshot, and the records after it), `-N` (the last N records), or `time:T` (the first " +
       "record that was appended at T or later). T is in ms since the epoch, or an RFC 3339 time with " +
-      "+ encoded as %2B.",
+      "+ encoded as %2B. `SEQ@EPOCH` also checks that no restore has removed the record before SEQ.",
   });
 
 export const readQuery = z
@@ -114,11 +115,13 @@ export type ReadQuery = z.infer<typeof readQuery>;
 
 /** Parses a position in a log. Returns an error message if it is invalid. */
 function seqStart(text: string): PageStart | string {
+  const position = parsePosition(text);
+  if (position !== null) return position;
   if (!positionPattern.test(text)) return "must be a sequence number, earliest, tail, snapshot, -N or time:T";
   if (text === "earliest" || text === "tail" || text === "snapshot") return { at: text };
   const number = Number(text);
   if (!Number.isSafeInteger(number)) return "must be at most 2^53 - 1";
-  return text.startsWith("-") ? { at: "last", count: -number } : { at: "seq", seq: number };
+  return { at: "last", count: -number };
 }
 
 /** Parses a time. Returns an error message if it is invalid. */

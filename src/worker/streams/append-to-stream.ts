@@ -5,6 +5,7 @@ import { appendCommand } from "../../core/log/state.ts";
 import { problemContent } from "../../protocol/http/openapi.ts";
 import { producerHeaders, producerOf } from "../../protocol/http/parameters.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
+import { formatOffset, offsetIn } from "../../protocol/http/stream-offset.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { execute } from "../../routing/context.ts";
@@ -69,7 +70,10 @@ export const appendToStream = route({
       if (!closes) throw new ProblemError("invalid-body", "The body is empty.");
       const close = { kind: "close", name, producer } as const;
       const { tail, state } = await execute(await context(), close, writeRefusal);
-      return c.body(null, 204, { ...endHeaders(tail, state.closed), ...progressHeaders(producer, null) });
+      return c.body(null, 204, {
+        ...endHeaders(offsetIn(state, tail), state.closed),
+        ...progressHeaders(producer, null),
+      });
     }
     const contentType = contentTypeOf(c.req.raw.headers);
     if (contentType === null) throw invalidParameter("header", "Content-Type", "is needed with a body");
@@ -83,9 +87,10 @@ export const appendToStream = route({
     // A retry succeeds even if retention has removed the batch's records.
     if ("reason" in result && result.reason !== "batch-trimmed")
       throw writeRefusal(result, name, producer?.seq);
-    const { tail, closed, producerSeq } = result;
+    const { tail, tailEpoch, closed, producerSeq } = result;
+    const offset = formatOffset(tail, 0, tailEpoch);
     // The status tells a producer whether its batch was new.
     const status = producer !== null && outcome.kind === "appended" && !outcome.duplicate ? 200 : 204;
-    return c.body(null, status, { ...endHeaders(tail, closed), ...progressHeaders(producer, producerSeq) });
+    return c.body(null, status, { ...endHeaders(offset, closed), ...progressHeaders(producer, producerSeq) });
   },
 });

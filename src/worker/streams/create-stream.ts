@@ -9,13 +9,14 @@ import { assertMayFork } from "../../protocol/auth/grant.ts";
 import { problemContent } from "../../protocol/http/openapi.ts";
 import { naturalParameter, parsedText } from "../../protocol/http/parameters.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
-import { parseOffset } from "../../protocol/http/stream-offset.ts";
+import { offsetIn, pageStartOf, parseOffset } from "../../protocol/http/stream-offset.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
 import { recordsOf } from "../../protocol/records/page-body.ts";
 import { bytesRecord } from "../../protocol/records/record-input.ts";
 import { ask, execute, newest, type RequestContext } from "../../routing/context.ts";
+import { assertInHistory } from "../../routing/refusal.ts";
 import { route } from "../http/api-route.ts";
 import { purgeCachedPages } from "../reading/page-cache.ts";
 import { documentedHeaders } from "./header-docs.ts";
@@ -88,7 +89,10 @@ export const createStream = route({
     const body = await readMessages(c.req.raw);
     const ctx = await context();
     // A fork inherits its source's type. If the source does not exist, we leave it to the leader to say so.
-    const source = given === null && asked !== null ? await stateOf(ctx, asked.sourceName) : null;
+    const { "stream-fork-offset": offset } = headers;
+    const needsSource = asked !== null && (given === null || offset?.epoch !== undefined);
+    const source = needsSource ? await stateOf(ctx, asked.sourceName) : null;
+    if (asked && source && offset) assertInHistory(pageStartOf(offset), source, asked.sourceName);
     const contentType = given ?? (asked === null ? DEFAULT_TYPE : (source?.contentType ?? null));
     const records = toRecords(body, contentType);
     const { fork, first } =
@@ -101,7 +105,7 @@ export const createStream = route({
       explainExisting(ctx, command, error),
     );
     return c.body(null, fresh ? 201 : 200, {
-      ...endHeaders(tail, state.closed),
+      ...endHeaders(offsetIn(state, tail), state.closed),
       "Content-Type": state.contentType ?? DEFAULT_TYPE,
       ...(fresh ? { Location: new URL(prefixOf(c.env) + c.req.path, c.req.url).href } : {}),
     });

@@ -1,5 +1,4 @@
 import type { ProducerTuple } from "../../core/log/types.ts";
-import { formatOffset } from "../../protocol/http/stream-offset.ts";
 import * as z from "../../protocol/http/zod.ts";
 
 /** `Stream-Closed: true`; any other value counts as absent (§4.1). */
@@ -10,8 +9,8 @@ export const closingHeader = z
   .describe("Set this to `true` to close the stream. This can't be undone.");
 
 /** The end of a stream or of a page, and whether the stream is closed there. */
-export function endHeaders(next: number, closed: boolean): Record<string, string> {
-  return { "Stream-Next-Offset": formatOffset(next), ...(closed ? { "Stream-Closed": "true" } : {}) };
+export function endHeaders(offset: string, closed: boolean): Record<string, string> {
+  return { "Stream-Next-Offset": offset, ...(closed ? { "Stream-Closed": "true" } : {}) };
 }
 
 /** The state of a producer (§5.2.1): `seq` is the number of its newest batch. */

@@ -3,7 +3,7 @@
 
 import type { Context } from "hono";
 import { naturalParameter, parsedText, TIMEOUT_MS } from "../../protocol/http/parameters.ts";
-import { parseOffset } from "../../protocol/http/stream-offset.ts";
+import { offsetIn, pageStartOf, parseOffset } from "../../protocol/http/stream-offset.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import type { PageResult } from "../../protocol/transport/requests.ts";
@@ -35,7 +35,7 @@ function startAt(token: string): StreamStart | null {
   if (token === "-1") return beginning;
   if (token === "now") return { from: { at: "tail" }, byte: 0 };
   const position = parseOffset(token);
-  return position && { from: { at: "seq", seq: position.seq }, byte: position.byte };
+  return position && { from: pageStartOf(position), byte: position.byte };
 }
 
 const readQuery = z.object({
@@ -164,7 +164,7 @@ export const headStream = route({
   async handle({ c, params, context }) {
     const { tail, state } = (await fetchDescription(await context(), params.path, newest, false)).log;
     return c.body(null, 200, {
-      ...endHeaders(tail, state.closed),
+      ...endHeaders(offsetIn(state, tail), state.closed),
       ...(state.ttlS !== null && { "Stream-TTL": String(state.ttlS) }),
       ...(state.expiresAt !== null && { "Stream-Expires-At": new Date(state.expiresAt).toISOString() }),
       "Content-Type": state.contentType ?? DEFAULT_TYPE,

@@ -1,4 +1,6 @@
+import { incarnationTag } from "../../core/log/state.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
+import { offsetIn } from "../../protocol/http/stream-offset.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import { recordsOf } from "../../protocol/records/page-body.ts";
 import { isEnd } from "../../protocol/transport/answers.ts";
@@ -18,8 +20,8 @@ export interface StreamStart {
 
 /**
  * The first page of a read. An offset is invalid if the stream has not reached it, or if it lies within a
- * record at a byte where no event can have ended. Throws the problems `log-not-found`, `log-gone`, `trimmed`
- * and `invalid-request`.
+ * record at a byte where no event can have ended. Throws the problems `log-not-found`, `log-gone`, `trimmed`,
+ * `history-changed` and `invalid-request`.
  */
 export async function firstPage(reader: Pages, start: StreamStart, waitMs = 0): Promise<PageResult> {
   const { page } = await reader.page(start.from, waitMs).catch((error: unknown) => {
@@ -44,7 +46,7 @@ function isPositionOfEvents(page: PageResult, byte: number): boolean {
 /** The headers of a page (§5.6). */
 export function streamHeaders(page: PageResult): Record<string, string> {
   return {
-    ...endHeaders(page.next, isEnd(page)),
+    ...endHeaders(offsetIn(page.state, page.next), isEnd(page)),
     ...(page.complete ? { "Stream-Up-To-Date": "true" } : {}),
     "Content-Type": page.state.contentType ?? DEFAULT_TYPE,
   };
@@ -67,7 +69,7 @@ export function cacheHeaders(page: PageResult, { from, byte }: StreamStart): Rec
 export function etagOf(page: PageResult, byte = 0): string {
   const from = byte === 0 ? page.from : `${page.from}.${byte}`;
   const end = isEnd(page) ? ":c" : page.complete ? ":t" : "";
-  return `"${page.log}:${from}:${page.next}${end}"`;
+  return `"${incarnationTag(page.log, page.state)}:${from}:${page.next}${end}"`;
 }
 
 /** Whether `If-None-Match` names the tag, compared weakly (RFC 9110 §13.1.2). */

@@ -3,6 +3,7 @@ import { tryDecodeURIComponent } from "hono/utils/url";
 import type { Refusal } from "../../core/log/outcome.ts";
 import { logName } from "../../protocol/http/parameters.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
+import { formatOffset } from "../../protocol/http/stream-offset.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
@@ -69,7 +70,7 @@ export function writeRefusal(refusal: Refusal, name: string, producerSeq = 0): P
     new ProblemError(problem.kind, problem.message, { ...problem.options, headers });
   switch (refusal.reason) {
     case "log-closed":
-      return withHeaders(endHeaders(refusal.tail, true));
+      return withHeaders(endHeaders(formatOffset(refusal.tail, 0, refusal.tailEpoch), true));
     case "stale-producer-epoch":
       return withHeaders({ "Producer-Epoch": String(refusal.epoch) });
     case "producer-sequence-gap":

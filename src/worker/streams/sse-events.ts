@@ -1,5 +1,5 @@
 import { ByteWriter } from "../../core/log/bytes.ts";
-import { formatOffset, type StreamPosition } from "../../protocol/http/stream-offset.ts";
+import { offsetIn, type StreamPosition } from "../../protocol/http/stream-offset.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { escapeLineBreaks } from "../../protocol/records/line-breaks.ts";
 import { isEmptyPage, isEnd } from "../../protocol/transport/answers.ts";
@@ -68,7 +68,7 @@ function base64(bytes: Uint8Array): Uint8Array {
  */
 function control(page: PageResult, next: StreamPosition, cursor: number): string {
   const data: z.infer<typeof controlOutput> = {
-    streamNextOffset: formatOffset(next.seq, next.byte),
+    streamNextOffset: offsetIn(page.state, next.seq, next.byte),
     ...(isEnd(page) ? { streamClosed: true } : { streamCursor: String(cursor) }),
     ...(page.complete ? { upToDate: true } : {}),
   };

@@ -5,8 +5,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: "an event has the id of its record",
     file: "src/protocol/sessions/messages.ts",
-    original: "seq + 1}",
-    fault: "seq}",
+    original: "seq + 1)}",
+    fault: "seq)}",
   },
   {
     name: "a live reader without credit loses a record",

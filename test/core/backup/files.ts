@@ -65,7 +65,7 @@ export async function stepsIn(path: string, log?: string): Promise<AsyncIterable
   const contents = await contentsOf(sectionsIn(path));
   const selection = log === undefined ? allLogs(contents) : oneLog(contents, log, "copy");
   if (selection === null) throw new Error(`there is no ${log}`);
-  const options = { from: "file", keepsAll: false, tails: new Map() };
+  const options = { from: "file", epoch: 1, keepsAll: false, tails: new Map() };
   return stepsOf(() => sectionsIn(path), selection, options);
 }
 

@@ -164,7 +164,7 @@ test("state that a leader could not work with is refused", () => {
     withOutput({ count: 2 }),
     withControl({ secrets: [] }),
     withTimer({ id: "a b" }),
-    withCursor({ replay: { until: 1, emits: false, state: "{" } }),
+    withCursor({ replay: { at: 1, until: 1, emits: false, state: "{" } }),
     withStep({ kind: "letters", value: Uint8Array.of(0xc1) }),
   ])
     expect(damaged).toThrow(ProblemError);

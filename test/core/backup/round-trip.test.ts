@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { copyStart } from "../../../src/core/backup/changes.ts";
 import { decide } from "../../../src/core/log/decide.ts";
+import { epochBefore } from "../../../src/core/log/epochs.ts";
 import { fingerprintOf } from "../../../src/core/log/fingerprint.ts";
 import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
 import { APP_SNAPSHOT_KEY, appSnapshotOf, decodeConsumer } from "../../../src/core/log/metadata.ts";
@@ -153,8 +154,10 @@ function seen(archive: SmallShard, it: string, forgotten: number): unknown {
     changedAt: ____,
     fencedAt: _____,
     isAutoCreated: ______,
-    ...rest
+    epochs: _______,
+    ...others
   } = state;
+  const rest = { ...others, epochs: Array.from({ length: tail + 1 }, (_, seq) => epochBefore(state, seq)) };
   const described = archive.ask({ kind: "describe", name: it });
   const bytes = described.kind === "description" ? described.bytes : null;
   const source = from && { ...from, source: 0, lineage: from.lineage.map(({ until }) => until) };

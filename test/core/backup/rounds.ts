@@ -59,7 +59,7 @@ export async function stepsFrom(
   select: (contents: Contents) => Selection = allLogs,
 ): Promise<readonly RestoreCommand[]> {
   const contents = await contentsOf(sectionsOf(inPieces(file)));
-  const all = { from: "file", keepsAll: false, tails: new Map<string, number>(), ...options };
+  const all = { from: "file", epoch: 1, keepsAll: false, tails: new Map<string, number>(), ...options };
   const steps: RestoreCommand[] = [];
   for await (const step of stepsOf(() => sectionsOf(inPieces(file)), select(contents), all, 2))
     steps.push(step);

@@ -12,7 +12,7 @@ const source: HandlerSource = { ...context, tail: 500, seek: () => 50 };
 
 it.each([
   ["at the tail", cursorAt(450), 500],
-  ["where a replay ends", cursorAt(10, { replay: { until: 20, emits: false } }), 20],
+  ["where a replay ends", cursorAt(10, { replay: { at: 1, until: 20, emits: false } }), 20],
   ["early among records that have failed together", cursorAt(10, { suspects: { until: 20, size: 5 } }), 15],
 ])("a job ends %s", (_, cursor, until) => {
   expect(nextStep(cursor, control, records, now)).toEqual({ kind: "invoke", until });
@@ -29,7 +29,7 @@ const outbox = { decidedAt: now, producer: "p", outputs: [], retry: null };
 
 it.each([
   ["deliver", "outputs wait", cursorAt(50, { outbox })],
-  ["end-replay", "a replay is at its end", cursorAt(50, { replay: { until: 50, emits: false } })],
+  ["end-replay", "a replay is at its end", cursorAt(50, { replay: { at: 1, until: 50, emits: false } })],
   ["gap", "the next record is trimmed", cursorAt(29, { notBefore: 1 })],
   ["seek", "the handler starts at a time", cursorAt(30, { notBefore: 1 })],
 ])("the next step is %s if %s, and only a delivery goes on in a pause", (kind, _, cursor) => {
@@ -41,7 +41,7 @@ it.each([
 const scan = { pattern: "in/*", after: null };
 
 it("a new incarnation inherits nothing from the old one's cursor", () => {
-  const replay = { until: 99, emits: false };
+  const replay = { at: 1, until: 99, emits: false };
   const old = cursorAt(10, { log: 4, retry: failedAgain(null, "503", context), replay });
   expect(currentCursor(old, source, { scans: [scan], replay: null })).toEqual(cursorAt(0));
 });
@@ -69,7 +69,7 @@ describe("a log without a cursor", () => {
 it("a replay of all logs skips no backlog, and is applied once", () => {
   const replay = { at: 7, from: { timestamp: 123 }, emits: false, pattern: "in/*", after: "" };
   const replayed = (cursor: Cursor) => currentCursor(cursor, source, { scans: [], replay });
-  expect(replayed(cursorAt(80))).toMatchObject({ position: 50, replay: { until: 80 } });
+  expect(replayed(cursorAt(80))).toMatchObject({ position: 50, replay: { at: 7, until: 80 } });
   expect(replayed(cursorAt(20))).toMatchObject({ position: 20, replay: null });
   expect(replayed({ ...replayed(cursorAt(20)), position: 60 }).position).toBe(60);
 });

@@ -8,7 +8,7 @@ const create = createCommand("a");
 const three = [create, appendTo("a", { count: 3 })];
 const tuple = (seq: number, epoch = 0): ProducerTuple => ({ id: "p", epoch, seq });
 const close = (producer: ProducerTuple | null = null): Command => ({ kind: "close", name: "a", producer });
-const closed = refused({ reason: "log-closed", tail: toSeq(3) });
+const closed = refused({ reason: "log-closed", tail: toSeq(3), tailEpoch: 1_000 });
 const fence = (token: string | null, ...expected: (string | null)[]): Command => {
   const [only] = expected;
   return { kind: "fence", name: "a", token, ...(only === undefined ? {} : { expected: only }) };
@@ -70,7 +70,7 @@ describe("close", () => {
       kind: "answer",
       outcome: { kind: "altered", duplicate: true },
     });
-    const next = { reason: "log-closed", tail: toSeq(4) } as const;
+    const next = { reason: "log-closed", tail: toSeq(4), tailEpoch: 1_000 } as const;
     expect(decideAfter([...three, last], close(tuple(1)))).toEqual(refused(next));
     expect(decideAfter([...three, last], appendTo("a", { producer: tuple(1) }))).toEqual(refused(next));
     for (const producer of [tuple(2), tuple(1, 1)]) {

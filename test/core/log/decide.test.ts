@@ -133,6 +133,7 @@ describe("a producer", () => {
       kind: "answer",
       outcome: {
         kind: "appended",
+        tailEpoch: 1_000,
         start: 0,
         end: 2,
         tail: 2,
@@ -173,7 +174,7 @@ describe("the outcome of a proposal", () => {
     const outcome = outcomeAfter([create, appendTo("a")], append({ count: 3 }));
     const positions = { start: 1, end: 4, tail: 4, timestamp: 2_000, index: 9, term: 7 };
     const plain = { duplicate: false, producerSeq: null, closed: false };
-    expect(outcome).toEqual({ kind: "appended", ...positions, ...plain });
+    expect(outcome).toEqual({ kind: "appended", ...positions, tailEpoch: 1_000, ...plain });
   });
 });
 

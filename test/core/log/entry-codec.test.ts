@@ -65,16 +65,19 @@ const withoutSlot: fc.Arbitrary<LogState> = fc.record({
       slot: natural,
     }),
   ),
-  restored: fc.option(fc.record({ from: text, denseFrom: fc.option(seq), until: fc.option(seq) })),
+  restored: fc.option(fc.record({ from: text, denseFrom: fc.option(seq) })),
   changedAt: fc.record({ incarnation: natural, fencingToken: natural, settings: natural }),
 });
 
 const fenced = fc.option(fc.record({ tail: seq, earliest: seq, closed: fc.boolean() }), { freq: 2 });
 
-const state = fc.tuple(withoutSlot, fc.option(fc.nat(0xffff)), fenced, fc.boolean()).map(
-  ([rest, slot, fencedAt, isAutoCreated]): LogState => ({
+const someEpochs = fc.option(fc.array(fc.record({ id: natural, start: seq })), { freq: 2 });
+
+const state = fc.tuple(withoutSlot, fc.option(fc.nat(0xffff)), fenced, fc.boolean(), someEpochs).map(
+  ([rest, slot, fencedAt, isAutoCreated, epochs]): LogState => ({
     ...rest,
     ...(slot !== null && { slot }),
+    ...(epochs && { epochs }),
     ...(fencedAt && { fencedAt }),
     ...(isAutoCreated && { isAutoCreated }),
   }),

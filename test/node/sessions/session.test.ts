@@ -651,11 +651,12 @@ describe("a socket that is one live reader", () => {
     scene.pass();
     const timestamp = scene.leader.machine.now() - 1_000;
     const event = (seq: number) =>
-      `id: ${seq + 1}\nevent: record\ndata: {"seq":${seq},"timestamp":${timestamp},"headers":{},"base64":"AAAAAA=="}\n\n`;
+      `id: ${seq + 1}@${timestamp}\nevent: record\n` +
+      `data: {"seq":${seq},"timestamp":${timestamp},"headers":{},"base64":"AAAAAA=="}\n\n`;
     expect(wire.said).toEqual([event(0) + event(1)]);
     expect(wire.saved?.readers[0]?.credit).toBe(1 - (event(0) + event(1)).length);
     await say({ kind: "credit", reader: 0, bytes: 1_000 });
-    expect(wire.said.slice(1)).toEqual(['id: 2\nevent: closed\ndata: {"next":2}\n\n']);
+    expect(wire.said.slice(1)).toEqual([`id: 2@${timestamp}\nevent: closed\ndata: {"next":2}\n\n`]);
     expect(wire.closed?.code).toBe(1000);
   });
 });

@@ -92,6 +92,13 @@ export const bankMutants: readonly HandlerMutant[] = [
     ],
   },
   {
+    name: "bank: an output's id depends on its position, so a restore pays twice",
+    file: "src/runner/ids.ts",
+    original: "if (outputId !== undefined)",
+    fault: "if (false)",
+    needs: ending("restore"),
+  },
+  {
     name: "bank: a restore loses the timers",
     file: "src/core/backup/handler-steps.ts",
     original: "!hasEnded(timer)",

@@ -73,7 +73,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "a closed log takes an append",
     file: "src/core/log/decide-append.ts",
-    original: 'if (state.closed) return { reason: "log-closed", tail };',
+    original: "if (state.closed) return logClosed(state, tail);",
     fault: "",
   },
   {

@@ -9,6 +9,7 @@ import { diskMutants } from "./disk-mutants.ts";
 import { testedCleanupMutants } from "./forgetting-mutants.ts";
 import type { TestedMutant } from "./mutant.ts";
 import { outageMutants } from "./outage-mutants.ts";
+import { restoreMutants } from "./restore-mutants.ts";
 import { sicknessMutants } from "./sickness-mutants.ts";
 import { storeMutants } from "./store-mutants.ts";
 
@@ -377,6 +378,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...deploymentMutants,
   ...outageMutants,
   ...backupMutants,
+  ...restoreMutants,
   ...testedCopyMutants,
   ...catchUpMutants,
 ];

@@ -214,7 +214,8 @@ describe("server-sent events", () => {
     expect(text).not.toContain("\ufffd");
     expect([...text.matchAll(/^data:([^{\n]+)$/gm)].map(([, data]) => data)).toEqual(["xy", "€z"]);
     const offsets = [...text.matchAll(/"streamNextOffset":"([^"]+)"/g)].map(([, offset]) => offset ?? "");
-    expect(offsets.slice(0, 2)).toEqual([formatOffset(1, 1), formatOffset(3)]);
+    const epoch = Number((await api.read("a")).headers.get("Timberline-Epoch"));
+    expect(offsets.slice(0, 2)).toEqual([formatOffset(1, 1, epoch), formatOffset(3, 0, epoch)]);
     // From there every form of reading returns the rest, and a fork has the part that was sent.
     await api.close("a");
     const back = await api.get("a", `?offset=${offsets[0]}${sse}`);

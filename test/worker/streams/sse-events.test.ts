@@ -7,7 +7,7 @@ import { bytes, json, pageOf, text } from "./pages.ts";
 const pageEvents = (page: PageResult, kind: ContentKind, cursor: number): string =>
   new PageEvents(kind, 0).of(page, cursor);
 
-const at = (seq: number): string => `${String(seq).padStart(16, "0")}_${"0".repeat(16)}`;
+const at = (seq: number): string => `${String(seq).padStart(16, "0")}_${"0".repeat(16)}_1`;
 
 describe("an event", () => {
   test.each([

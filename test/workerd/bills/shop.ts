@@ -17,6 +17,7 @@ import {
 import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
 import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/core/log/state.ts";
 import type { Command, ProducerTuple } from "../../../src/core/log/types.ts";
+import { OUTPUT_ID_LENGTH } from "../../../src/runner/ids.ts";
 import { BilledShard } from "../billed-shard.ts";
 import { clientId, DAY_MS, handler, idAt, type Run, recordOf, runAll, steadyBill } from "./load.ts";
 import { loadPast, PAST_RECORDS, type Past, tupleOf } from "./past.ts";
@@ -144,7 +145,8 @@ export class Shop {
   *#pasts(): Generator<Past> {
     const { customers, invoices, hasRandomIds } = this.#variant;
     const order = recordOf({ price: 50 });
-    const invoice = recordOf({ order: PAST_RECORDS, total: 50 }, { emittedBy: "invoicing" });
+    const emitter = { emittedBy: "invoicing", outputId: "x".repeat(OUTPUT_ID_LENGTH) };
+    const invoice = recordOf({ order: PAST_RECORDS, total: 50 }, emitter);
     for (const customer of this.#customers) {
       const name = ordersLog(customer);
       const share = customers === CUSTOMERS ? shareOf(customer) : 1 / customers;

@@ -1,7 +1,7 @@
 /** Reads and changes a handler's dead letters. */
 
 import { handlerKeys } from "../../../core/handlers/keys.ts";
-import type { Letter, LetterChange } from "../../../core/handlers/letters.ts";
+import { type Letter, type LetterChange, reopened } from "../../../core/handlers/letters.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 
 export const hasLetter = ({ store, handler }: Cursors, id: string): boolean =>
@@ -24,9 +24,7 @@ export function changeLetters(cursors: Cursors, changes: readonly LetterChange[]
     const before = store.get(key);
     if (letter === null && before === null) continue;
     if (letter === null) store.delete(key);
-    // Suppose that a record becomes a dead letter, and fails again in a replay that does not emit. Its
-    // outputs were never stored, so the new letter must keep `emits`.
-    else store.put(key, { ...letter, emits: letter.emits || before?.emits === true });
+    else store.put(key, reopened(before, letter));
     cursors.count({ letters: Number(letter !== null) - Number(before !== null) });
   }
 }

@@ -7,7 +7,13 @@
  * - A log gets no job while it has an outbox, which keeps its outputs in order.
  */
 import { detached, type Job } from "../../../core/handlers/invocation.ts";
-import { type Letter, letterId, letterPrefix, timerIdIn } from "../../../core/handlers/letters.ts";
+import {
+  emissionOf,
+  type Letter,
+  letterId,
+  letterPrefix,
+  timerIdIn,
+} from "../../../core/handlers/letters.ts";
 import { nextStep, type PlannedStep, secretOf, unlessResumed } from "../../../core/handlers/plan.ts";
 import { type HandlerSource, isReadable } from "../../../core/handlers/position.ts";
 import {
@@ -192,6 +198,7 @@ function nextJob(turn: TurnContext, source: HandlerSource, batches: readonly Sto
     attempts: retry?.attempts ?? 0,
     ...(replay === null && { overdueBefore: deps.host.now() - CALL_RETRY_MS }),
     emits: replay?.emits ?? true,
+    ...(replay !== null && { replayedAt: replay.at }),
     skipsMax: handler.onFailure === "stop" ? 0 : SKIPS_MAX,
     secret: secretOf(source.control, source.incarnation),
     state: stateOf(turn),
@@ -231,7 +238,7 @@ function* retryLetter(
   source: HandlerSource,
   letter: Letter,
 ): Coroutine<RedriveResult | "declined" | "unavailable" | "lost"> {
-  const { log, attempts, emits, timestamp, output } = letter;
+  const { log, attempts, timestamp, output } = letter;
   const { control, incarnation } = source;
   const impossible = (why: string) => ({ error: why + letter.error.replace(why, "") });
   if (output !== null) return sentAgain(letter, output);
@@ -242,8 +249,8 @@ function* retryLetter(
   if (turn.handler.hasState && !isReadable(incarnation)) return "unavailable";
   const batches = recordOf(turn, source, { ...letter, timestamp });
   if (batches.length === 0) return impossible(GONE);
-  const terms = { omitted: [], attempts, emits, skipsMax: 0, secret: secretOf(control, incarnation) };
-  const result = yield* turn.run({ log, batches, ...terms, state: stateOf(turn) });
+  const terms = { omitted: [], attempts, skipsMax: 0, secret: secretOf(control, incarnation) };
+  const result = yield* turn.run({ log, batches, ...terms, ...emissionOf(letter), state: stateOf(turn) });
   return result.kind === "handled" ? (result.failure ?? result) : result.kind;
 }
 

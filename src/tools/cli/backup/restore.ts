@@ -3,6 +3,7 @@
  * remembers its source, so running the same command again resumes it, and other logs are never overwritten.
  */
 
+import { randomInt } from "node:crypto";
 import type { Timberline } from "../../../client/timberline.ts";
 import { allLogs, type Contents, contentsOf, oneLog, type Selection } from "../../../core/backup/contents.ts";
 import { stepsOf } from "../../../core/backup/replay.ts";
@@ -43,7 +44,8 @@ export async function restoreBackup(path: string, options: RestoreOptions): Prom
   const from = `${nameOf(contents)}${as === log ? "" : ` ${log}`}`;
   const wanted = new Set(selection.targets.map(({ name }) => name));
   const tails = await tailsOf(timberline, from, wanted, as ?? null);
-  const steps = stepsOf(() => sectionsIn(path), selection, { from, keepsAll: keepAll, tails });
+  const epoch = randomInt(2 ** 47);
+  const steps = stepsOf(() => sectionsIn(path), selection, { from, epoch, keepsAll: keepAll, tails });
   const controls = log === undefined ? contents.controls : [];
   await resumable(async () => {
     await sendControls(connection, controls, "begin");

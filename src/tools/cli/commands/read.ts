@@ -1,5 +1,5 @@
 import { Connection, logPath } from "../../../client/connection.ts";
-import { type LinesPage, linesPage, readLines, type Start } from "../../../client/reading.ts";
+import { type LinesPage, linesPage, positionAfter, readLines, type Start } from "../../../client/reading.ts";
 import { command, globalOptions, log, option, position, whole } from "../command.ts";
 import { connect } from "../connect.ts";
 import { type OutputFormat, outputFormats, shown, writeOut } from "../files/write-out.ts";
@@ -111,7 +111,12 @@ export async function* followLines(
   while (!page.closed) {
     yield page;
     const consistency = page.isCrowded ? "cached" : "local";
-    page = await linesPage(patient, path, { from: page.next, waitMs: WAIT_MS, consistency, allowMissing });
+    page = await linesPage(patient, path, {
+      from: positionAfter(page),
+      waitMs: WAIT_MS,
+      consistency,
+      allowMissing,
+    });
   }
   yield page;
 }

@@ -87,7 +87,7 @@ const cursor = z.strictObject({
   suspects: z.strictObject({ until: seq, size: z.int().min(1) }).nullable(),
   lostCalls: natural,
   retry: retry.nullable(),
-  replay: z.strictObject({ until: seq, emits: z.boolean() }).nullable(),
+  replay: z.strictObject({ at: timeSchema, until: seq, emits: z.boolean() }).nullable(),
   replayedAt: timeSchema,
   outbox: outbox.nullable(),
   redrives: z.array(z.strictObject({ after: bound, last: bound })),
@@ -108,6 +108,7 @@ const letter = z.strictObject({
   attempts: natural,
   failedAt: timeSchema,
   emits: z.boolean(),
+  replayedAt: timeSchema.optional(),
 });
 
 const timer = z.strictObject({

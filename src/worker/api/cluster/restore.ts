@@ -113,6 +113,10 @@ const begin = z.strictObject({
   contentType: z.string().refine(isMediaType, "must be a media type").nullable(),
   fork: z.strictObject({ sourceName: logName, anchor: seq, subOffset: natural }).nullable(),
   archive: archive.optional(),
+  epochs: z
+    .array(z.strictObject({ id: timeSchema, start: seq }))
+    .min(1)
+    .optional(),
 });
 
 const batch = z

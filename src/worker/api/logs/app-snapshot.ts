@@ -10,7 +10,7 @@ import { mediaTypes, parseMediaType } from "../../../protocol/http/media-type.ts
 import { consistencyQuery, logParams, naturalParameter } from "../../../protocol/http/parameters.ts";
 import { isUtf8 } from "../../../protocol/http/parse-json.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
-import { formatOffset } from "../../../protocol/http/stream-offset.ts";
+import { formatOffset, offsetIn } from "../../../protocol/http/stream-offset.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { snapshotJson } from "../../../protocol/records/page-body.ts";
 import { bytesRecord } from "../../../protocol/records/record-input.ts";
@@ -127,7 +127,7 @@ const foundOutput = z
     ...z.named("SnapshotFound"),
     example: {
       snapshot: { before: 1, timestamp: 1767225600000, json: { count: 1 } },
-      streamOffset: formatOffset(1),
+      streamOffset: formatOffset(1, 0, 1767225600000),
     },
   });
 
@@ -151,7 +151,7 @@ export const getSnapshot = route({
     const snapshotText = snapshot && snapshotJson(snapshot, false);
     // Without a snapshot, `from` is the first record that the log ever had. The offset -1 would skip trimmed
     // records silently.
-    const text = `{"streamOffset":"${formatOffset(from)}","snapshot":${snapshotText}}`;
+    const text = `{"streamOffset":"${offsetIn(state, from)}","snapshot":${snapshotText}}`;
     const body = new TextEncoder().encode(text);
     const headers = { "Content-Type": mediaTypes.json, "Cache-Control": "no-store" };
     return new Response(paidBody(c.req.raw, body as Uint8Array<ArrayBuffer>), { headers });

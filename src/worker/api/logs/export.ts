@@ -18,6 +18,7 @@ const {
   "Timberline-Complete": _,
   "Timberline-Closed": __,
   "Timberline-TTL": ___,
+  "Timberline-Epoch": ____,
   ...headers
 } = pageHeaderDocs;
 

@@ -7,11 +7,13 @@
 import type { Context } from "hono";
 import { streamOf } from "../../../client/stream-of.ts";
 import { concat } from "../../../core/log/bytes.ts";
+import { epochBefore } from "../../../core/log/epochs.ts";
 import type { Settings } from "../../../core/log/settings.ts";
 import { mediaTypes } from "../../../protocol/http/media-type.ts";
+import { parsePosition } from "../../../protocol/http/position.ts";
 import { nullIfProblem, ProblemError } from "../../../protocol/http/problem.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
-import { caughtUpAfter, formats, PONG_TEXT } from "../../../protocol/sessions/messages.ts";
+import { caughtUpAfter, eventId, formats, PONG_TEXT } from "../../../protocol/sessions/messages.ts";
 import { ONLY_READER, positionAt, READER_CREDIT } from "../../../protocol/sessions/protocol.ts";
 import { type FoundPage, isEmptyPage, isEnd, MISSING_LOG } from "../../../protocol/transport/answers.ts";
 import type { PageResult, PageStart } from "../../../protocol/transport/requests.ts";
@@ -104,18 +106,19 @@ export function followThroughCache(followed: Paged, world: World): Promise<Respo
 /** The events that a node would send for a page. */
 function eventsOf(page: PageResult, caughtUp: Uint8Array | undefined): readonly Uint8Array[] {
   const { records, end } = formats.events;
+  const { next, state } = page;
   return [
     isEmptyPage(page) && !page.snapshot
       ? utf8.encode(KEEP_ALIVE_COMMENT)
       : records(ONLY_READER, page).message,
     caughtUp,
-    isEnd(page) && end(ONLY_READER, { kind: "closed" }, page),
+    isEnd(page) && end(ONLY_READER, { kind: "closed" }, { next, epoch: epochBefore(state, next) }),
   ].filter((event) => event instanceof Uint8Array);
 }
 
 async function eventsResponse(
   followed: Paged,
-  events: (first: FoundPage, idleMs: number, firstId: number | null) => Promise<ReadableStream<Uint8Array>>,
+  events: (first: FoundPage, idleMs: number, firstId: string | null) => Promise<ReadableStream<Uint8Array>>,
 ): Promise<Response> {
   const lastEvent = lastEventId(followed);
   const first = await firstPage(followed, lastEvent);
@@ -131,7 +134,8 @@ async function eventsResponse(
   const idleMs = waitWithin(page.state, Math.max(IDLE_MS_MIN, followed.query.wait || IDLE_MS));
   // Send an id up front. Suppose that a reader starts at the tail, and is disconnected before its first
   // record. Without an id, it would reconnect at the new tail, and miss what was appended in between.
-  const firstId = ["tail", "last"].includes((lastEvent ?? followed.query.from).at) ? page.from : null;
+  const isRelative = ["tail", "last"].includes((lastEvent ?? followed.query.from).at);
+  const firstId = isRelative ? eventId(page, page.from) : null;
   return new Response(await events(first, idleMs, firstId), { headers });
 }
 
@@ -191,8 +195,8 @@ function lastEventId({ c, query }: Paged): PageStart | null {
   const header = c.req.header("Last-Event-ID") ?? "";
   const id = header === "" ? (query.lastEventId ?? "") : header;
   if (id === "") return null;
-  const seq = Number(id);
-  if (/^(0|[1-9][0-9]*)$/.test(id) && Number.isSafeInteger(seq)) return { at: "seq", seq };
+  const position = parsePosition(id);
+  if (position !== null) return position;
   const [part, name] =
     header === "" ? (["query", "lastEventId"] as const) : (["header", "Last-Event-ID"] as const);
   throw invalidParameter(part, name, "must be the id of an event");
@@ -205,7 +209,7 @@ const IDLE_MS = 15_000;
 const reconnectAfterMs = (): number => 250 + Math.floor(Math.random() * 1_000);
 const utf8 = new TextEncoder();
 
-const preamble = (firstId: number | null): string =>
+const preamble = (firstId: string | null): string =>
   `retry: ${reconnectAfterMs()}\n${firstId === null ? "" : `id: ${firstId}\n`}\n`;
 const KEEP_ALIVE_COMMENT = ": nothing yet\n\n";
 
@@ -218,7 +222,7 @@ interface EventOptions {
   /** The time between two pings of the node, in ms. The stream ends if they get no answer. */
   readonly pingMs: number;
   /** The id that the stream has before its first event. */
-  readonly firstId?: number | null;
+  readonly firstId?: string | null;
   /** Renews the log's time to live while the stream lasts. */
   readonly renewal?: { readonly everyMs: number; readonly run: () => void } | undefined;
   readonly lastsMs?: number | null;

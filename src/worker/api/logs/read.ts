@@ -5,6 +5,7 @@
 // of public logs, and gets that refusal for everything else.
 
 import type { Context } from "hono";
+import { incarnationTag } from "../../../core/log/state.ts";
 import { mediaTypes, type ReadFormat } from "../../../protocol/http/media-type.ts";
 import { logParams } from "../../../protocol/http/parameters.ts";
 import { invalidParameter, invalidRequest } from "../../../protocol/http/validation.ts";
@@ -18,6 +19,7 @@ import {
   notOlderThan,
   type RequestContext,
 } from "../../../routing/context.ts";
+import { assertInHistory } from "../../../routing/refusal.ts";
 import { authorizeReader } from "../../auth/anonymous.ts";
 import { credentialOfReader, isUpgrade } from "../../auth/credential.ts";
 import { binary, noLog, route } from "../../http/api-route.ts";
@@ -82,7 +84,7 @@ export const readRecords = route({
   // A request that follows the log may carry its token as browsers do: in the query.
   allows: (c) => authorizeReader(c, c.req.param("log") ?? "", credentialOfReader(c, prefersEvents(c))),
   security: [{ bearer: ["read"] }],
-  problems: [...noLog, "trimmed", "beyond-tail", "not-acceptable"],
+  problems: [...noLog, "history-changed", "trimmed", "beyond-tail", "not-acceptable"],
   params: logParams,
   query: readQuery,
   headers: readRequestHeaders,
@@ -218,7 +220,8 @@ async function revalidated(
   const incarnation = cachedIncarnation(asked, ifNoneMatch);
   if (incarnation === null || asked.from.at !== "seq") return null;
   const { log, index } = await fetchDescription(ctx, name, options, true);
-  if (incarnation !== String(log.log) || asked.from.seq < log.state.earliest) return null;
+  assertInHistory(asked.from, log.state, name);
+  if (incarnation !== incarnationTag(log.log, log.state) || asked.from.seq < log.state.earliest) return null;
   const headers = { "Timberline-Index": String(index), "Timberline-Tail": String(log.tail) };
-  return new Response(null, { status: 304, headers: { ...immutableHeaders(asked, log.log), ...headers } });
+  return new Response(null, { status: 304, headers: { ...immutableHeaders(asked, log), ...headers } });
 }

@@ -46,7 +46,7 @@ export class Backup {
     const connection = new Connection(edge.clientOptions);
     const read = () => sectionsOf(this.#chunks());
     const contents = await contentsOf(read());
-    const options = { from: "file", keepsAll: false, tails: new Map() };
+    const options = { from: "file", epoch: 1, keepsAll: false, tails: new Map() };
     await sendControls(connection, contents.controls, "begin");
     await sendSteps(connection, stepsOf(read, allLogs(contents), options), () => {}, 0);
     await sendControls(connection, contents.controls, "end");

@@ -9,6 +9,7 @@ import {
 import { type Account, applyCommand, bankOptions, type Command } from "../../../bank/handler.ts";
 import type { SplitWorld } from "../../splits/world.ts";
 import { type Code, drawVariant } from "./deployments.ts";
+import { Payer } from "./payer.ts";
 import { changesBankCode, type Feature } from "./plan.ts";
 
 export const BANK = "bank";
@@ -49,6 +50,7 @@ const stricterSchema: StandardSchemaV1 = {
 
 /** The releases of the bank's handler. The Worker gets each at once, unless it has no state. */
 export class BankCode {
+  readonly payer = new Payer();
   readonly #world: SplitWorld;
   readonly #features: readonly Feature[];
   readonly #habits: Readonly<Record<"failures" | "waits" | "resultBytes" | "maxBatchSize", number>>;
@@ -131,6 +133,7 @@ export class BankCode {
     const world = this.#world;
     const { waits, failures, resultBytes } = this.#habits;
     return async (record: HandlerRecord, context: HandlerContext<unknown, string, Account>) => {
+      this.payer.handle(context.log, record);
       context.state.balance /= scale;
       const receipt = applyCommand(record, context);
       context.state.balance *= scale;

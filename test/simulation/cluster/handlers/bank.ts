@@ -176,6 +176,7 @@ export class Bank {
     const reads = this.#accounts.map(async (account) => [account, await teller.read(account)] as const);
     const finals = new Map(await Promise.all(reads));
     teller.check(finals);
+    this.#code.payer.check(this.#world);
     for (const { statement } of finals.values())
       for (const [kind] of statement) this.#world.coverage.count(`bank: a ${kind}`);
   }

@@ -172,7 +172,7 @@ describe("events", () => {
     api.cluster.restart(opened?.node ?? 0);
     api.cluster.pass(0);
     expect(await response.text()).toMatch(
-      /^retry: \d+\n\nid: 2\nevent: record\n.*"data":"1"}\n\nevent: caught-up\n.*\n\n$/,
+      /^retry: \d+\n\nid: 2@\d+\nevent: record\n.*"data":"1"}\n\nevent: caught-up\n.*\n\n$/,
     );
   });
 
@@ -184,7 +184,7 @@ describe("events", () => {
     const response = await ask(`?from=${from}`);
     await api.send("POST", "/v1/logs/a/close");
     await api.cluster.wait(1_000);
-    expect(await response.text()).toMatch(new RegExp(`^retry: \\d+\nid: ${id}\n\n`));
+    expect(await response.text()).toMatch(new RegExp(`^retry: \\d+\nid: ${id}@\\d+\n\n`));
   });
 
   test("are not opened for a request of headers alone", async () => {

@@ -1,0 +1,32 @@
+/**
+ * Epochs tell a reader whether the records that it has are still part of its log (decision 58).
+ *
+ * A log begins a new epoch when it is created, forked or restored. Each record belongs to the epoch in which
+ * it was appended. So two records with the same position and epoch are the same, and so are all before them.
+ * Kafka's leader epochs (KIP-320) and Raft's terms work in that way. But these ids have no order, because a
+ * restored cluster can't know which ones the lost cluster has used.
+ */
+import type { Epoch, LogState, Seq } from "./types.ts";
+
+export type History = Pick<LogState, "epochs" | "start" | "createdAt">;
+
+/**
+ * A log's first epoch is named after its creation time. A constant would not do. Suppose that a log is newer
+ * than the backup, and an append creates it again. No restore has touched it, but its history has changed.
+ */
+const epochsOf = ({ epochs, start, createdAt }: History): readonly Epoch[] =>
+  epochs ?? [{ id: createdAt, start }];
+
+/** The epoch of the record before `position`. Undefined if the log's history begins there, or later. */
+export const epochBefore = (history: History, position: number): number | undefined =>
+  epochsOf(history).findLast(({ start }) => start < position)?.id;
+
+/** The epochs of a log that shares the records before `start` with `history`, and then goes its own way. */
+export function branchedAt(history: History, start: Seq, id: number): readonly Epoch[] {
+  return [...epochsOf(history).filter((epoch) => epoch.start < start), { id, start }];
+}
+
+/** Whether the record before `position` is not the one from `epoch`. Without an epoch, nobody can tell. */
+export function hasDiverged(history: History, position: number, epoch: number | undefined): boolean {
+  return epoch !== undefined && (epochBefore(history, position) ?? epoch) !== epoch;
+}
