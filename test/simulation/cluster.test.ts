@@ -38,6 +38,7 @@ test("fixed seeds of the handlers and the bank find nothing, and replay to the s
     expect.arrayContaining([
       "bank: a credit",
       "bank: a release",
+      "bank: a restore repeated a payment",
       "bank: call, call-failed",
       "bank: call, outcome-unknown",
       "bank: call, invalid-value",

@@ -17,6 +17,9 @@ import { type Order, Teller } from "./teller.ts";
 /** For how long after the faults a log may refuse calls, because the handler is still behind. */
 const BEHIND_MS_MAX = 120_000;
 
+/** Less than `drainMs`, so that the release arrives before the final check. */
+const LONG_HOLD_MS = 30_000;
+
 /** The accounts and the customers of the bank in `test/bank/`. */
 export class Bank {
   readonly #world: SplitWorld;
@@ -62,13 +65,21 @@ export class Bank {
 
   #newOrder(account: string): Order {
     const others = this.#accounts.filter((other) => other !== account);
-    const isFirst = !this.#orders.some((order) => order.account === account);
+    const isFirst = !this.#orders.some((order) => order.account === account && order.command.amount > 0);
     const order = {
       account,
       command: drawCommand(this.#world.random, this.#teller.nextId(), others, isFirst),
     };
     this.#orders.push(order);
     return order;
+  }
+
+  /** The release of this hold is likely to wait in a backup that begins soon, and so to be paid again. */
+  async holdThroughBackup(): Promise<void> {
+    const command = { kind: "hold", id: this.#teller.nextId(), amount: 0, delayMs: LONG_HOLD_MS } as const;
+    const order = { account: this.#world.random.pick(this.#accounts), command };
+    this.#orders.push(order);
+    await this.#teller.call(order);
   }
 
   /** What this seed does again and again, beside the calls. */

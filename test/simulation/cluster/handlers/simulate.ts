@@ -117,8 +117,10 @@ class HandlerRun {
     if (features.includes("clock leaps")) pipeline.clockLeap.start();
     if (features.includes("deployments")) this.#startDeployments();
     if (ending !== "restore") return;
+    const hold = this.#bank.holdThroughBackup();
     await world.sleep(random.float() * 4_000);
     this.#backup = await Backup.take(world, this.#edge);
+    await hold;
   }
 
   #startDeployments(): void {
