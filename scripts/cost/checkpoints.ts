@@ -32,7 +32,7 @@ const ROWS_OF_CHECKPOINT = 6;
 export function checkpointRowsOf(load: Workload, records: Records): number {
   const { appendsPerS, nodes, logs = 1, handlers = 0, emitting = 0, areCalls = false } = load;
   const { bytes, keptDays, shares, hasRandomIds } = records;
-  const { replayMax, replayAsleepMax, pageBytes } = defaultStoreOptions;
+  const { replayMax, replayAsleepMax, pageBytes, blobBytesMin } = defaultStoreOptions;
   const { writes, background, sleeps } = cyclesOf(load);
   const batches = 1 + emitting + (load.setsTimers ? handlers : 0);
   const memoryBytes = batches * bytes + (batches + handlers + 5 * Number(areCalls)) * ENTRY_MEMORY_BYTES;
@@ -46,8 +46,11 @@ export function checkpointRowsOf(load: Workload, records: Records): number {
   // A trim changes a log's first page, unless that is also its last. So does a result that expires.
   const keptBytes = ((keptDays ?? 0) * 86_400 * appendsPerS * (bytes + OVERHEAD_BYTES)) / logs;
   const pagesOfLog = batches + Math.min(1, keptBytes / pageBytes) + Number(areCalls);
-  const newPages = (appends * batches * (bytes + OVERHEAD_BYTES)) / pageBytes;
+  const isBlob = bytes >= blobBytesMin;
+  const newPages = (appends * batches * ((isBlob ? 0 : bytes) + OVERHEAD_BYTES)) / pageBytes;
   const rows = changedLogs * pagesOfLog + newPages * ROWS_OF_NEW_PAGE + (hasRandomIds ? appends : 0);
-  const cleared = batches * bytes > KEPT_BYTES_MAX ? appends : 0;
-  return (nodes * appendsPerS * (rows + cleared + ROWS_OF_CHECKPOINT)) / appends;
+  // A blob is inserted, and retention deletes it.
+  const blobs = isBlob ? appends * batches * (keptDays === null ? 1 : 2) : 0;
+  const cleared = !isBlob && batches * bytes > KEPT_BYTES_MAX ? appends : 0;
+  return (nodes * appendsPerS * (rows + blobs + cleared + ROWS_OF_CHECKPOINT)) / appends;
 }

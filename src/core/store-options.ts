@@ -12,6 +12,8 @@ export interface StoreOptions {
   readonly stepBytes: number;
   /** A larger write takes several rows. An entry is never cut. */
   readonly rowBytes: number;
+  /** A batch of at least this size is stored once, in a row of its own (decision 59). */
+  readonly blobBytesMin: number;
   /** How many unused rows are kept, so that they can be overwritten. */
   readonly spareRows: number;
   /** A checkpoint begins once a restart would replay this much. */
@@ -30,6 +32,7 @@ export const defaultStoreOptions: StoreOptions = {
   pageBytes: 32_768,
   stepBytes: 524_288,
   rowBytes: 1_950_000,
+  blobBytesMin: 8_192,
   spareRows: 5_120,
   replayMax: { rows: 4_096, bytes: 8_388_608 },
   replayAsleepMax: { rows: 160, bytes: 262_144 },

@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { expect, it } from "vitest";
 
 const tests = join(import.meta.dirname, "..");
-const usesTable = /\b(?:FROM|INTO|JOIN|TABLE|UPDATE)\s+(?:pages|wal)\b/;
+const usesTable = /\b(?:FROM|INTO|JOIN|TABLE|UPDATE)\s+(?:blobs|pages|wal)\b/;
 
 it("only the storage's own tests use the SQL of its pages and its log", () => {
   const files = globSync("**/*.{ts,tsx}", { cwd: tests, exclude: ["**/node_modules"] });

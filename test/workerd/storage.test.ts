@@ -84,7 +84,7 @@ it("finds pages and rows of the log by index, and sorts none", () =>
     explaining.write(persist({ append: [command(7, deletedLog("a", log, 0, 0))] }));
     checkpoint(explaining);
     expect(plan.length).toBeGreaterThan(8);
-    expect(plan.filter((step) => /SCAN (pages|wal)\b|TEMP B-TREE/.test(step))).toEqual([]);
+    expect(plan.filter((step) => /SCAN (blobs|pages|wal)\b|TEMP B-TREE/.test(step))).toEqual([]);
   }));
 
 it.each([

@@ -5,7 +5,17 @@ import { defaultStoreOptions } from "../../src/core/store-options.ts";
 import type { Binding, Database } from "../../src/node/store/database.ts";
 import { StoreMemory } from "../../src/node/store/memory.ts";
 import { Store } from "../../src/node/store/store.ts";
-import { bytesOf, change, checkpoint, entryOf, machine, put, settle, textOf } from "../node/store/changes.ts";
+import {
+  bytesOf,
+  change,
+  checkpoint,
+  entryOf,
+  machine,
+  noBlobs,
+  put,
+  settle,
+  textOf,
+} from "../node/store/changes.ts";
 import { inObject } from "./bare.ts";
 
 /** Creates a store. `billed` returns the rows since its last call. */
@@ -29,7 +39,10 @@ function metered(storage: DurableObjectStorage) {
         written: 0,
       });
   Store.create(storage, bytesOf("first"));
-  return { billed, open: () => new Store(database, machine, new StoreMemory()) };
+  return {
+    billed,
+    open: (options = defaultStoreOptions) => new Store(database, machine, new StoreMemory(), options),
+  };
 }
 
 it("a cycle costs one row, once the log has its length", () =>
@@ -69,19 +82,23 @@ it("a wake replays little, and a lone append seldom pays for a checkpoint", () =
     expect(wakes.slice(-300).filter(({ written }) => written > 2).length).toBeLessThan(20);
   }));
 
-it("the largest entries, keys and values stay within Cloudflare's limit on a row", () =>
-  inObject(({ storage }) => {
-    const { open } = metered(storage);
-    const store = open();
-    const keys = ["a", "b", "c"].map((last) => last.padStart(2_048, "k"));
-    const value = "x".repeat(ENTRY_BYTES_MAX - 3_000);
-    const entries = keys.map((key, at) => entryOf(at + 1, [put(key, value)]));
-    const largest = (bytes: string, table: string) =>
-      storage.sql.exec(`SELECT max(${bytes} + length(data)) AS it FROM ${table}`).one().it;
-    store.write({ entries, state: new Uint8Array(200_000) });
-    expect(largest("length(header)", "wal")).toBeLessThan(2_000_000);
-    store.commit(store.log.lastIndex);
-    checkpoint(store);
-    expect(largest("length(start)", "pages")).toBeLessThan(2_000_000);
-    expect(keys.map((key) => textOf(open().map.get(key)) === value)).toEqual([true, true, true]);
-  }));
+it.each([{}, noBlobs])(
+  "the largest entries, keys and values stay within Cloudflare's limit on a row: %o",
+  (blobs) =>
+    inObject(({ storage }) => {
+      const { open } = metered(storage);
+      const store = open({ ...defaultStoreOptions, ...blobs });
+      const keys = ["a", "b", "c"].map((last) => last.padStart(2_048, "k"));
+      const value = "x".repeat(ENTRY_BYTES_MAX - 3_000);
+      const entries = keys.map((key, at) => entryOf(at + 1, [put(key, value)]));
+      const largest = (bytes: string, table: string) =>
+        storage.sql.exec(`SELECT max(${bytes} + length(data)) AS it FROM ${table}`).one().it;
+      store.write({ entries, state: new Uint8Array(200_000) });
+      expect(largest("length(header)", "wal")).toBeLessThan(2_000_000);
+      expect(Number(largest("16", "blobs"))).toBeLessThan(2_000_000);
+      store.commit(store.log.lastIndex);
+      checkpoint(store);
+      expect(largest("length(start)", "pages")).toBeLessThan(2_000_000);
+      expect(keys.map((key) => textOf(open().map.get(key)) === value)).toEqual([true, true, true]);
+    }),
+);

@@ -3,6 +3,7 @@
 import { median } from "../statistics.ts";
 import { type BillName, billNames, type Figure } from "./figure.ts";
 import { measureReplacement, measureReturn } from "./live-catch-up.ts";
+import { measureDeletion } from "./live-deletion.ts";
 import { peakMemory, type Remote, withTrial } from "./remote.ts";
 
 type Figures = Promise<readonly Figure[]>;
@@ -20,6 +21,7 @@ export const storageGoals: Record<string, (isQuick: boolean) => Figures> = {
   flood: () => withTrial(measureFloods),
   space: () => withAged(measureSpace),
   large: () => withAged(measureLarge),
+  "live-deletion": measureDeletion,
   "live-return": measureReturn,
   "live-replacement": measureReplacement,
 };

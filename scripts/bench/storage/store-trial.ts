@@ -26,6 +26,7 @@ declare const gc: () => void;
 const machine: StateMachine = {
   apply: ({ data }) => decodeChanges(data),
   continues: () => false,
+  payloadOf: () => null,
 };
 
 const batchesOf = (log: number) => schema.batches(toIndex(log));

@@ -195,6 +195,7 @@ export function batchOf(entry: LogEntry): Batch | null {
   }
 }
 
+/** The records must stay last: see `Payload`. */
 export const batchCodec = tuple<LoggedBatch>({
   index: toRaftIndex,
   term: toNatural,

@@ -1,5 +1,5 @@
 /** Fingerprints tell a retry from other records under the same batch number (decision 39). */
-import { blake3 } from "@noble/hashes/blake3.js";
+import { sha256 } from "@noble/hashes/sha2.js";
 import type { ProducerTuple } from "./types.ts";
 
 /**
@@ -20,10 +20,20 @@ const HASH_BYTES = 21;
 export const FINGERPRINT_PATTERN = /^[A-Za-z0-9+/]{28}$/;
 
 /**
- * The start of the BLAKE3 hash, in Base64. Fingerprints are stored, so this must never change.
+ * The start of the SHA-256 hash, in Base64. Fingerprints are stored, so this must never change.
  *
  * The hash must resist collisions. Suppose that a customer finds a payment of 1 and one of 9,999 with the
  * same fingerprint, and sends both with one id. The second would get the result of the first: "paid".
  */
 export const fingerprintOf = (bytes: Uint8Array): string =>
-  btoa(String.fromCharCode(...blake3(bytes, { dkLen: HASH_BYTES })));
+  btoa(String.fromCharCode(...hashOf(bytes).subarray(0, HASH_BYTES)));
+
+/** Below this size, a call into the runtime takes longer than hashing in JavaScript. */
+const NATIVE_BYTES_MIN = 1_024;
+
+/** A Worker with an old compatibility date has no `node:crypto`. It gets the same hash, more slowly. */
+function hashOf(bytes: Uint8Array): Uint8Array {
+  if (bytes.length < NATIVE_BYTES_MIN) return sha256(bytes);
+  const crypto = Reflect.get(globalThis, "process")?.getBuiltinModule?.("node:crypto");
+  return crypto?.createHash ? crypto.createHash("sha256").update(bytes).digest() : sha256(bytes);
+}

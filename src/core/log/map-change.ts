@@ -18,4 +18,15 @@ export type MapChange =
   | { readonly kind: "delete"; readonly key: string }
   | { readonly kind: "delete-range"; readonly from: string; readonly until: string };
 
+/** Bytes that an entry has in common with a value that it puts. The store need not write them twice. */
+export interface Payload {
+  /** A view on the entry's data. The value ends with the same bytes. */
+  readonly bytes: Uint8Array;
+  readonly key: string;
+  /** The result may be in a shared buffer, so use it before anything else is encoded. */
+  encodeValue(): Uint8Array;
+  /** The entry's other changes, to be made after this put. */
+  otherChanges(): Iterable<MapChange>;
+}
+
 export const deleteRange = ({ from, until }: KeyRange): MapChange => ({ kind: "delete-range", from, until });

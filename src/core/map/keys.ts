@@ -12,11 +12,19 @@ export const AFTER_KEYS = "\x7f";
 /** A value and the bounds of its page must fit into a row of 2 MB. */
 export const VALUE_BYTES_MAX = 1_950_000;
 
-export type KeyValue = readonly [key: string, value: Uint8Array];
+export type KeyValue<Value = Uint8Array> = readonly [key: string, value: Value];
+
+/** Stands for a value that has a row of its own. Only the store sees these: see `node/store/blobs.ts`. */
+export interface BlobReference {
+  /** The size of all blobs that the node has written before this one. So no id is used twice. */
+  readonly id: number;
+  /** The size of the value, in bytes. */
+  readonly length: number;
+}
 
 /** Reads throw `StorageError` if they meet damage. A value may share the memory of its whole page. */
-export interface MapView {
-  get(key: string): Uint8Array | null;
+export interface MapView<Value = Uint8Array> {
+  get(key: string): Value | null;
   /** The keys from `from` up to `until`, which is left out. The map must not change during the scan. */
-  scan(from: string, until: string): Iterable<KeyValue>;
+  scan(from: string, until: string): Iterable<KeyValue<Value>>;
 }

@@ -6,15 +6,22 @@
  * - A key in `#values` is newer than any range that covers it, because a range removes the keys inside it.
  */
 
-import type { MapChange } from "../log/map-change.ts";
+import type { KeyRange, MapChange } from "../log/map-change.ts";
 import { invariant } from "../raft/types.ts";
 import { keyTree } from "./key-tree.ts";
-import { AFTER_KEYS, isKey, type KeyValue, type MapView, VALUE_BYTES_MAX } from "./keys.ts";
+import {
+  AFTER_KEYS,
+  type BlobReference,
+  isKey,
+  type KeyValue,
+  type MapView,
+  VALUE_BYTES_MAX,
+} from "./keys.ts";
 
 /** What V8 needs for a key besides its characters and its value: a string, an array, a buffer and a slot. */
 const OVERHEAD_BYTES = 240;
 
-const sizeOf = (key: string, value: Uint8Array | string | null): number =>
+const sizeOf = (key: string, value: { readonly length: number } | null): number =>
   OVERHEAD_BYTES + key.length + (value?.length ?? 0);
 
 /** V8 keeps a shorter array without a buffer, until somebody asks for one. */
@@ -24,20 +31,23 @@ const INLINE_BYTES_MAX = 64;
 const inOwnBuffer = (value: Uint8Array): Uint8Array =>
   value.length > INLINE_BYTES_MAX && value.length === value.buffer.byteLength ? value : new Uint8Array(value);
 
-export class Memtable implements MapView {
+export class Memtable<Reference extends BlobReference = never> implements MapView<Uint8Array | Reference> {
   /** The view below. It may be replaced by one with the same contents. */
-  base: MapView;
+  base: MapView<Uint8Array | Reference>;
   /** Null hides a key of the base. */
-  readonly #values = keyTree<Uint8Array | null>();
+  readonly #values = keyTree<Uint8Array | Reference | null>();
   /** The start of each deleted range, by its end. */
   readonly #ranges = keyTree<string>();
   #bytes = 0;
 
-  constructor(base: MapView) {
+  constructor(base: NoInfer<MapView<Uint8Array | Reference>>) {
     this.base = base;
   }
 
-  /** About how much memory the changes take. */
+  /**
+   * About how much memory the changes take. A reference counts like its value. Otherwise nothing would slow
+   * down a writer of large values who outruns the checkpoints.
+   */
   get bytes(): number {
     return this.#bytes;
   }
@@ -47,7 +57,11 @@ export class Memtable implements MapView {
     else this.#set(change.key, change.kind === "put" ? inOwnBuffer(change.value) : null);
   }
 
-  #set(key: string, value: Uint8Array | null): void {
+  putReference(key: string, reference: Reference): void {
+    this.#set(key, reference);
+  }
+
+  #set(key: string, value: Uint8Array | Reference | null): void {
     invariant(isKey(key) && (value?.length ?? 0) <= VALUE_BYTES_MAX, "a key or its value can't be stored");
     const old = this.#values.get(key);
     this.#bytes += sizeOf(key, value) - (old === undefined ? 0 : sizeOf(key, old));
@@ -87,17 +101,24 @@ export class Memtable implements MapView {
     return key < range.from ? key : range.from;
   }
 
-  get(key: string): Uint8Array | null {
+  /** The deleted range from `from` on, up to the next change of a single key. Null if there is none. */
+  deletedFrom(from: string): KeyRange | null {
+    const range = this.#rangeAfter(from);
+    const [key] = this.#values.getPairOrNextHigher(from) ?? [AFTER_KEYS];
+    return range.from <= from && from < key ? { from, until: key < range.until ? key : range.until } : null;
+  }
+
+  get(key: string): Uint8Array | Reference | null {
     const value = this.#values.get(key);
     if (value !== undefined) return value;
     return this.#rangeAfter(key).from <= key ? null : this.base.get(key);
   }
 
   /** It jumps over a deleted range, so the pages of a deleted log cost nothing while they wait to go. */
-  *scan(from: string, until: string): Generator<KeyValue> {
+  *scan(from: string, until: string): Generator<KeyValue<Uint8Array | Reference>> {
     const changes = this.#values.entries(from);
-    let change: [string, Uint8Array | null] | undefined = changes.next().value;
-    function* changesBefore(end: string): Generator<KeyValue> {
+    let change: [string, Uint8Array | Reference | null] | undefined = changes.next().value;
+    function* changesBefore(end: string): Generator<KeyValue<Uint8Array | Reference>> {
       for (; change !== undefined && change[0] < end; change = changes.next().value)
         if (change[1] !== null) yield [change[0], change[1]];
     }

@@ -6,15 +6,15 @@
  * index. A restart inside a checkpoint relies on that, and so does a copy of a map that is changing.
  */
 
-import { batchOf, continues, decodeLogEntry } from "../log/entry-codec.ts";
-import type { MapChange } from "../log/map-change.ts";
+import { batchOf, continues, decodeLogEntry, toLogEntry } from "../log/entry-codec.ts";
+import type { MapChange, Payload } from "../log/map-change.ts";
 import { deleteRange } from "../log/map-change.ts";
+import { CodecError } from "../log/packed.ts";
 import {
-  type AlterEntry,
-  type AppendEntry,
   type CreateEntry,
   type DeleteEntry,
   type LogEntry,
+  type LoggedBatch,
   type LogId,
   type SetMetadataEntry,
   toSeq,
@@ -28,7 +28,7 @@ import { dueId, schema } from "./schema.ts";
 export type EntryId = Pick<Entry, "index" | "term">;
 
 /** What the store needs to know about entries. */
-export const stateMachine = { apply: applyEntry, continues };
+export const stateMachine = { apply: applyEntry, continues, payloadOf };
 
 /** The changes of an entry, in the order in which they must be made. Throws `CodecError`. */
 export function applyEntry(entry: Entry): readonly MapChange[] {
@@ -38,8 +38,42 @@ export function applyEntry(entry: Entry): readonly MapChange[] {
 
 /** Like `applyEntry`, for a command that is decoded already. */
 export function applyLogEntry(entry: LogEntry, id: EntryId): readonly MapChange[] {
+  const batch = loggedBatch(entry, id);
+  const others = changesBesidesBatch(entry, id, batch);
+  return batch?.records.length ? [keyOfBatch(entry, batch).put(batch), ...others] : others;
+}
+
+/** An entry's records, or null if it has none. */
+function payloadOf(encoded: Entry): Payload | null {
+  const entry = ifDecodable(encoded);
+  const batch = entry && loggedBatch(entry, encoded);
+  if (entry === null || !batch?.records.length) return null;
+  const typed = keyOfBatch(entry, batch);
+  return {
+    bytes: batch.records,
+    key: typed.key,
+    encodeValue: () => typed.encodeShared(batch),
+    otherChanges: () => changesBesidesBatch(entry, encoded, batch),
+  };
+}
+
+/** The log stores whatever Raft gives it. An entry that can't be decoded only fails once it is applied. */
+function ifDecodable(entry: Entry): LogEntry | null {
+  try {
+    return toLogEntry(entry);
+  } catch (error) {
+    if (error instanceof CodecError) return null;
+    throw error;
+  }
+}
+
+function changesBesidesBatch(entry: LogEntry, id: EntryId, batch: LoggedBatch | null): readonly MapChange[] {
   const log = logOfEntry(entry, id.index);
   const changes = [schema.tail(log).put(tailOfEntry(entry)), ...changesOfKind(entry, log, id)];
+  if (batch?.producer) {
+    const key = schema.producers(log).at([batch.producer.id, zoneOf(batch)]);
+    changes.push(key.put(toProducerBatch(batch, batch.producer)));
+  }
   if ("state" in entry) {
     const { name, state, kind } = entry;
     changes.push(
@@ -66,10 +100,10 @@ export function tailOfEntry(entry: LogEntry): Tail {
 function changesOfKind(entry: LogEntry, log: LogId, id: EntryId): Iterable<MapChange> {
   switch (entry.kind) {
     case "create":
-      return [...create(entry, log), ...append(entry, log, id)];
+      return create(entry, log);
     case "append":
     case "alter":
-      return append(entry, log, id);
+      return [];
     case "delete":
       return remove(entry);
     case "metadata":
@@ -93,20 +127,15 @@ function* create({ name, state }: CreateEntry, log: LogId): Generator<MapChange>
 const noBatch = { count: 0, records: new Uint8Array(0) };
 
 /** A producer can come without records: if it closes the log, or if its trimmed batch is restored. */
-function* append(
-  entry: CreateEntry | AppendEntry | AlterEntry,
-  log: LogId,
-  { index, term }: EntryId,
-): Generator<MapChange> {
+function loggedBatch(entry: LogEntry, { index, term }: EntryId): LoggedBatch | null {
+  if (!("producer" in entry)) return null;
   const { start, timestamp, producer } = entry;
   const { count, records } = batchOf(entry) ?? noBatch;
-  const { seq: end, bytes } = tailOfEntry(entry);
-  const batch = { index, term, start, count, timestamp, bytes, producer, records };
-  if (records.length > 0) yield schema.batches(log).at(end).put(batch);
-  if (producer === null) return;
-  const key = schema.producers(log).at([producer.id, zoneOf(batch)]);
-  yield key.put(toProducerBatch(batch, producer));
+  return { index, term, start, count, timestamp, bytes: tailOfEntry(entry).bytes, producer, records };
 }
+
+const keyOfBatch = (entry: LogEntry, { index, start, count }: LoggedBatch) =>
+  schema.batches(logOfEntry(entry, index)).at(start + count);
 
 /** Forks may still read the records, so the entry's `derived` says which of those go. */
 function* remove({ name, log }: DeleteEntry): Generator<MapChange> {

@@ -1,7 +1,7 @@
 /** Gives types to the keys and values of the ordered map, which only knows ASCII strings and bytes. */
 
 import type { KeyRange, MapChange, MapPut } from "../log/map-change.ts";
-import { type Codec, pack, unpack } from "../log/packed.ts";
+import { type Codec, pack, packShared, unpack } from "../log/packed.ts";
 import { AFTER_KEYS, type MapView } from "../map/keys.ts";
 
 /** One key. Reads throw `StorageError` for a damaged page, and `CodecError` for a value of another type. */
@@ -30,6 +30,11 @@ export class TypedKey<Value> {
 
   put(value: Value): MapPut {
     return { kind: "put", key: this.key, value: pack([this.#codec.write(value)]) };
+  }
+
+  /** The value of `put`, in the buffer of `packShared`. */
+  encodeShared(value: Value): Uint8Array {
+    return packShared([this.#codec.write(value)]);
   }
 
   delete(): MapChange {

@@ -95,6 +95,11 @@ export class BallastKeeper {
   /** When this instance last found the platform out of space, and how much data it had then. */
   #refused: { readonly at: number; readonly dataBytes: number } | null = null;
   #mustWait: boolean;
+  /** The most data that this instance has seen since the ballast last grew. */
+  #peakBytes = 0;
+  #hasShrunk = false;
+  /** Whether it had to grow again after that. */
+  #hasRegrown = false;
 
   constructor(ballast: Ballast, bytesMax: number) {
     this.#ballast = ballast;
@@ -121,7 +126,7 @@ export class BallastKeeper {
    * Resizes the ballast to suit the storage, in powers of two so that this is rare. Returns whether it wrote.
    * It covers `roomBytes`, which the next checkpoint needs before a deletion frees anything.
    */
-  review(storageBytes: number, roomBytes: number, now: number): boolean {
+  review(storageBytes: number, roomBytes: number, now: number, isAsleep: boolean): boolean {
     const dataBytes = storageBytes - (this.#held ?? 0);
     if (this.#mustWait) this.#refused = { at: now, dataBytes };
     this.#mustWait = false;
@@ -131,10 +136,10 @@ export class BallastKeeper {
       dataBytes * BALLAST_SHARE,
     );
     const wanted = powerOfTwoBelow(Math.min(this.#bytesMax, Math.max(enough, 2 * roomBytes)));
-    // The room grows again after each checkpoint, so the ballast only shrinks with the data.
-    const isRight =
-      this.#held !== null && this.#held >= wanted && this.#held <= 2 * Math.max(wanted, dataBytes);
-    if (isRight) return false;
+    this.#peakBytes = Math.max(this.#peakBytes, dataBytes);
+    const held = this.#held ?? 0;
+    const shrinks = held > 2 * Math.max(wanted, dataBytes) && this.#mayShrink(dataBytes, isAsleep);
+    if (held >= wanted && !shrinks) return false;
     const refused = this.#refused;
     const isProbablyStillFull =
       refused !== null && now < refused.at + RETRY_MS && dataBytes > refused.dataBytes - wanted;
@@ -142,6 +147,17 @@ export class BallastKeeper {
     this.#ballast.take(wanted);
     this.#held = this.#ballast.read();
     this.#refused = this.#held === null ? { at: now, dataBytes } : null;
+    this.#hasShrunk ||= shrinks;
+    this.#hasRegrown ||= this.#hasShrunk && !shrinks;
+    if (!shrinks) this.#peakBytes = dataBytes;
     return true;
+  }
+
+  /**
+   * The room grows again after each checkpoint, so the ballast only shrinks with the data.
+   * But a busy log with a short retention makes the data rise and fall too. Then it waits for a sleep.
+   */
+  #mayShrink(dataBytes: number, isAsleep: boolean): boolean {
+    return dataBytes <= this.#peakBytes / 2 && (isAsleep || !this.#hasRegrown);
   }
 }

@@ -51,6 +51,9 @@ export interface RowHeader {
   readonly dataChecksum: number;
   /** See `RowCounter`. */
   readonly rowsWritten: number;
+  /** Like `offset` and `bytes`, for blobs. So `blobOffset` is the id of the row's first blob. */
+  readonly blobOffset: number;
+  readonly blobBytes: number;
 }
 
 export const headerCodec = tuple<RowHeader>({
@@ -62,6 +65,8 @@ export const headerCodec = tuple<RowHeader>({
   bytes: toNatural,
   dataChecksum: toNatural,
   rowsWritten: toNatural,
+  blobOffset: toNatural,
+  blobBytes: toNatural,
 });
 
 const blank = {
@@ -73,6 +78,8 @@ const blank = {
   bytes: 0,
   dataChecksum: 0,
   rowsWritten: 0,
+  blobOffset: 0,
+  blobBytes: 0,
 };
 
 /** The number of the first row in the same extent. */
@@ -183,9 +190,9 @@ export class LogRows {
     return { row, until: row.number + 1 < end ? Math.min(until, this.header(row.number + 1).from) : until };
   }
 
-  push(from: Index, entries: readonly Entry[], data: Uint8Array): RowHeader {
+  push(from: Index, entries: readonly Entry[], data: Uint8Array, blobBytes = 0): RowHeader {
     const number = this.#next;
-    const { offset, bytes } = number === this.#directory.first ? blank : this.last;
+    const before = number === this.#directory.first ? blank : this.last;
     if (this.hasRoom) this.#ensureExists(number + 1);
     const term = entries[0]?.term ?? 0;
     const header = {
@@ -193,10 +200,12 @@ export class LogRows {
       from,
       count: entries.length,
       term: entries.every((entry) => entry.term === term) ? term : 0,
-      offset: offset + bytes,
+      offset: before.offset + before.bytes,
       bytes: data.length,
       dataChecksum: crc32c(data),
       rowsWritten: this.#counter.next(),
+      blobOffset: before.blobOffset + before.blobBytes,
+      blobBytes,
     };
     const update = "UPDATE wal SET header = ?, data = ? WHERE slot = ?";
     const cursor = this.#sql.exec(update, withChecksum(headerCodec, header), data, this.#slotOf(number));
@@ -271,15 +280,15 @@ export class LogRows {
     this.#write({ erasures, erasureDueAt });
   }
 
-  /** Verifies the next row in use on the disk, and returns its size. `seed` chooses where to begin. */
-  scrub(seed: number): number {
+  /** Verifies the next row in use on the disk, and returns its data. `seed` chooses where to begin. */
+  scrub(seed: number): Uint8Array {
     const { first } = this.#directory;
     const wanted = this.#scrubbed === null ? first + (seed % (this.#next - first)) : this.#scrubbed + 1;
     const number = wanted >= first && wanted < this.#next ? wanted : first;
     const { header, data } = verifyLogRow(this.#sql, this.#slotOf(number), `row ${number} of the log`);
     if (header.number !== number) throw damage(`row ${number} of the log is stale`);
     this.#scrubbed = number;
-    return data.length;
+    return data;
   }
 
   /** Clears the unused rows before the first row and after the last one, in their two extents. */

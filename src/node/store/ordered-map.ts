@@ -10,15 +10,18 @@
  */
 
 import type { KeyRange, MapChange } from "../../core/log/map-change.ts";
-import { toNatural, toRaftIndex, tuple } from "../../core/log/packed.ts";
-import { AFTER_KEYS, type KeyValue, type MapView } from "../../core/map/keys.ts";
+import { listOf, toNatural, toRaftIndex, toText, tuple } from "../../core/log/packed.ts";
+import { AFTER_KEYS, type BlobReference, type KeyValue, type MapView } from "../../core/map/keys.ts";
 import { Memtable } from "../../core/map/memtable.ts";
 import { type Index, invariant, toIndex } from "../../core/raft/types.ts";
 import type { StoreOptions } from "../../core/store-options.ts";
+import type { Blobs } from "./blobs.ts";
 import { readSingleRow, withChecksum } from "./checksums.ts";
 import type { Database, Sql } from "./database.ts";
+import { DEFERRED_RANGES_MAX, DeferredRanges } from "./deferred-ranges.ts";
 import type { StoreMemory } from "./memory.ts";
-import { itemBytes, type MapPage, paginate, SMALL_SHARE } from "./page.ts";
+import { paginate, SMALL_SHARE } from "./page.ts";
+import { PageMerge, type PageUpdate } from "./page-merge.ts";
 import { type CopyTarget, PageTable } from "./page-table.ts";
 import type { RowCounter } from "./row-counter.ts";
 
@@ -31,12 +34,15 @@ export interface CheckpointIndexes {
 interface CheckpointRow extends CheckpointIndexes {
   /** See `RowCounter`. */
   readonly rowsWritten: number;
+  /** See `DeferredRanges`. */
+  readonly deferred: readonly KeyRange[];
 }
 
 const indexesCodec = tuple<CheckpointRow>({
   complete: toRaftIndex,
   begun: toRaftIndex,
   rowsWritten: toNatural,
+  deferred: listOf(tuple<KeyRange>({ from: toText, until: toText })),
 });
 
 /** Throws `StorageError`. */
@@ -49,10 +55,24 @@ export const readCheckpoint = (sql: Sql): CheckpointRow =>
  */
 const STEP_REWRITES = 6;
 
-interface Checkpoint {
-  readonly changes: Memtable;
-  /** The changes before this place are in the pages. */
+/** The scrubber's seed chooses a page by its remainder. Divided by this, it chooses one of its blobs. */
+const BLOB_SEED_DIVISOR = 1_009;
+
+interface Checkpoint extends PageUpdate {
+  readonly changes: Memtable<BlobReference>;
   next: string;
+}
+
+/** How far a part of a step has got, and how many bytes it has read, written or deleted. */
+interface Progress {
+  readonly reached: string;
+  readonly bytes: number;
+}
+
+/** The blobs, which the map shares with the log. */
+interface SharedBlobs {
+  readonly blobs: Blobs;
+  readonly log: { readonly firstBlobId: number };
 }
 
 export class OrderedMap implements MapView {
@@ -60,7 +80,13 @@ export class OrderedMap implements MapView {
   readonly #options: StoreOptions;
   readonly #pages: PageTable;
   readonly #counter: RowCounter;
-  #recent: Memtable;
+  readonly #deferred: DeferredRanges;
+  readonly #blobs: Blobs;
+  readonly #resolved: MapView;
+  readonly #log: SharedBlobs["log"];
+  /** The keys of the last scrubbed page whose blobs are still to be verified. */
+  #unscrubbed: string[] = [];
+  #recent: Memtable<BlobReference>;
   #checkpoint: Checkpoint | null = null;
   #indexes: CheckpointIndexes;
 
@@ -70,19 +96,24 @@ export class OrderedMap implements MapView {
     memory: StoreMemory,
     options: StoreOptions,
     counter: RowCounter,
+    { blobs, log }: SharedBlobs,
   ) {
+    this.#blobs = blobs;
+    this.#resolved = blobs.resolving(() => this.#recent);
+    this.#log = log;
     this.#database = database;
     this.#options = options;
     this.#pages = new PageTable(database.sql, memory);
-    this.#recent = new Memtable(this.#pages);
-    const { rowsWritten, ...indexes } = readCheckpoint(database.sql);
+    const { rowsWritten, deferred, ...indexes } = readCheckpoint(database.sql);
+    this.#deferred = new DeferredRanges(this.#pages, deferred);
+    this.#recent = new Memtable(this.#deferred);
     this.#indexes = indexes;
     this.#counter = counter;
     counter.load(rowsWritten);
   }
 
   static create(sql: Sql): void {
-    const none = { complete: toIndex(0), begun: toIndex(0), rowsWritten: 0 };
+    const none = { complete: toIndex(0), begun: toIndex(0), rowsWritten: 0, deferred: [] };
     PageTable.create(sql);
     sql.exec("CREATE TABLE IF NOT EXISTS checkpoint (data BLOB)");
     sql.exec("INSERT INTO checkpoint VALUES (?)", withChecksum(indexesCodec, none));
@@ -106,12 +137,27 @@ export class OrderedMap implements MapView {
     return this.#checkpoint !== null;
   }
 
+  /** Whether `sweep` has work. */
+  get isSweeping(): boolean {
+    return this.#deferred.ranges.length > 0;
+  }
+
   get(key: string): Uint8Array | null {
-    return this.#recent.get(key);
+    return this.#resolved.get(key);
   }
 
   scan(from: string, until: string): Iterable<KeyValue> {
-    return this.#recent.scan(from, until);
+    return this.#resolved.scan(from, until);
+  }
+
+  /** Whether a page refers to a blob, even if its key is deleted by now. */
+  refersTo(key: string, id: number): boolean {
+    return this.#blobIdAt(key) === id;
+  }
+
+  /** The log must keep the blob until a complete checkpoint has this change. */
+  putReference(key: string, reference: BlobReference): void {
+    this.#recent.putReference(key, reference);
   }
 
   /** Reads nothing and writes nothing. */
@@ -127,122 +173,132 @@ export class OrderedMap implements MapView {
     this.#recent = new Memtable(this.#recent);
   }
 
-  /** Writes the next pages, in one transaction. The last step moves `indexes.complete`. */
-  continueCheckpoint(): void {
+  /**
+   * Writes the next pages, in one transaction. The last step moves `indexes.complete`. If it `isAwaited`, it
+   * leaves large deleted ranges to `sweep`.
+   */
+  continueCheckpoint(isAwaited = false): void {
     const checkpoint = this.#checkpoint;
     invariant(checkpoint !== null, "no checkpoint is running");
+    const { ranges } = this.#deferred;
+    // Each put into a deferred range can cut it in two.
+    if (ranges.length >= DEFERRED_RANGES_MAX) {
+      this.sweep();
+      return;
+    }
     this.#database.transactionSync(() => {
-      let room = this.#options.stepBytes;
-      while (room > 0 && checkpoint.next < AFTER_KEYS) room -= this.#rewrite(checkpoint, room);
+      for (let room = this.#options.stepBytes; room > 0 && checkpoint.next < AFTER_KEYS; ) {
+        const { reached, bytes } = (isAwaited && this.#defer(checkpoint)) || this.#rewrite(checkpoint, room);
+        checkpoint.next = checkpoint.changes.nextChange(reached);
+        room -= Math.max(bytes, Math.ceil(this.#options.stepBytes / STEP_REWRITES));
+      }
+      // The deferred ranges are only stored at the end. Until then, a restart makes all changes again.
       if (checkpoint.next < AFTER_KEYS) return;
       this.#writeIndexes({ ...this.#indexes, complete: this.#indexes.begun });
-      this.#recent.base = this.#pages;
+      this.#recent.base = this.#deferred;
       this.#checkpoint = null;
+    });
+  }
+
+  /** Removes the next pages of a deferred range, and returns about how many bytes that took. */
+  sweep(): number {
+    const [range] = this.#deferred.ranges;
+    invariant(range !== undefined, "no range is deferred");
+    return this.#database.transactionSync(() => {
+      const { bytes } = this.#rewrite({ changes: this.#deferred, next: range.from }, this.#options.stepBytes);
+      this.#writeIndexes(this.#indexes);
+      return bytes;
     });
   }
 
   /** About how much the pages have of a range. A few pages count as nothing: they may have other keys. */
   bytesIn(range: KeyRange): number {
-    const bytes = this.#pages.bytesAround(range);
-    return bytes > 3 * this.#options.pageBytes ? bytes : 0;
+    const { pages, blobs } = this.#pages.bytesAround(range);
+    return blobs + (pages > 3 * this.#options.pageBytes ? pages : 0);
   }
 
-  /** See `PageTable.scrub`. */
+  /** Verifies a page or some of its blobs, and returns their size. See `PageTable.scrub`. */
   scrub(seed: number): number {
-    return this.#pages.scrub(seed);
+    const pageBytes = this.#unscrubbed.length === 0 ? this.#scrubPage(seed) : 0;
+    let blobBytes = 0;
+    while (blobBytes < this.#options.pageBytes) {
+      const key = this.#unscrubbed.pop();
+      if (key === undefined) break;
+      // A checkpoint may have deleted the blob since its page was read.
+      const id = this.#blobIdAt(key);
+      if (id !== null) blobBytes += this.#blobs.read(id).length;
+    }
+    return pageBytes + blobBytes;
+  }
+
+  #scrubPage(seed: number): number {
+    const { references, bytes } = this.#pages.scrub(seed);
+    const keys = references.map(([key]) => key);
+    // A shard that only wakes for a moment must not verify the same blob each time.
+    const first = Math.floor(seed / BLOB_SEED_DIVISOR) % Math.max(1, keys.length);
+    this.#unscrubbed = [...keys.slice(first), ...keys.slice(0, first)];
+    return bytes;
+  }
+
+  #blobIdAt(key: string): number | null {
+    const value = this.#pages.get(key);
+    return value === null || value instanceof Uint8Array ? null : value.id;
   }
 
   get pages(): Pick<PageTable, "pastCache" | "rowAfter" | "startOfRow"> {
-    return this.#pages;
+    const pages = this.#pages;
+    return {
+      pastCache: (read) => pages.pastCache(() => this.#blobs.pastCache(read)),
+      rowAfter: (place) => pages.rowAfter(place),
+      startOfRow: (row) => pages.startOfRow(row),
+    };
   }
 
   get copyTarget(): CopyTarget {
-    return this.#pages;
+    const pages = this.#pages;
+    return {
+      isEmpty: () => pages.isEmpty(),
+      append: (items, pageBytes) => pages.append(items, pageBytes),
+      // The blobs go first, because the copy begins as soon as the pages are gone.
+      dropSome: (bytesMax) =>
+        this.#blobs.dropSome(this.#log.firstBlobId, bytesMax) || pages.dropSome(bytesMax),
+    };
   }
 
   /** Forgets all changes in memory, because a copy has replaced the pages. They have all up to `index`. */
   restartAt(index: Index): void {
     this.#checkpoint = null;
-    this.#recent = new Memtable(this.#pages);
+    this.#recent = new Memtable(this.#deferred);
+    this.#deferred.remove({ from: "", until: AFTER_KEYS });
     this.#writeIndexes({ ...this.#indexes, complete: index, begun: index });
   }
 
   #writeIndexes(indexes: CheckpointIndexes): void {
-    const row = { ...indexes, rowsWritten: this.#counter.next() };
+    const row = { ...indexes, rowsWritten: this.#counter.next(), deferred: this.#deferred.ranges };
     this.#database.sql.exec("UPDATE checkpoint SET data = ?", withChecksum(indexesCodec, row));
     this.#indexes = indexes;
   }
 
-  /** Rewrites the page of the next change, with any neighbors that it joins. Returns the room it took. */
-  #rewrite(checkpoint: Checkpoint, room: number): number {
+  /** Passes over the next change if that deletes a large range. Otherwise it returns null. */
+  #defer({ changes, next }: Checkpoint): Progress | null {
+    const range = changes.deletedFrom(next);
+    const hasRoom = this.#deferred.ranges.length < DEFERRED_RANGES_MAX / 2;
+    if (range === null || !hasRoom || this.bytesIn(range) <= this.#options.stepBytes) return null;
+    this.#deferred.add(range);
+    return { reached: range.until, bytes: 0 };
+  }
+
+  /** Rewrites the page of the next change, with any neighbors that it joins. */
+  #rewrite(update: PageUpdate, room: number): Progress {
     const { pageBytes, stepBytes } = this.#options;
-    const merge = new PageMerge(checkpoint, this.#pages.pageAt(checkpoint.next), stepBytes);
+    const merge = new PageMerge(update, this.#pages.pageAt(update.next), stepBytes);
     // This is also how a large range goes: its pages come out empty, and each joins the next.
-    while (merge.hasShrunkBelow(SMALL_SHARE * pageBytes) && merge.oldBytes < room)
+    while (merge.hasShrunkBelow(SMALL_SHARE * pageBytes) && merge.oldBytes + merge.releasedBytes < room)
       merge.append(this.#pages.pageAfter(merge.last));
+    this.#deferred.remove({ from: merge.first.from, until: merge.reached });
     if (merge.hasLostStart) merge.prepend(this.#pages.pageBefore(merge.first));
     this.#pages.replace(merge.old, paginate(merge.first.from, merge.last.until, merge.items, pageBytes));
-    checkpoint.next = checkpoint.changes.nextChange(merge.reached);
-    return Math.max(merge.oldBytes, merge.bytes, Math.ceil(stepBytes / STEP_REWRITES));
-  }
-}
-
-/** Consecutive pages, and their items after a checkpoint's changes. */
-class PageMerge {
-  readonly old: MapPage[] = [];
-  first: MapPage;
-  last: MapPage;
-  items: KeyValue[] = [];
-  oldBytes = 0;
-  bytes = 0;
-  /** The items have the changes before this place. */
-  reached = "";
-  readonly #checkpoint: Checkpoint;
-  readonly #bytesMax: number;
-
-  constructor(checkpoint: Checkpoint, page: MapPage, bytesMax: number) {
-    this.#checkpoint = checkpoint;
-    this.#bytesMax = bytesMax;
-    this.first = page;
-    this.last = page;
-    this.append(page);
-  }
-
-  /** Whether the next page should join these. One that was small before has a large value as its neighbor. */
-  hasShrunkBelow(bytes: number): boolean {
-    const hasNext = this.reached === this.last.until && this.reached < AFTER_KEYS;
-    return hasNext && this.bytes < Math.min(bytes, this.oldBytes);
-  }
-
-  /** Whether the first bound came from a key that is gone. */
-  get hasLostStart(): boolean {
-    return !(this.items[0]?.[0] ?? "").startsWith(this.first.from);
-  }
-
-  append(page: MapPage): void {
-    const { changes, next } = this.#checkpoint;
-    this.old.push(page);
-    this.last = page;
-    this.oldBytes += page.bytes;
-    this.reached = page.until;
-    // The changes lie on top of the pages, so this yields the page's old items too.
-    for (const item of changes.scan(page.from, page.until)) {
-      // All changes may be in one page's range, as when one log is busy. The rest waits for the next step.
-      if (this.bytes >= this.#bytesMax && item[0] > next) {
-        this.reached = item[0];
-        break;
-      }
-      this.items.push(item);
-      this.bytes += itemBytes(item);
-    }
-    for (const item of page.scan(this.reached, page.until)) this.items.push(item);
-  }
-
-  /** The checkpoint has passed this page, so it has no changes left. */
-  prepend(page: MapPage): void {
-    this.old.unshift(page);
-    this.first = page;
-    this.oldBytes += page.bytes;
-    this.items = [...page.scan(page.from, page.until), ...this.items];
+    for (const id of merge.released) if (id < this.#log.firstBlobId) this.#blobs.delete(id);
+    return { reached: merge.reached, bytes: Math.max(merge.oldBytes + merge.releasedBytes, merge.bytes) };
   }
 }

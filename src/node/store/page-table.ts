@@ -9,10 +9,11 @@ import type { KeyRange } from "../../core/log/map-change.ts";
 import { keyTree } from "../../core/map/key-tree.ts";
 import { AFTER_KEYS, type KeyValue, type MapView } from "../../core/map/keys.ts";
 import { invariant } from "../../core/raft/types.ts";
+import type { StoredValue } from "./blobs.ts";
 import { damage, readChecked, withChecksum } from "./checksums.ts";
 import { firstValue, type Sql, type SqlValue } from "./database.ts";
 import type { StoreMemory } from "./memory.ts";
-import { MapPage, pageCodec, paginate } from "./page.ts";
+import { MapPage, type PageItem, pageCodec, paginate } from "./page.ts";
 
 /** What the receiver of a copy does with its pages. */
 export type CopyTarget = Pick<PageTable, "isEmpty" | "dropSome" | "append">;
@@ -20,7 +21,7 @@ export type CopyTarget = Pick<PageTable, "isEmpty" | "dropSome" | "append">;
 /** A larger range counts as this many pages, so that measuring it stays short. */
 const MEASURED_PAGES_MAX = 4_096;
 
-export class PageTable implements MapView {
+export class PageTable implements MapView<StoredValue> {
   readonly #sql: Sql;
   readonly #memory: StoreMemory;
   readonly #cached = keyTree<MapPage>();
@@ -34,15 +35,15 @@ export class PageTable implements MapView {
 
   static create(sql: Sql): void {
     // `WITHOUT ROWID` would save a row for each new page, but a search would read whole pages on its way.
-    sql.exec("CREATE TABLE IF NOT EXISTS pages (start TEXT PRIMARY KEY, data BLOB)");
+    sql.exec("CREATE TABLE IF NOT EXISTS pages (start TEXT PRIMARY KEY, blob_bytes INTEGER, data BLOB)");
     insert(sql, MapPage.of("", AFTER_KEYS, []));
   }
 
-  get(key: string): Uint8Array | null {
+  get(key: string): StoredValue | null {
     return key < AFTER_KEYS ? this.pageAt(key).get(key) : null;
   }
 
-  *scan(from: string, until: string): Generator<KeyValue> {
+  *scan(from: string, until: string): Generator<PageItem> {
     if (from >= until || from >= AFTER_KEYS) return;
     for (let page = this.pageAt(from); ; page = this.pageAfter(page)) {
       yield* page.scan(from, until);
@@ -83,7 +84,7 @@ export class PageTable implements MapView {
       const before = old.find(({ from }) => from === page.from);
       if (before?.equals(page)) continue;
       if (before === undefined) insert(this.#sql, page);
-      else this.#sql.exec("UPDATE pages SET data = ? WHERE start = ?", rowOf(page), page.from);
+      else update(this.#sql, page);
       // Suppose that a busy log adds megabytes of pages. They would push the newest rows of the Raft log out
       // of the cache, before those are sent and applied. Only the last page is likely to change again.
       if (page === pages.at(-1)) this.#cache(page);
@@ -126,26 +127,34 @@ export class PageTable implements MapView {
     this.replace([last], paginate(last.from, last.until, [...kept, ...items], pageBytes));
   }
 
-  /** The size of the pages that overlap a range. SQLite knows it without reading their data. */
-  bytesAround({ from, until }: KeyRange): number {
-    const query = `SELECT total(bytes) FROM (SELECT length(data) AS bytes FROM pages
+  /** The size of the pages that overlap a range, and of the blobs inside it. It reads at most two pages. */
+  bytesAround({ from, until }: KeyRange): { readonly pages: number; readonly blobs: number } {
+    const query = `SELECT total(bytes) AS pages, total(blob_bytes) AS blobs
+      FROM (SELECT length(data) AS bytes, blob_bytes FROM pages
       WHERE start >= (SELECT max(start) FROM pages WHERE start <= ?) AND start < ?
       LIMIT ${MEASURED_PAGES_MAX})`;
-    return firstValue<number>(this.#sql, query, from, until) ?? 0;
+    const { pages, blobs } = this.#sql.exec<{ pages: number; blobs: number }>(query, from, until).one();
+    if (blobs === 0) return { pages, blobs };
+    // Suppose that a few small records are trimmed, next to another log's blobs. That is no large deletion.
+    const before = this.pageAt(from).blobBytes("", from);
+    const last = until < AFTER_KEYS ? this.pageAt(until) : null;
+    const after = last !== null && last.from < until ? last.blobBytes(until) : 0;
+    return { pages, blobs: Math.max(0, blobs - before - after) };
   }
 
   /**
-   * Verifies a page on the disk, and returns its size. `seed` chooses where to begin. It goes backwards, so
+   * Verifies a page on the disk, and returns it. `seed` chooses where to begin. It goes backwards, so
    * that even the first call can find a lost page.
    */
-  scrub(seed: number): number {
+  scrub(seed: number): MapPage {
     const query =
       "SELECT start FROM pages WHERE rowid > ? % (SELECT max(rowid) FROM pages) ORDER BY rowid LIMIT 1";
     const end = (this.#scrubbedFrom ?? firstValue<string>(this.#sql, query, seed)) || AFTER_KEYS;
-    const { from, until, bytes } = this.#readUncached("<", end);
+    const page = this.#readUncached("<", end);
+    const { from, until } = page;
     if (until < end) throw damage("a page is missing");
     this.#scrubbedFrom = from;
-    return bytes;
+    return page;
   }
 
   /** Runs reads that must see the disk. They push no page out of the cache. */
@@ -202,5 +211,10 @@ export class PageTable implements MapView {
 const rowOf = ({ stored }: MapPage): Uint8Array => withChecksum(pageCodec, stored);
 
 function insert(sql: Sql, page: MapPage): void {
-  sql.exec("INSERT INTO pages VALUES (?, ?)", page.from, rowOf(page));
+  sql.exec("INSERT INTO pages VALUES (?, ?, ?)", page.from, page.blobBytes(), rowOf(page));
+}
+
+function update(sql: Sql, page: MapPage): void {
+  const query = "UPDATE pages SET blob_bytes = ?, data = ? WHERE start = ?";
+  sql.exec(query, page.blobBytes(), rowOf(page), page.from);
 }

@@ -1,8 +1,16 @@
 /** A page has all keys of one range, and is one row. This file has its format, and says where pages end. */
 
 import { ByteWriter, concat, viewOf } from "../../core/log/bytes.ts";
-import { toBytes, toText, tuple } from "../../core/log/packed.ts";
-import type { KeyValue, MapView } from "../../core/map/keys.ts";
+import { listOf, toBytes, toNatural, toText, tuple } from "../../core/log/packed.ts";
+import type { BlobReference, KeyValue, MapView } from "../../core/map/keys.ts";
+import type { StoredValue } from "./blobs.ts";
+
+export type PageItem = KeyValue<StoredValue>;
+
+interface PageBlob extends BlobReference {
+  /** Which of the page's keys it belongs to, counted from 0. */
+  readonly at: number;
+}
 
 /** The stored form. Its checksum covers both bounds, so a page proves that a key between them is absent. */
 export interface StoredPage {
@@ -13,6 +21,8 @@ export interface StoredPage {
   /** Where each value ends in `values`, in four bytes. */
   readonly ends: Uint8Array;
   readonly values: Uint8Array;
+  /** The values that are in blobs. They are empty in `values`. */
+  readonly blobs: readonly PageBlob[];
 }
 
 export const pageCodec = tuple<StoredPage>({
@@ -21,9 +31,12 @@ export const pageCodec = tuple<StoredPage>({
   keys: toBytes,
   ends: toBytes,
   values: toBytes,
+  blobs: listOf(tuple<PageBlob>({ at: toNatural, id: toNatural, length: toNatural })),
 });
 
 const END_BYTES = 4;
+const REFERENCE_BYTES = 16;
+const BLOB_SHARE = 1 / 128;
 
 /** What V8 needs for a page's objects, and for each key besides its characters. */
 const PAGE_OVERHEAD_BYTES = 1_000;
@@ -32,16 +45,25 @@ const KEY_OVERHEAD_BYTES = 40;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
+/**
+ * A reference counts as a share of its blob, so a page of 32 KiB refers to at most 4 MiB. Otherwise the step
+ * that drops one page might have to delete a gigabyte.
+ */
+const referenceBytes = ({ length }: BlobReference): number =>
+  REFERENCE_BYTES + Math.floor(length * BLOB_SHARE);
+
 /** What a key and its value add to a page. */
-export const itemBytes = ([key, value]: KeyValue): number => key.length + 1 + END_BYTES + value.length;
+export const itemBytes = ([key, value]: PageItem): number =>
+  key.length + 1 + END_BYTES + (value instanceof Uint8Array ? value.length : referenceBytes(value));
 
 /** Immutable. Its reads only answer for the keys between its bounds. */
-export class MapPage implements MapView {
+export class MapPage implements MapView<StoredValue> {
   readonly stored: StoredPage;
   readonly from: string;
   readonly until: string;
   readonly #keys: readonly string[];
   readonly #ends: DataView;
+  readonly #blobs: ReadonlyMap<number, BlobReference>;
 
   constructor(stored: StoredPage) {
     this.stored = stored;
@@ -49,24 +71,50 @@ export class MapPage implements MapView {
     this.until = stored.until;
     this.#keys = stored.keys.length === 0 ? [] : decoder.decode(stored.keys).split("\n");
     this.#ends = viewOf(stored.ends);
+    this.#blobs = new Map(stored.blobs.map((blob) => [blob.at, blob]));
   }
 
-  static of(from: string, until: string, items: readonly KeyValue[]): MapPage {
+  static of(from: string, until: string, items: readonly PageItem[]): MapPage {
     const ends = new ByteWriter(END_BYTES * items.length);
-    const values = joined(items.map(([, value]) => value));
+    const inline: Uint8Array[] = [];
+    const blobs: PageBlob[] = [];
     let end = 0;
     for (const [, value] of items) {
-      end += value.length;
+      if (value instanceof Uint8Array) {
+        inline.push(value);
+        end += value.length;
+      } else blobs.push({ at: inline.length + blobs.length, id: value.id, length: value.length });
       ends.number(end, END_BYTES);
     }
     const keys = encoder.encode(items.map(([key]) => key).join("\n"));
-    return new MapPage({ from: detached(from), until: detached(until), keys, ends: ends.finish(), values });
+    return new MapPage({
+      from: detached(from),
+      until: detached(until),
+      keys,
+      ends: ends.finish(),
+      values: joined(inline),
+      blobs,
+    });
   }
 
   /** The sum of `itemBytes`. */
   get bytes(): number {
-    const { keys, ends, values } = this.stored;
-    return keys.length === 0 ? 0 : keys.length + 1 + ends.length + values.length;
+    const { keys, ends, values, blobs } = this.stored;
+    const references = blobs.reduce((sum, blob) => sum + referenceBytes(blob), 0);
+    return keys.length === 0 ? 0 : keys.length + 1 + ends.length + values.length + references;
+  }
+
+  /** The keys whose values are in blobs. */
+  get references(): readonly KeyValue<BlobReference>[] {
+    return this.stored.blobs.map((blob) => [this.#keys[blob.at] ?? "", blob]);
+  }
+
+  /** The size of the blobs of the keys in a range. */
+  blobBytes(from = this.from, until = this.until): number {
+    return this.references.reduce(
+      (sum, [key, { length }]) => (from <= key && key < until ? sum + length : sum),
+      0,
+    );
   }
 
   get memoryBytes(): number {
@@ -76,22 +124,25 @@ export class MapPage implements MapView {
   }
 
   equals({ stored: other }: MapPage): boolean {
-    const { from, until, keys, ends, values } = this.stored;
-    if (from !== other.from || until !== other.until) return false;
+    const { from, until, keys, ends, values, blobs } = this.stored;
+    if (from !== other.from || until !== other.until || blobs.length !== other.blobs.length) return false;
+    if (other.blobs.some(({ at, id }) => this.#blobs.get(at)?.id !== id)) return false;
     return areEqual(values, other.values) && areEqual(keys, other.keys) && areEqual(ends, other.ends);
   }
 
-  get(key: string): Uint8Array | null {
+  get(key: string): StoredValue | null {
     const at = this.#firstFrom(key);
     return this.#keys[at] === key ? this.#value(at) : null;
   }
 
-  *scan(from: string, until: string): Generator<KeyValue> {
+  *scan(from: string, until: string): Generator<PageItem> {
     const end = this.#firstFrom(until);
     for (let at = this.#firstFrom(from); at < end; at += 1) yield [this.#keys[at] ?? "", this.#value(at)];
   }
 
-  #value(at: number): Uint8Array {
+  #value(at: number): StoredValue {
+    const blob = this.#blobs.get(at);
+    if (blob !== undefined) return blob;
     const start = at === 0 ? 0 : this.#ends.getUint32(END_BYTES * (at - 1));
     return this.stored.values.subarray(start, this.#ends.getUint32(END_BYTES * at));
   }
@@ -132,7 +183,7 @@ export const SMALL_SHARE = 0.25;
 export function paginate(
   from: string,
   until: string,
-  items: readonly KeyValue[],
+  items: readonly PageItem[],
   bytesMax: number,
 ): MapPage[] {
   const pages: MapPage[] = [];
@@ -149,7 +200,7 @@ export function paginate(
 }
 
 /** Where the page that begins at `first` should end: at the best separator that leaves neither side small. */
-function bestCut(items: readonly KeyValue[], first: number, restBytes: number, bytesMax: number): number {
+function bestCut(items: readonly PageItem[], first: number, restBytes: number, bytesMax: number): number {
   let best = { at: first + 1, cost: Infinity };
   let bytes = 0;
   for (let at = first + 1; at < items.length; at += 1) {
@@ -176,7 +227,7 @@ function costOfCut(separator: string): number {
 }
 
 /** The shortest prefix of a key that sorts after the key before it. */
-function separatorAt(items: readonly KeyValue[], at: number): string {
+function separatorAt(items: readonly PageItem[], at: number): string {
   const before = items[at - 1]?.[0] ?? "";
   const key = items[at]?.[0] ?? "";
   let shared = 0;

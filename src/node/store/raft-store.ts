@@ -95,7 +95,7 @@ export class RaftStore {
 
   /** Deletes some rows without reading them. Returns false once none are left, and `create` may follow. */
   static deleteSome(sql: Sql): boolean {
-    return ["wal", "pages", "wal_directory", "checkpoint", "raft_metadata"].some((table) => {
+    return ["wal", "pages", "blobs", "wal_directory", "checkpoint", "raft_metadata"].some((table) => {
       const some = `SELECT rowid FROM ${table} LIMIT ${DELETED_ROWS_MAX}`;
       return (
         column(sql, `DELETE FROM ${table} WHERE rowid IN (${some}) RETURNING 1`).length === DELETED_ROWS_MAX
@@ -200,7 +200,10 @@ export class RaftStore {
     return this.#store.arePagesErased;
   }
 
-  get space(): Pick<Store, "roomBytes" | "obsoleteBytes" | "trailingBytes" | "deletions" | "replaySize"> {
+  get space(): Pick<
+    Store,
+    "roomBytes" | "obsoleteBytes" | "trailingBytes" | "duplicateBytes" | "deletions" | "replaySize"
+  > {
     return this.#store;
   }
 

@@ -4,9 +4,11 @@
  */
 
 import type { KeyRange } from "../../core/log/map-change.ts";
-import { AFTER_KEYS, type KeyValue } from "../../core/map/keys.ts";
+import { AFTER_KEYS, type KeyValue, type MapView } from "../../core/map/keys.ts";
 import { type Entry, type Index, type Term, toIndex } from "../../core/raft/types.ts";
+import { Blobs } from "./blobs.ts";
 import { firstValue, type Sql } from "./database.ts";
+import { DeferredRanges } from "./deferred-ranges.ts";
 import { ifIntact } from "./errors.ts";
 import type { CompactionPoint } from "./log-directory.ts";
 import { LogRows, type RowHeader } from "./log-rows.ts";
@@ -14,11 +16,12 @@ import { StoreMemory } from "./memory.ts";
 import { readCheckpoint } from "./ordered-map.ts";
 import { PageTable } from "./page-table.ts";
 import { readRaftMetadata } from "./raft-state.ts";
+import { decodeRow, LargeEntries, type RowData } from "./row-data.ts";
 import type { StateMachine } from "./store.ts";
-import { decodeRow } from "./write-ahead-log.ts";
 
 export class SalvagedStore {
-  readonly pages: PageTable;
+  /** The map as the pages have it. Its reads throw `StorageError`. */
+  readonly pages: MapView;
   readonly apply: StateMachine["apply"];
   readonly compactedIndex: Index;
   /** The pages have all changes up to this entry. */
@@ -31,14 +34,23 @@ export class SalvagedStore {
   /** Whether the node was receiving a copy, so that its keys do not fit together. */
   readonly isPartial: boolean;
   readonly #sql: Sql;
+  readonly #table: PageTable;
+  readonly #live: DeferredRanges;
+  readonly #large: LargeEntries;
   readonly #rows: LogRows | null;
-  #lastRead: { readonly number: number; readonly entries: readonly Entry[] | null } | null = null;
+  #lastRead: { readonly number: number; readonly data: RowData | null } | null = null;
 
   constructor(sql: Sql, machine: StateMachine) {
     const { incomingCopy = null, readableIndex = 0 } = ifIntact(() => readRaftMetadata(sql)) ?? {};
     this.#sql = sql;
     this.apply = machine.apply;
-    this.pages = new PageTable(sql, new StoreMemory());
+    const memory = new StoreMemory();
+    const checkpoint = ifIntact(() => readCheckpoint(sql));
+    this.#large = new LargeEntries(new Blobs(sql, memory), memory);
+    this.#table = new PageTable(sql, memory);
+    // Once a copy has begun, the deferred ranges are those of the old map.
+    this.#live = new DeferredRanges(this.#table, incomingCopy === null ? (checkpoint?.deferred ?? []) : []);
+    this.pages = this.#large.blobs.resolving(() => this.#live);
     // During a scan, the log is older than the pages. Its entries would bring back old values.
     this.#rows = incomingCopy === null ? ifIntact(() => new LogRows(sql)) : null;
     const compacted = this.#rows?.compacted ?? { index: toIndex(0), term: 0 };
@@ -46,7 +58,7 @@ export class SalvagedStore {
     const end = toIndex(lastRow === null ? compacted.index : lastRow.from + lastRow.count - 1);
     const last = this.#lastWhole(compacted, end, machine);
     this.compactedIndex = compacted.index;
-    this.mapIndex = ifIntact(() => readCheckpoint(sql))?.complete ?? compacted.index;
+    this.mapIndex = checkpoint?.complete ?? compacted.index;
     this.lastIndex = toIndex(Math.max(last.index, this.mapIndex));
     this.lastTerm = last.term;
     this.isPartial = incomingCopy !== null || this.lastIndex < readableIndex;
@@ -62,14 +74,21 @@ export class SalvagedStore {
     }
   }
 
-  /** The keys from `start` on, with a range in place of each page that is damaged or missing. */
+  /** The keys from `start` on, with a range in place of each page or blob that is damaged or missing. */
   *scan(start: string): Generator<KeyValue | KeyRange> {
     for (let from = start; from < AFTER_KEYS; ) {
-      const page = ifIntact(() => this.pages.pageAt(from));
+      const page = ifIntact(() => this.#table.pageAt(from));
       const until = page?.until ?? this.#startAfter(from);
       if (page === null) yield { from, until };
-      else yield* page.scan(from, until);
+      else yield* this.#scanPage(from, until);
       from = until;
+    }
+  }
+
+  *#scanPage(from: string, until: string): Generator<KeyValue | KeyRange> {
+    for (const [key, stored] of this.#live.scan(from, until)) {
+      const value = ifIntact(() => this.#large.blobs.resolve(stored));
+      yield value === null ? { from: key, until: `${key} ` } : [key, value];
     }
   }
 
@@ -91,8 +110,10 @@ export class SalvagedStore {
     const row = rows && ifIntact(() => rows.find(index, (number) => intactFrom(rows, number)).row);
     if (rows === null || row === null) return null;
     if (this.#lastRead?.number !== row.number)
-      this.#lastRead = { number: row.number, entries: ifIntact(() => decodeRow(rows.data(row)).entries) };
-    return this.#lastRead.entries?.[index - row.from] ?? null;
+      this.#lastRead = { number: row.number, data: ifIntact(() => decodeRow(rows.data(row))) };
+    const { data } = this.#lastRead;
+    const entry = data?.entries[index - row.from];
+    return data && entry ? ifIntact(() => this.#large.whole(entry, data)) : null;
   }
 }
 

@@ -10,10 +10,11 @@
  * If a write throws, as on a full disk, the rows are consistent but the memory is not. Open the store again.
  */
 
-import type { MapChange } from "../../core/log/map-change.ts";
+import type { MapChange, Payload } from "../../core/log/map-change.ts";
 import type { MapView } from "../../core/map/keys.ts";
 import { type Entry, type Index, invariant, toIndex } from "../../core/raft/types.ts";
 import { defaultStoreOptions, type LogSize, type StoreOptions } from "../../core/store-options.ts";
+import { Blobs } from "./blobs.ts";
 import { damage } from "./checksums.ts";
 import { type Database, withFixedPlans } from "./database.ts";
 import { Deletions } from "./deletions.ts";
@@ -22,13 +23,16 @@ import type { StoreMemory } from "./memory.ts";
 import { OrderedMap } from "./ordered-map.ts";
 import type { CopyTarget } from "./page-table.ts";
 import { RowCounter } from "./row-counter.ts";
+import { LargeEntries } from "./row-data.ts";
 import { type LogWrite, WriteAheadLog } from "./write-ahead-log.ts";
 
-/** What entries mean. Both functions must depend on nothing but the entry. */
+/** What entries mean. The functions must depend on nothing but the entry. */
 export interface StateMachine {
   apply(entry: Entry): Iterable<MapChange>;
   /** Whether the next entry belongs to the same transaction (decision 42). */
   continues(entry: Entry): boolean;
+  /** The same changes as `apply`, with the one that can be large set apart. Null if there is none. */
+  payloadOf(entry: Entry): Payload | null;
 }
 
 /** Who still needs the entries after an index. */
@@ -56,11 +60,15 @@ const TRAILING_MAX: LogSize = { rows: 512, bytes: 2_097_152 };
 /** How many steps the log may take ahead of a checkpoint that is due. They free more than one adds. */
 const LOG_STEPS_MAX = 64;
 
+/** Ahead of a checkpoint that is due, a sweep frees this many times as much as that one will write. */
+const SWEEP_RATIO = 2;
+
 const reaches = (size: LogSize, max: LogSize): boolean => size.rows >= max.rows || size.bytes >= max.bytes;
 
 export class Store {
   readonly #log: WriteAheadLog;
   readonly #map: OrderedMap;
+  readonly #large: LargeEntries;
   readonly #machine: StateMachine;
   readonly #memory: StoreMemory;
   readonly #options: StoreOptions;
@@ -77,6 +85,8 @@ export class Store {
   /** The steps that have compacted the log since the last checkpoint began. */
   #logSteps = 0;
   #watcher: { readonly index: Index; readonly run: () => void } | null = null;
+  /** What has been swept since then. */
+  #sweptBytes = 0;
 
   /** Opens a store without writing, so a node with a full disk can still read. Throws `StorageError`. */
   constructor(database: Database, machine: StateMachine, memory: StoreMemory, options = defaultStoreOptions) {
@@ -85,8 +95,10 @@ export class Store {
       transactionSync: database.transactionSync.bind(database),
     };
     this.#counter = new RowCounter(database);
-    this.#log = new WriteAheadLog(tables, memory, options, this.#counter);
-    this.#map = new OrderedMap(tables, memory, options, this.#counter);
+    const blobs = new Blobs(tables.sql, memory);
+    this.#large = new LargeEntries(blobs, memory);
+    this.#log = new WriteAheadLog(tables, memory, options, this.#counter, this.#large);
+    this.#map = new OrderedMap(tables, memory, options, this.#counter, { blobs, log: this.#log });
     this.#machine = machine;
     this.#memory = memory;
     this.#options = options;
@@ -105,6 +117,7 @@ export class Store {
   static create(database: Database, state: Uint8Array): void {
     database.transactionSync(() => {
       WriteAheadLog.create(database.sql, state);
+      Blobs.create(database.sql);
       OrderedMap.create(database.sql);
     });
   }
@@ -134,6 +147,7 @@ export class Store {
 
   /** Whether the pages are free of all that must be erased, so that at most the log has it. */
   get arePagesErased(): boolean {
+    if (this.isErasing && this.#map.isSweeping) return false;
     return !this.#deletions.isErasureAsked && this.#map.indexes.complete >= this.#lastErased;
   }
 
@@ -167,6 +181,11 @@ export class Store {
     return this.#log.sizeOf(this.#log.compacted.index, this.#map.indexes.complete).bytes;
   }
 
+  /** The part of `trailingBytes` that is stored twice. The rest is in blobs. */
+  get duplicateBytes(): number {
+    return this.trailingBytes - this.#log.blobBytesOf(this.#log.compacted.index, this.#map.indexes.complete);
+  }
+
   /** Whether so many committed entries wait for memory that the node must take no new ones. */
   get isBacklogged(): boolean {
     return reaches(this.#log.sizeOf(this.#appliedIndex, this.#commitIndex), this.#options.replayMax);
@@ -184,7 +203,13 @@ export class Store {
 
   write(write: LogWrite): void {
     invariant((write.truncateFrom ?? Infinity) > this.#commitIndex, "a write replaces a committed entry");
-    this.#log.write(write);
+    const { blobBytesMin } = this.#options;
+    const payloads = new Map<Entry, Payload>();
+    for (const entry of write.entries) {
+      const payload = entry.data.length >= blobBytesMin ? this.#machine.payloadOf(entry) : null;
+      if (payload !== null && payload.bytes.length >= blobBytesMin) payloads.set(entry, payload);
+    }
+    this.#log.write(write, payloads);
   }
 
   /**
@@ -224,21 +249,23 @@ export class Store {
     if (this.#deletions.isErasureAsked) this.requestErasure();
     if (this.#applySome()) return true;
     if (this.#map.isCheckpointing) {
-      this.#map.continueCheckpoint();
+      this.#map.continueCheckpoint(this.lacksMemory);
       return true;
     }
-    if (!this.isErasing) this.#freeingBytes = 0;
+    if (!this.isErasing && !this.#map.isSweeping) this.#freeingBytes = 0;
     // The log comes first. If checkpoints followed each other under load, it would never be compacted.
     // But a long log takes thousands of steps, and requests that wait for memory can't wait for those.
     const isLogsTurn = this.#logSteps < LOG_STEPS_MAX || !this.#isCheckpointDue;
-    if (isLogsTurn && this.#log.compact(this.#unneededIndex(pins))) {
+    if (isLogsTurn && this.#log.compact(this.#unneededIndex(pins), this.#map)) {
       this.#logSteps += 1;
       return true;
     }
     if (this.#deletions.measureSome((range) => this.#map.bytesIn(range))) return true;
+    if (this.#sweepSome()) return true;
     if (!this.#isCheckpointDue) return false;
     this.#takeDeletions();
     this.#logSteps = 0;
+    this.#sweptBytes = 0;
     this.#map.beginCheckpoint(this.#appliedIndex);
     this.#memory.reserve(this.#id, 0);
     return true;
@@ -277,6 +304,14 @@ export class Store {
     this.requestErasure();
   }
 
+  /** A sweep gives way to checkpoints. But it gets its share, or it would never end under load. */
+  #sweepSome(): boolean {
+    if (!this.#map.isSweeping) return false;
+    if (this.#isCheckpointDue && this.#sweptBytes > SWEEP_RATIO * this.#map.recentBytes) return false;
+    this.#sweptBytes += this.#map.sweep();
+    return true;
+  }
+
   #takeDeletions(): void {
     this.#freeingBytes += this.#deletions.bytes;
     this.#deletions = new Deletions();
@@ -298,7 +333,10 @@ export class Store {
   }
 
   #apply(entry: Entry): void {
-    for (const change of this.#machine.apply(entry)) {
+    const stub = this.#large.stubOf(entry);
+    const payload = stub && this.#machine.payloadOf(entry);
+    if (stub !== null) this.#map.putReference(stub.key, stub);
+    for (const change of payload?.otherChanges() ?? this.#machine.apply(entry)) {
       const before = this.#map.recentBytes;
       this.#map.apply(change);
       this.#deletions.note(change, before - this.#map.recentBytes);

@@ -5,16 +5,7 @@
  * log. So a truncation and the entries that follow it are atomic too.
  */
 
-import {
-  listOf,
-  nullable,
-  pack,
-  packEntry,
-  toBytes,
-  tuple,
-  unpack,
-  unpackEntry,
-} from "../../core/log/packed.ts";
+import type { Payload } from "../../core/log/map-change.ts";
 import { type Entry, type Index, invariant, type Term, toIndex } from "../../core/raft/types.ts";
 import type { LogSize, StoreOptions } from "../../core/store-options.ts";
 import { damage } from "./checksums.ts";
@@ -23,6 +14,15 @@ import type { CompactionPoint, Erasure } from "./log-directory.ts";
 import { EXTENT_ROWS, KEPT_BYTES_MAX, LogRows, type RowHeader } from "./log-rows.ts";
 import type { StoreMemory } from "./memory.ts";
 import type { RowCounter } from "./row-counter.ts";
+import {
+  decodeRow,
+  encodeRow,
+  inRows,
+  type LargeEntries,
+  OVERHEAD_BYTES,
+  type RowData,
+  type Stub,
+} from "./row-data.ts";
 
 /** What one cycle makes durable. */
 export interface LogWrite {
@@ -33,22 +33,13 @@ export interface LogWrite {
   readonly state?: Uint8Array;
 }
 
-interface RowData {
-  readonly entries: readonly Entry[];
-  /** Null in all rows of a write but the last. */
-  readonly state: Uint8Array | null;
+/** What the log asks the map before it lets go of anything. */
+export interface PageState {
+  /** Whether a page has this key, with a reference to this blob. */
+  refersTo(key: string, id: number): boolean;
+  /** Whether the pages still have keys that a complete checkpoint has deleted. */
+  readonly isSweeping: boolean;
 }
-
-const dataCodec = tuple<RowData>({
-  entries: listOf({ write: packEntry, read: unpackEntry }),
-  state: nullable(toBytes),
-});
-
-export const decodeRow = (data: Uint8Array): RowData => dataCodec.read(unpack(data));
-
-/** What an entry takes besides its data: at most this in a row, and about this in memory. */
-const FRAMING_BYTES = 32;
-const OVERHEAD_BYTES = 300;
 
 /** The most extents that one step frees or deletes. */
 const STEP_EXTENTS = 16;
@@ -59,6 +50,7 @@ export class WriteAheadLog {
   readonly #memory: StoreMemory;
   readonly #options: StoreOptions;
   readonly #rows: LogRows;
+  readonly #large: LargeEntries;
   readonly #cached = new Map<number, RowData>();
   #state: Uint8Array;
 
@@ -68,7 +60,9 @@ export class WriteAheadLog {
     memory: StoreMemory,
     options: StoreOptions,
     counter: RowCounter,
+    large: LargeEntries,
   ) {
+    this.#large = large;
     this.#database = database;
     this.#memory = memory;
     this.#options = options;
@@ -80,7 +74,7 @@ export class WriteAheadLog {
 
   static create(sql: Sql, state: Uint8Array): void {
     LogRows.create(sql);
-    new LogRows(sql).push(toIndex(1), [], pack(dataCodec.write({ entries: [], state })));
+    new LogRows(sql).push(toIndex(1), [], encodeRow({ entries: [], state, stubs: [] }));
   }
 
   /** The state from the last write that had one. */
@@ -97,14 +91,20 @@ export class WriteAheadLog {
     return toIndex(from + count - 1);
   }
 
+  /** The log needs all blobs from this id on, and no earlier one. */
+  get firstBlobId(): number {
+    return this.#rows.first.blobOffset;
+  }
+
   /** Null before the compaction point, and after the last entry. */
   term(index: Index): Term | null {
     if (index === this.compacted.index) return this.compacted.term;
     if (index < this.compacted.index || index > this.lastIndex) return null;
-    const { term } = this.#rows.find(index).row;
-    if (term > 0) return term;
-    const [entry] = this.entries(index, index);
-    return entry?.term ?? null;
+    const { row } = this.#rows.find(index);
+    if (row.term > 0) return row.term;
+    const entry = this.#read(row).entries[index - row.from];
+    if (entry === undefined) throw damage(`the log lacks entry ${index}`);
+    return entry.term;
   }
 
   /** The entries from `from` to `to`, both included. It reads a row only when it gets there. */
@@ -112,20 +112,27 @@ export class WriteAheadLog {
     invariant(from > this.compacted.index && to <= this.lastIndex, "the log does not have these entries");
     for (let index: number = from; index <= to; ) {
       const { row, until } = this.#rows.find(index);
-      const entries = this.#read(row).entries.slice(index - row.from, Math.min(until, to + 1) - row.from);
+      const data = this.#read(row);
+      const entries = data.entries.slice(index - row.from, Math.min(until, to + 1) - row.from);
       if (entries.length === 0) throw damage(`the log lacks entry ${index}`);
-      yield* entries;
+      for (const entry of entries) yield this.#large.whole(entry, data);
       index += entries.length;
     }
   }
 
-  /** What the rows take that have the entries after `after`, up to `upTo`. */
+  /** What the rows take that have the entries after `after`, up to `upTo`. Their blobs count too. */
   sizeOf(after: Index, upTo: Index): LogSize {
     if (upTo <= after) return { rows: 0, bytes: 0 };
     // Each sleep and each wake adds a row without entries. A shard that is only read has many of those.
     const last = upTo === this.lastIndex ? this.#rows.last : this.#rows.find(upTo).row;
     const { rows, bytes } = sizeBetween(this.#rows.find(after + 1).row, last);
-    return { rows: rows + 1, bytes: bytes + last.bytes };
+    return { rows: rows + 1, bytes: bytes + last.bytes + last.blobBytes };
+  }
+
+  /** The part of `sizeOf` that is in blobs. */
+  blobBytesOf(after: Index, upTo: Index): number {
+    if (upTo <= after) return 0;
+    return nextBlobId(this.#rows.find(upTo).row) - this.#rows.find(after + 1).row.blobOffset;
   }
 
   /** An index such that the entries after it, up to `upTo`, take about `size`. */
@@ -136,8 +143,11 @@ export class WriteAheadLog {
     return row.number === end.number ? upTo : toIndex(Math.min(upTo, row.from - 1));
   }
 
-  /** Stores all of a write or none of it. */
-  write({ truncateFrom, entries, state = this.#state }: LogWrite): void {
+  /** Stores all of a write or none of it. Each of `payloads` goes into a blob. */
+  write(
+    { truncateFrom, entries, state = this.#state }: LogWrite,
+    payloads: ReadonlyMap<Entry, Payload> = new Map(),
+  ): void {
     const from = truncateFrom ?? toIndex(this.lastIndex + 1);
     invariant(this.compacted.index < from && from <= this.lastIndex + 1, "a write begins outside of the log");
     invariant(
@@ -147,13 +157,16 @@ export class WriteAheadLog {
     const rows = inRows(entries, state, this.#options.rowBytes);
     const pushAll = (): void => {
       let next = from;
-      for (const row of rows) {
-        const data = pack(dataCodec.write(row));
-        this.#cache(this.#rows.push(next, row.entries, data), data);
+      for (const whole of rows) {
+        const row =
+          payloads.size === 0 ? whole : this.#large.divide(whole, payloads, nextBlobId(this.#rows.last));
+        const blobBytes = row.stubs.reduce((sum, { length }) => sum + length, 0);
+        const data = encodeRow(row);
+        this.#cache(this.#rows.push(next, row.entries, data, blobBytes), data);
         next = toIndex(next + row.entries.length);
       }
     };
-    if (rows.length === 1 && this.#rows.hasRoom) pushAll();
+    if (rows.length === 1 && this.#rows.hasRoom && payloads.size === 0) pushAll();
     else this.#database.transactionSync(pushAll);
     this.#state = state;
   }
@@ -162,25 +175,25 @@ export class WriteAheadLog {
    * Takes one step towards dropping the entries up to `index`, and returns whether it wrote anything. A few
    * small rows are not worth a write, so they stay unless they must be erased.
    */
-  compact(index: Index): boolean {
+  compact(index: Index, pages: PageState): boolean {
     // This comes first, so that the directory never lists all extents of a long log as spares.
     if (this.#dropSpares(this.#options.spareRows)) return true;
     const { erasureEnd } = this;
-    if (erasureEnd !== null && erasureEnd <= index) {
-      this.#erase(erasureEnd);
+    if (erasureEnd !== null && erasureEnd <= index && !pages.isSweeping) {
+      this.#erase(erasureEnd, pages);
       return true;
     }
     const { rows, bytes } = sizeBetween(this.#rows.first, this.#firstNeeded(index));
     // An erasure will delete the unused rows anyway. On a full disk, its checkpoint can use their room.
     if (rows < Math.min(EXTENT_ROWS, this.#options.replayMax.rows) && bytes < EXTENT_ROWS * KEPT_BYTES_MAX)
       return erasureEnd !== null && this.#dropSpares(0);
-    this.#shift(index);
+    this.#shift(index, pages);
     return true;
   }
 
   /** Drops all entries, and continues after `point`. Later steps free the rows. It needs a transaction. */
   restartAt(point: CompactionPoint): void {
-    this.#rows.push(toIndex(point.index + 1), [], pack(dataCodec.write({ entries: [], state: this.#state })));
+    this.#rows.push(toIndex(point.index + 1), [], encodeRow({ entries: [], state: this.#state, stubs: [] }));
     this.#rows.shift(this.#rows.first.number, point);
   }
 
@@ -217,9 +230,13 @@ export class WriteAheadLog {
     if (at < (this.erasureDueAt ?? Infinity)) this.#rows.setErasures(this.#rows.erasures, Math.floor(at));
   }
 
-  /** See `LogRows.scrub`. */
+  /** Verifies the next row and its blobs, and returns their size. See `LogRows.scrub`. */
   scrub(seed: number): number {
-    return this.#rows.scrub(seed);
+    const data = this.#rows.scrub(seed);
+    return decodeRow(data).stubs.reduce(
+      (sum, { id }) => sum + this.#large.blobs.read(id).length,
+      data.length,
+    );
   }
 
   /**
@@ -234,11 +251,11 @@ export class WriteAheadLog {
     return toIndex(Math.min(until, row.from + row.count) - 1);
   }
 
-  #erase(end: Index): void {
+  #erase(end: Index, pages: PageState): void {
     // The last row must stay, because it has the state. So it must not be one with entries.
     if (end === this.lastIndex && this.#rows.last.count > 0) this.write({ entries: [] });
     if (this.#rows.first.number < this.#firstNeeded(end).number) {
-      this.#shift(end);
+      this.#shift(end, pages);
       return;
     }
     if (this.#dropSpares(0)) return;
@@ -252,16 +269,23 @@ export class WriteAheadLog {
     return this.#rows.find(Math.max(compactedIndex, this.compacted.index) + 1).row;
   }
 
-  #shift(wanted: Index): void {
+  #shift(wanted: Index, pages: PageState): void {
     const index = toIndex(Math.max(wanted, this.compacted.index));
     const term = this.term(index);
     invariant(term !== null, "a compaction passes the end of the log");
     const { first } = this.#rows;
     const end = Math.min(this.#firstNeeded(index).number, first.number + STEP_EXTENTS * EXTENT_ROWS);
     let kept = first;
-    while (kept.number < end && sizeBetween(first, kept).bytes < this.#options.stepBytes)
+    const stubs: Stub[] = [];
+    while (kept.number < end && sizeBetween(first, kept).bytes < this.#options.stepBytes) {
+      if (kept.blobBytes > 0) stubs.push(...this.#read(kept).stubs);
       kept = this.#rows.header(kept.number + 1);
-    this.#database.transactionSync(() => this.#rows.shift(kept.number, { index, term }));
+    }
+    this.#database.transactionSync(() => {
+      // These entries are never applied again. So if no page refers to a blob now, none ever will.
+      for (const { key, id } of stubs) if (!pages.refersTo(key, id)) this.#large.blobs.delete(id);
+      this.#rows.shift(kept.number, { index, term });
+    });
   }
 
   #dropSpares(keptRows: number): boolean {
@@ -288,26 +312,7 @@ export class WriteAheadLog {
 
 const sizeBetween = (from: RowHeader, until: RowHeader): LogSize => ({
   rows: until.number - from.number,
-  bytes: until.offset - from.offset,
+  bytes: until.offset - from.offset + until.blobOffset - from.blobOffset,
 });
 
-/** The state follows the last entry, in a row of its own if it does not fit beside that. */
-function inRows(entries: readonly Entry[], state: Uint8Array, rowBytes: number): readonly RowData[] {
-  const full: RowData[] = [];
-  let open: Entry[] = [];
-  let bytes = 0;
-  const makeRoom = (more: number): void => {
-    if (open.length > 0 && bytes + more > rowBytes) {
-      full.push({ entries: open, state: null });
-      open = [];
-      bytes = 0;
-    }
-    bytes += more;
-  };
-  for (const entry of entries) {
-    makeRoom(FRAMING_BYTES + entry.data.length);
-    open.push(entry);
-  }
-  makeRoom(state.length);
-  return [...full, { entries: open, state }];
-}
+const nextBlobId = ({ blobOffset, blobBytes }: RowHeader): number => blobOffset + blobBytes;

@@ -86,7 +86,7 @@ export class StorageLimit implements BackgroundTask {
   get bytes(): number {
     // Records are in the pages and in the log for a moment. If both counted, a shard would refuse an append
     // as full, and take the next. But a pin can keep the log for long, so only so much is left out.
-    const twice = this.isShort ? Math.min(this.#store.space.trailingBytes, this.#reserveBytes / 4) : 0;
+    const twice = this.isShort ? Math.min(this.#store.space.duplicateBytes, this.#reserveBytes / 4) : 0;
     return Math.max(this.gauge.bytes - twice, this.isExhausted ? this.#exhaustedBytes : 0);
   }
 
@@ -100,7 +100,8 @@ export class StorageLimit implements BackgroundTask {
     const before = this.gauge.bytes;
     this.gauge.review();
     this.#freedBytes += Math.max(0, before - this.gauge.bytes);
-    if (this.#keeper?.review(this.gauge.bytes, this.#store.space.roomBytes, now) !== true) return;
+    const isAsleep = this.#raft.state.sleepState !== null;
+    if (this.#keeper?.review(this.gauge.bytes, this.#store.space.roomBytes, now, isAsleep) !== true) return;
     this.gauge.changed();
     this.gauge.review();
   }

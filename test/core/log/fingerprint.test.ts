@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { decide } from "../../../src/core/log/decide.ts";
 import { FINGERPRINT_PATTERN, fingerprintOf, withFingerprint } from "../../../src/core/log/fingerprint.ts";
 import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
@@ -8,12 +8,21 @@ import { appendTo, forkOf } from "../../node/storage/fixture.ts";
 import { Machine, run } from "../state-machine/machine.ts";
 
 test.each([
-  ["", "af1349b9f5f9a1a6a0404dea36dcc9499bcb25c9ad"],
-  ["abc", "6437b3ac38465133ffb63b75273a8db548c558465d"],
-])("the fingerprint of %j is the start of its BLAKE3 hash, at any alignment", (text, hash) => {
+  ["", "e3b0c44298fc1c149afbf4c8996fb92427ae41e464"],
+  ["abc", "ba7816bf8f01cfea414140de5dae2223b00361a396"],
+])("the fingerprint of %j is the start of its SHA-256 hash, at any alignment", (text, hash) => {
   const fingerprint = fingerprintOf(new TextEncoder().encode(` ${text}`).subarray(1));
   expect(fingerprint).toBe(Buffer.from(hash, "hex").toString("base64"));
   expect(fingerprint).toMatch(FINGERPRINT_PATTERN);
+});
+
+test("a large batch has the same fingerprint in a runtime without `node:crypto`", () => {
+  const bytes = Uint8Array.from({ length: 10_000 }, (_, at) => at).subarray(1);
+  const native = fingerprintOf(bytes);
+  const builtins = vi.spyOn(process, "getBuiltinModule").mockReturnValueOnce(undefined);
+  expect(fingerprintOf(bytes)).toBe(native);
+  expect(builtins).toHaveBeenCalledWith("node:crypto");
+  builtins.mockRestore();
 });
 
 const first = { id: "p", epoch: 0, seq: 0 };

@@ -48,5 +48,5 @@ export function hasDamagedRow({ sql, kv }: DurableObjectStorage): boolean {
   const { table, column, rowid, checksum } = wrong;
   const value = firstValue<ArrayBuffer>(sql, `SELECT ${column} FROM ${table} WHERE rowid = ?`, rowid);
   if (value === null || crc32c(new Uint8Array(value)) !== checksum) return false;
-  return table === "pages" || ifIntact(() => storedEntries({ sql })) === null;
+  return table !== "wal" || ifIntact(() => storedEntries({ sql })) === null;
 }

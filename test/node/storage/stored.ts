@@ -3,7 +3,7 @@
  * folder use these functions, so that they don't depend on the tables. None of them goes through a cache.
  */
 
-import { toList, unpack, unpackEntry } from "../../../src/core/log/packed.ts";
+import { deleteRange } from "../../../src/core/log/map-change.ts";
 import type { LogId } from "../../../src/core/log/types.ts";
 import { AFTER_KEYS, type KeyValue, type MapView } from "../../../src/core/map/keys.ts";
 import { Memtable } from "../../../src/core/map/memtable.ts";
@@ -12,25 +12,31 @@ import { applyEntry, stateMachine } from "../../../src/core/state-machine/apply.
 import { MapReads } from "../../../src/core/state-machine/reads.ts";
 import { ownerOfKey, schema } from "../../../src/core/state-machine/schema.ts";
 import { hasSchema } from "../../../src/node/storage/node-row.ts";
+import { Blobs } from "../../../src/node/store/blobs.ts";
 import { readChecked } from "../../../src/node/store/checksums.ts";
 import { column, type Database, type SqlValue } from "../../../src/node/store/database.ts";
 import { ifIntact } from "../../../src/node/store/errors.ts";
 import { headerCodec, LogRows } from "../../../src/node/store/log-rows.ts";
 import { StoreMemory } from "../../../src/node/store/memory.ts";
+import { readCheckpoint } from "../../../src/node/store/ordered-map.ts";
 import { MapPage, pageCodec } from "../../../src/node/store/page.ts";
+import { readRaftMetadata } from "../../../src/node/store/raft-state.ts";
 import { RaftStore } from "../../../src/node/store/raft-store.ts";
+import { decodeRow, LargeEntries } from "../../../src/node/store/row-data.ts";
 
 export type Disk = Pick<Database, "sql">;
 
-/** A page, or a row that the log has in use. */
+/** A page, a blob, or a row that the log has in use. */
 export interface StoredRow {
-  readonly table: "pages" | "wal";
+  readonly table: "pages" | "blobs" | "wal";
   readonly rowid: number;
   readonly data: Uint8Array;
-  /** Empty in a row of the log. */
+  /** Only a page has these. They include the values of its intact blobs. */
   readonly items: readonly KeyValue[];
-  /** Empty in a page. */
+  /** Only a row of the log has these. */
   readonly entries: readonly Entry[];
+  /** The ids of the blobs that it refers to. */
+  readonly blobs: readonly number[];
 }
 
 /** Chooses rows. */
@@ -39,17 +45,37 @@ export type Which = (row: StoredRow, at: number, all: readonly StoredRow[]) => b
 /** Returns the wrong data for a row, or null if the row is lost. */
 export type Change = (data: Uint8Array) => Uint8Array | null;
 
-/** The chosen rows that are intact: the pages in the order of their keys, and then the log in its order. */
+/** The chosen rows that are intact: the pages in the order of their keys, the blobs, and then the log. */
 export const storedRows = (disk: Disk, which: Which = () => true): StoredRow[] =>
-  [...pagesOf(disk), ...logRowsOf(disk)].filter(which);
+  [...pagesOf(disk), ...blobsOf(disk), ...logRowsOf(disk)].filter(which);
+
+/** The blobs that no intact page or row of the log refers to. */
+export function strayBlobs(disk: Disk): number[] {
+  const needed = new Set([...pagesOf(disk), ...logRowsOf(disk)].flatMap(({ blobs }) => blobs));
+  return column<number>(disk.sql, "SELECT id FROM blobs").filter((id) => !needed.has(id));
+}
+
+const noCache = new StoreMemory({ cacheBytes: 1, changeBytes: 1 });
+
+function blobsOf({ sql }: Disk): StoredRow[] {
+  return column<number>(sql, "SELECT id FROM blobs").flatMap((rowid) => {
+    const data = ifIntact(() => new Blobs(sql, noCache).read(rowid));
+    return data === null ? [] : { table: "blobs", rowid, data, items: [], entries: [], blobs: [] };
+  });
+}
 
 function pagesOf({ sql }: Disk): StoredRow[] {
   const rows = sql.exec("SELECT rowid, data FROM pages ORDER BY start").raw<[number, ArrayBuffer]>();
+  const table = new Blobs(sql, noCache);
   return [...rows].flatMap(([rowid, data]) => {
     const page = ifIntact(() => new MapPage(readChecked(pageCodec, data, "a page")));
     if (page === null) return [];
-    const items = [...page.scan(page.from, page.until)];
-    return { table: "pages", rowid, data: new Uint8Array(data), items, entries: [] };
+    const items = [...page.scan(page.from, page.until)].flatMap(([key, stored]): KeyValue[] => {
+      const value = ifIntact(() => table.resolve(stored));
+      return value === null ? [] : [[key, value]];
+    });
+    const blobs = page.stored.blobs.map(({ id }) => id);
+    return { table: "pages", rowid, data: new Uint8Array(data), items, entries: [], blobs };
   });
 }
 
@@ -63,11 +89,13 @@ function logRowsOf({ sql }: Disk): StoredRow[] {
     };
     return ifIntact(read) ?? [];
   });
+  const large = new LargeEntries(new Blobs(sql, noCache), noCache);
   return used
     .sort((a, b) => a.header.number - b.header.number)
     .map(({ rowid, data }) => {
-      const entries = toList(unpack(data)[0]).map(unpackEntry);
-      return { table: "wal", rowid, data, items: [], entries };
+      const row = decodeRow(data);
+      const entries = row.entries.flatMap((entry) => ifIntact(() => large.whole(entry, row)) ?? []);
+      return { table: "wal", rowid, data, items: [], entries, blobs: row.stubs.map(({ id }) => id) };
     });
 }
 
@@ -83,9 +111,13 @@ export function storedEntries(disk: Disk): Entry[] {
 
 /** The intact pages, with the whole log applied. During a copy, or if the log is damaged, only the pages. */
 export function storedMap(disk: Disk): MapView {
-  const map = new Memtable(MapPage.of("", AFTER_KEYS, []));
+  const map = new Memtable({ get: () => null, scan: () => [] });
   for (const { items } of pagesOf(disk))
     for (const [key, value] of items) map.apply({ kind: "put", key, value });
+  const deferred = ifIntact(() =>
+    readRaftMetadata(disk.sql).incomingCopy === null ? readCheckpoint(disk.sql).deferred : [],
+  );
+  for (const range of deferred ?? []) map.apply(deleteRange(range));
   const entries = ifIntact(() => (openStore(disk).stored.incomingCopy === null ? storedEntries(disk) : []));
   for (const change of (entries ?? []).flatMap(applyEntry)) map.apply(change);
   return map;
@@ -119,10 +151,10 @@ export function rowsContaining({ sql }: Disk, text: string): number {
   return rows.filter((row) => row.some((value) => contains(value, text))).length;
 }
 
-/** How many pages and rows of the log hold anything, damaged or not. Those of an empty store are shorter. */
+/** How many pages, blobs and log rows hold anything, damaged or not. Those of an empty store are shorter. */
 export function filledRows({ sql }: Disk): number {
-  const query =
-    "SELECT 1 FROM (SELECT data FROM wal UNION ALL SELECT data FROM pages) WHERE length(data) > 20";
+  const query = `SELECT 1 FROM blobs UNION ALL
+    SELECT 1 FROM (SELECT data FROM wal UNION ALL SELECT data FROM pages) WHERE length(data) > 20`;
   return hasSchema(sql) ? column(sql, query).length : 0;
 }
 

@@ -1,6 +1,6 @@
 /** A state machine for tests of the store: each entry is a list of changes. Values are text. */
 
-import type { MapChange } from "../../../src/core/log/map-change.ts";
+import type { MapChange, Payload } from "../../../src/core/log/map-change.ts";
 import { pack, unpack } from "../../../src/core/log/packed.ts";
 import { AFTER_KEYS, type MapView } from "../../../src/core/map/keys.ts";
 import { createEntry } from "../../../src/core/raft/messages.ts";
@@ -30,7 +30,15 @@ export const changesIn = ({ data }: Entry) => unpack(data) as readonly MapChange
 /** An entry with this change is followed by another of its transaction. The range is empty. */
 export const more: MapChange = { kind: "delete-range", from: "+", until: "+" };
 
+/** If the first change is a put, its value can go into a blob. That value must be a view on the entry. */
+export function payloadIn([first, ...others]: readonly MapChange[]): Payload | null {
+  if (first?.kind !== "put") return null;
+  const { key, value } = first;
+  return { key, bytes: value.subarray(1), encodeValue: () => value, otherChanges: () => others };
+}
+
 export const machine: StateMachine = {
+  payloadOf: (entry) => payloadIn(changesIn(entry)),
   apply: changesIn,
   continues: (entry) => changesIn(entry).some((one) => one.kind === "delete-range" && one.until === "+"),
 };
@@ -66,3 +74,12 @@ export const tiny: StoreOptions = {
 
 /** A log with these options keeps nothing that its pages have. */
 export const shortLog: StoreOptions = { ...tiny, catchUpMax: { rows: 0, bytes: 0 } };
+
+/** Large values then go into pages, as states do, and all that a copy brings. */
+export const noBlobs = { blobBytesMin: Number.POSITIVE_INFINITY };
+
+/** Takes a checkpoint, and drops the whole log. */
+export function erase(store: Store): void {
+  store.requestErasure();
+  settle(store);
+}

@@ -4,8 +4,10 @@ import { toIndex } from "../../../src/core/raft/types.ts";
 import { defaultStoreOptions } from "../../../src/core/store-options.ts";
 import type { LogPins, Store } from "../../../src/node/store/store.ts";
 import { range } from "../../core/handlers/records.ts";
-import { change, checkpoint, contents, put, removePrefix, settle } from "./changes.ts";
+import { change, checkpoint, contents, noBlobs, put, removePrefix, settle } from "./changes.ts";
 import { StoreDisk } from "./disk.ts";
+
+const options = { ...defaultStoreOptions, ...noBlobs };
 
 const SQLITE_PAGE_BYTES = 4_096;
 
@@ -21,7 +23,7 @@ function fill(store: Store, prefix: string, count: number, valueBytes: number): 
 
 /** Starts a store, and deletes the keys that sort last. So the checkpoint writes before it frees. */
 function deleteOld(disk: StoreDisk, pins: LogPins = {}): void {
-  const store = disk.open(defaultStoreOptions);
+  const store = disk.open(options);
   change(store, removePrefix("old/"));
   store.requestErasure();
   settle(store, pins);
@@ -36,14 +38,14 @@ describe.each([
     "that are %s, a deletion needs the room that the store asks for",
     (stage) => {
       const disk = new StoreDisk();
-      const store = disk.open(defaultStoreOptions);
+      const store = disk.open(options);
       fill(store, "old/", 10, 100_000);
       store.requestErasure();
       settle(store);
       fill(store, "new/", count, valueBytes);
       store.requestCheckpoint();
       if (stage === "in a checkpoint") store.step();
-      const { roomBytes } = stage === "only in the log" ? disk.open(defaultStoreOptions) : store;
+      const { roomBytes } = stage === "only in the log" ? disk.open(options) : store;
       const before = disk.sql.databaseSize;
 
       leaveRoom(disk, roomBytes / 4);
@@ -61,7 +63,7 @@ test.each<[string, LogPins]>([
   ["entries for a member that is down", { members: [{ index: toIndex(0), isUp: false }] }],
 ])("the log gives up its %s before the checkpoint needs their room", (_, pins) => {
   const disk = new StoreDisk();
-  const store = disk.open(defaultStoreOptions);
+  const store = disk.open(options);
   fill(store, "old/", 300, 3_000);
   checkpoint(store, pins);
   fill(store, "new/", 3, 100_000);
@@ -69,4 +71,17 @@ test.each<[string, LogPins]>([
   const before = disk.sql.databaseSize;
   deleteOld(disk, pins);
   expect(disk.sql.databaseSize).toBeLessThan(before - 2 * 900_000);
+});
+
+test("a deletion needs no room for the new values that are in blobs", () => {
+  const disk = new StoreDisk();
+  const store = disk.open(defaultStoreOptions);
+  fill(store, "old/", 10, 100_000);
+  checkpoint(store);
+  fill(store, "new/", 10, 200_000);
+  leaveRoom(disk, 2 * SQLITE_PAGE_BYTES);
+  const before = disk.sql.databaseSize;
+  deleteOld(disk);
+  expect(disk.sql.databaseSize).toBeLessThan(before - 900_000);
+  expect(contents(disk.open().map)).toHaveLength(10);
 });

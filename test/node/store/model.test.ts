@@ -7,10 +7,12 @@ import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
 import type { StoreOptions } from "../../../src/core/store-options.ts";
 import { isFullError } from "../../../src/node/storage/ballast.ts";
 import { StoreMemory } from "../../../src/node/store/memory.ts";
+import { readCheckpoint } from "../../../src/node/store/ordered-map.ts";
 import { type LogPins, Store } from "../../../src/node/store/store.ts";
 import { range } from "../../core/handlers/records.ts";
 import { Random } from "../../simulation/world/random.ts";
 import { isNightly } from "../../suite/nightly.ts";
+import { strayBlobs } from "../storage/stored.ts";
 import {
   bytesOf,
   changesIn,
@@ -59,19 +61,22 @@ class History {
   #term = 1;
   #values = 0;
 
-  constructor(seed: number) {
+  /** If it `isPressed`, changes always wait for memory, so that checkpoints defer their ranges. */
+  constructor(seed: number, isPressed = false) {
     const random = new Random(seed);
     this.random = random;
     this.#options = {
       ...tiny,
       pageBytes: random.pick([60, 200, 800]),
       stepBytes: random.pick([100, 600, 20_000]),
+      blobBytesMin: seed % 4 === 2 ? 200 : 1,
       spareRows: random.pick([0, 128]),
       replayMax: { rows: random.pick([5, 40, 150]), bytes: 1e6 },
+      ...(isPressed && { pageBytes: 40, stepBytes: 20 }),
     };
     this.#memory = new StoreMemory({
       cacheBytes: random.pick([1, 6_000, 1e6]),
-      changeBytes: random.pick([9_000, 1e6]),
+      changeBytes: isPressed ? 1 : random.pick([9_000, 1e6]),
     });
     this.store = this.disk.open(this.#options, this.#memory);
   }
@@ -79,6 +84,7 @@ class History {
   restart(): void {
     this.store = this.disk.open(this.#options, this.#memory);
     this.check(this.store);
+    deepStrictEqual(strayBlobs(this.disk), []);
   }
 
   /** Checks what a node would find if it crashed now. Opening writes nothing, so the history can go on. */
@@ -110,13 +116,13 @@ class History {
     expect(this.store.isErasing).toBe(false);
     this.restart();
     const model = this.#committed;
-    const blobs = ["wal", "pages"].flatMap((table) => this.disk.rows(table).map((row) => row.at(-1)));
+    const rows = ["wal", "pages", "blobs"].flatMap((table) => this.disk.rows(table).map((row) => row.at(-1)));
     const marksIn = (texts: readonly unknown[]) =>
       texts
         .join()
         .match(/<value \d+>/g)
         ?.sort();
-    expect(marksIn(blobs.map((blob) => textOf(new Uint8Array(blob as ArrayBuffer))))).toEqual(marksIn(model));
+    expect(marksIn(rows.map((row) => textOf(new Uint8Array(row as ArrayBuffer))))).toEqual(marksIn(model));
     for (const [, start] of this.disk.rows("pages"))
       ok(start === "" || model.some(([key]) => key.startsWith(`${start}`)), `the bound ${start} is left`);
   }
@@ -220,6 +226,21 @@ test.each(seeds(3))("history %i survives a crash after every write", (seed) => {
   history.disk.afterWrite = () => history.checkCrash();
   for (const _ of range(0, 200)) history.next();
   history.finish();
+});
+
+test.each(seeds(1))("histories with deferred ranges survive a crash after every write: %i", (seed) => {
+  let deferring = 0;
+  for (let at = 0; deferring < 100; at += 1) {
+    expect(at).toBeLessThan(50);
+    const history = new History(2_000 + 50 * seed + at, true);
+    history.disk.afterWrite = () => {
+      if (readCheckpoint(history.disk.sql).deferred.length === 0) return;
+      deferring += 1;
+      history.checkCrash();
+    };
+    for (const _ of range(0, 120)) history.next();
+    history.finish();
+  }
 });
 
 test.each(seeds(8))("history %i survives a disk that is full at any statement", (seed) => {

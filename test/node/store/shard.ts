@@ -21,6 +21,7 @@ export const PIN_ROOM_BYTES = 2_000;
 const machine: StateMachine = {
   apply: (entry) => (entry.kind === "command" ? changesIn(entry) : []),
   continues: () => false,
+  payloadOf: () => null,
 };
 
 const base = { configuration: initialConfiguration(["weur", "weur", "weur"]), index: toIndex(0) };

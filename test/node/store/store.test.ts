@@ -9,6 +9,7 @@ import {
   contents,
   entryOf,
   more,
+  noBlobs,
   put,
   remove,
   removePrefix,
@@ -209,9 +210,9 @@ describe("the log", () => {
     expect(disk.rows("wal").length).toBeLessThanOrEqual(tiny.spareRows + 128);
   });
 
-  test("frees the bytes of large entries, although it keeps their rows", () => {
+  test.each([{}, noBlobs])("frees the bytes of large entries, although it keeps their rows: %o", (blobs) => {
     const disk = new StoreDisk();
-    const store = disk.open(shortLog);
+    const store = disk.open({ ...shortLog, ...blobs });
     for (const _ of range(0, 10)) change(store, put("a", "x".repeat(300_000)));
     change(store, remove("a"));
     checkpoint(store);

@@ -1,10 +1,11 @@
 /** A small state machine. A command is a list of changes, and several commands can form a transaction. */
 
 import type { MapChange } from "../../../src/core/log/map-change.ts";
-import { pack, toList, toText, unpack } from "../../../src/core/log/packed.ts";
+import { pack, toBytes, toList, toText, unpack } from "../../../src/core/log/packed.ts";
 import type { KeyValue } from "../../../src/core/map/keys.ts";
 import type { Entry } from "../../../src/core/raft/types.ts";
 import type { StateMachine } from "../../../src/node/store/store.ts";
+import { payloadIn } from "../../node/store/changes.ts";
 import type { CopyWorld } from "./plan.ts";
 
 const encoder = new TextEncoder();
@@ -17,26 +18,31 @@ export function drawTransaction(world: CopyWorld): readonly Uint8Array[] {
   return Array.from({ length }, (_, at) => pack([at < length - 1, ...drawChanges()]));
 }
 
-function drawChange({ random, plan }: CopyWorld): readonly string[] {
+function drawChange({ random, plan }: CopyWorld): readonly unknown[] {
   const number = 100 + random.below(plan.keys);
   if (random.chance(0.05)) return ["delete-range", `k${number}`, `k${number + random.between(1, 10)}`];
   if (random.chance(0.15)) return ["delete", `k${number}`];
   // A few values are larger than a page and than a chunk.
-  return ["put", `k${number}`, `${random.below(1e9)}`.repeat(random.chance(0.03) ? 25 : 1)];
+  return ["put", `k${number}`, encoder.encode(`${random.below(1e9)}`.repeat(random.chance(0.03) ? 25 : 1))];
 }
 
 export const continues = ({ kind, data }: Entry): boolean => kind === "command" && unpack(data)[0] === true;
 
-export const machine: StateMachine = { apply: changesOf, continues };
+export const machine: StateMachine = {
+  apply: changesOf,
+  continues,
+  payloadOf: (entry) => payloadIn(changesOf(entry)),
+};
 
 function changesOf({ kind, data }: Entry): readonly MapChange[] {
   return kind === "command" ? unpack(data).slice(1).map(toChange) : [];
 }
 
 function toChange(packed: unknown): MapChange {
-  const [kind, key = "", operand = ""] = toList(packed).map(toText);
-  if (kind === "put") return { kind, key, value: encoder.encode(operand) };
-  return kind === "delete" ? { kind, key } : { kind: "delete-range", from: key, until: operand };
+  const [kind, first, operand] = toList(packed);
+  const key = toText(first);
+  if (kind === "put") return { kind, key, value: toBytes(operand) };
+  return kind === "delete" ? { kind, key } : { kind: "delete-range", from: key, until: toText(operand) };
 }
 
 /** The model of the map, which shares no code with the store. */

@@ -11,7 +11,9 @@ import type { Binding } from "../../../src/node/store/database.ts";
 import { StoreMemory } from "../../../src/node/store/memory.ts";
 import { RaftStore } from "../../../src/node/store/raft-store.ts";
 import { isRead, type Rows } from "../../node/storage/node-database.ts";
+import { strayBlobs } from "../../node/storage/stored.ts";
 import { UnsyncedDatabase } from "../../node/storage/unsynced-database.ts";
+import { require } from "../checks/finding.ts";
 import { UnsyncedDisk } from "../world/base-disk.ts";
 import { DiskFaults } from "../world/disk-faults.ts";
 import { DiskFault } from "../world/instance-storage.ts";
@@ -92,6 +94,8 @@ export class CopyMachine {
     this.running = null;
     this.#gate.crash();
     this.#disk.crash(kept);
+    const strays = strayBlobs(this.#disk.database);
+    require(strays.length === 0, "no stray blobs", () => `node ${this.id} keeps ${strays}`);
     this.#alarm?.cancel();
     if (!this.hasLostStorage) this.#alarm = scheduler.after(downMs, () => this.#start());
   }

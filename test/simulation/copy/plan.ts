@@ -59,6 +59,7 @@ export function drawCopyPlan(seed: number): CopyPlan {
       pageBytes: random.pick([120, 400]),
       stepBytes: random.pick([400, 2_000]),
       rowBytes: random.pick([300, 100_000]),
+      blobBytesMin: plan.options.store.blobBytesMin,
       spareRows: 64,
       replayMax: logSize(4, 12, 40),
       replayAsleepMax: logSize(3),

@@ -70,7 +70,7 @@ export const copyMutants: readonly Mutant[] = [
   {
     name: "copy, rule 3: the old map's changes stay in memory",
     file: "src/node/store/ordered-map.ts",
-    original: "    this.#checkpoint = null;\n    this.#recent = new Memtable(this.#pages);\n",
+    original: "    this.#checkpoint = null;\n    this.#recent = new Memtable(this.#deferred);\n",
     fault: "",
   },
   {

@@ -175,8 +175,8 @@ export const logMutants: readonly Mutant[] = [
     name: "a change of a log's state leaves its producer's number as it was",
     suits: isLively,
     file: "src/core/state-machine/apply.ts",
-    original: "if (producer === null) return;",
-    fault: 'if (producer === null || entry.kind === "alter") return;',
+    original: "if (batch?.producer)",
+    fault: 'if (batch?.producer && entry.kind !== "alter")',
   },
   {
     name: "the leader's view outlives its term",

@@ -30,7 +30,7 @@ export const storeMutants: readonly TestedMutant[] = [
   {
     name: "store: half of a write is kept",
     file: "src/node/store/write-ahead-log.ts",
-    original: "rows.length === 1 && this.#rows.hasRoom",
+    original: "rows.length === 1 && this.#rows.hasRoom && payloads.size === 0",
     fault: "true",
     tests: "test/node/store/model.test.ts",
     named: "crash after every write",
@@ -169,7 +169,7 @@ export const storeMutants: readonly TestedMutant[] = [
   {
     name: "store: a large range goes in one step",
     file: "src/node/store/ordered-map.ts",
-    original: "merge.oldBytes < room",
+    original: "merge.oldBytes + merge.releasedBytes < room",
     fault: "true",
     tests: "test/node/store/store.test.ts",
     named: "takes small steps",

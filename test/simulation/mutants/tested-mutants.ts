@@ -1,5 +1,6 @@
 import { backupMutants } from "./backup-mutants.ts";
 import { expiryMutants } from "./bank-mutants.ts";
+import { blobMutants } from "./blob-mutants.ts";
 import { catchUpMutants } from "./catch-up-mutants.ts";
 import { comparisonMutants } from "./comparison-mutants.ts";
 import { testedCopyMutants } from "./copy-mutants.ts";
@@ -374,6 +375,7 @@ export const testedMutants: readonly TestedMutant[] = [
   },
   ...testedCleanupMutants,
   ...storeMutants,
+  ...blobMutants,
   ...diskMutants,
   ...deploymentMutants,
   ...outageMutants,

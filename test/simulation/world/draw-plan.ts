@@ -35,7 +35,8 @@ export function drawPlan(seed: number, timeoutMs?: number): Plan {
     regions: Array.from({ length: nodes }, () => random.pick(regions)),
     options: {
       ...drawOptions(random, electionTimeoutMs),
-      store: drawStore(sizes, electionTimeoutMs),
+      // Simulated batches are tiny. Three seeds in four store them like large ones.
+      store: { ...drawStore(sizes, electionTimeoutMs), ...(seed % 4 !== 0 && { blobBytesMin: 1 }) },
       ...endless,
       sleepAfterMs: 0,
       forgetting: forgettingOf(seed, electionTimeoutMs),

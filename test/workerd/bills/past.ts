@@ -15,6 +15,7 @@ import { toProducerBatch, zoneOf } from "../../../src/core/state-machine/produce
 import { MapReads } from "../../../src/core/state-machine/reads.ts";
 import { dueId, schema } from "../../../src/core/state-machine/schema.ts";
 import { HANDLER_KEY_BYTES, UsageChanges } from "../../../src/core/state-machine/usage.ts";
+import { Blobs } from "../../../src/node/store/blobs.ts";
 import { StoreMemory } from "../../../src/node/store/memory.ts";
 import { OrderedMap } from "../../../src/node/store/ordered-map.ts";
 import { RowCounter } from "../../../src/node/store/row-counter.ts";
@@ -48,7 +49,10 @@ export async function loadPast(shard: BilledShard, pasts: Iterable<Past>): Promi
   // This drops the Raft log. A new member would otherwise replay that, and never get the past.
   await shard.checkpoint("requestErasure");
   shard.evict();
-  const map = new OrderedMap(shard.machine(1).database, new StoreMemory(), options.store, new RowCounter());
+  const { database } = shard.machine(1);
+  const memory = new StoreMemory();
+  const shared = { blobs: new Blobs(database.sql, memory), log: { firstBlobId: 0 } };
+  const map = new OrderedMap(database, memory, options.store, new RowCounter(), shared);
   const flush = (): Promise<void> => {
     map.beginCheckpoint(map.indexes.complete);
     while (map.isCheckpointing) map.continueCheckpoint();

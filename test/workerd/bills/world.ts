@@ -7,7 +7,7 @@ import { Random } from "../../simulation/world/random.ts";
 import { Scheduler } from "../../simulation/world/scheduler.ts";
 
 const EPOCH_MS = Date.UTC(2027, 0);
-const TABLES = /\b(wal|wal_directory|pages|checkpoint|raft_metadata|node|ballast|schema_version)\b/g;
+const TABLES = /\b(wal|wal_directory|pages|blobs|checkpoint|raft_metadata|node|ballast|schema_version)\b/g;
 
 /** Enough for a runner to end a job, or to see that its next record waits too. */
 const MICROTASKS = 400;
@@ -118,7 +118,7 @@ export class BilledWorld {
     sums.rowsWritten += rowsWritten;
     if (query.startsWith("INSERT")) sums.rowsInserted += rowsWritten;
     if (query.includes(" wal")) sums.logRows += rowsWritten;
-    else if (query.includes(" pages")) sums.pageRows += rowsWritten;
+    else if (/ (pages|blobs)/.test(query)) sums.pageRows += rowsWritten;
     else if (query.startsWith("UPDATE checkpoint")) sums.checkpoints += 0.5;
     const read = <T>(result: T): T => {
       sums.rowsRead += cursor.rowsRead - rowsRead;

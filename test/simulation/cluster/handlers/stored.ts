@@ -6,12 +6,11 @@ import type { HandlerProgress, LogCursor, Outbox } from "../../../../src/core/ha
 import type { MetadataFamily, MetadataKey } from "../../../../src/core/handlers/typed-metadata.ts";
 import { HANDLERS_LOG } from "../../../../src/core/log/limits.ts";
 import { hasSlot } from "../../../../src/core/log/slot.ts";
-import { AFTER_KEYS, type MapView } from "../../../../src/core/map/keys.ts";
+import { type MapView } from "../../../../src/core/map/keys.ts";
 import { Memtable } from "../../../../src/core/map/memtable.ts";
 import type { Entry } from "../../../../src/core/raft/types.ts";
 import { applyEntry } from "../../../../src/core/state-machine/apply.ts";
 import { schema } from "../../../../src/core/state-machine/schema.ts";
-import { MapPage } from "../../../../src/node/store/page.ts";
 import type { Ledger, Version } from "../../splits/ledger.ts";
 import type { Oracle } from "../../splits/oracle.ts";
 
@@ -47,7 +46,7 @@ export const outboxesIn = (ledger: Ledger, handler: string): readonly Outbox[] =
 /** A ledger has only records and metadata. This applies its entries to a map, for the other keys. */
 export class ReplayedMap {
   readonly #ledger: Ledger;
-  readonly #map = new Memtable(MapPage.of("", AFTER_KEYS, []));
+  readonly #map = new Memtable({ get: () => null, scan: () => [] });
   #applied = 0;
 
   constructor(ledger: Ledger) {
