@@ -22,6 +22,7 @@ interface Deps {
   readonly splits: Splits;
   readonly write: () => void;
   readonly logs: MapReads;
+  readonly storageLimit: { readonly redactedBytesMax: number };
   readonly divergence: { readonly hasDiverged: boolean };
   readonly store: { countRecords(records: number, bytes: number): void };
   readonly quotas: { proposed(name: string, entry: LogEntry): void };
@@ -71,7 +72,9 @@ export function proposeEntry(deps: Deps, proposal: NewEntry): ProposeResult {
   if (deps.divergence.hasDiverged) return "not-leader";
   if (transactions.mustWait) return "waits-for-checkpoint";
   const id = { index: toIndex(lastIndex + 1), term };
-  const whole = withBookkeeping(withDerived(entry, id, logs.map), id, logs.map);
+  // All entries of a transaction must fit into one message.
+  const redactedBytesMax = continues || !("state" in entry) ? 0 : deps.storageLimit.redactedBytesMax;
+  const whole = withBookkeeping(withDerived(entry, id, logs.map, redactedBytesMax), id, logs.map);
   const [data, ...overflow] = transactions.isOpen ? encodeInParts(whole) : [encodeLogEntry(whole)];
   // Each node that tried to store such an entry would crash.
   if (data.length > ENCODED_ENTRY_BYTES_MAX) return "entry-too-large";

@@ -43,7 +43,7 @@ export function createTasks(
     new Replacer(deps),
     new Decommissioner(deps, hints),
     sweeper,
-    new Cleaner(deps, hints),
+    new Cleaner({ ...deps, storageLimit }, hints),
     ...archiving,
     storageLimit,
     quotas,

@@ -70,10 +70,10 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
     !divergence.hasDiverged && transactions.run(body, format);
   const { store } = storage;
   const { write } = loop;
-  // Proposals need the quotas and two tasks, which are created below. No constructor proposes.
+  // Proposals need the quotas and some tasks, which are created below. No constructor proposes.
   const proposeToRaft = (entry: NewEntry): ProposeResult =>
     proposeEntry(
-      { write, raft, transactions, splits, logs, store, quotas, sweeper, growth, divergence },
+      { write, raft, transactions, splits, logs, store, quotas, sweeper, growth, storageLimit, divergence },
       entry,
     );
   const sharedCycles = new SharedCycles({ ...loop, host, storage, now });

@@ -6,6 +6,7 @@
 import type { CallResult } from "../handlers/app-state.ts";
 import type { Letter } from "../handlers/letters.ts";
 import type { Control, Cursor, HandlerProgress, Timer } from "../handlers/state.ts";
+import type { RecordRange } from "../log/needed.ts";
 import { type LogId, type LogState, type ProducerTuple, type Seq, toSeq } from "../log/types.ts";
 import type { Incarnation } from "../log/view.ts";
 
@@ -51,17 +52,17 @@ export interface FoundLog {
   readonly snapshotVersion: number | null;
   /** The backup has every record from this position to the log's tail. */
   readonly denseFrom: Seq;
+  /** All of its own records that the backup has, in order. Forks may need some before `denseFrom`. */
+  readonly ranges: readonly RecordRange[];
   /**
    * Set if a salvage lacks records that the log had. Then `state.earliest` is the first record after them.
    */
   readonly hasGap?: true;
 }
 
-/** A range of records in a log. `until` is exclusive. */
-export interface RecordRange {
-  readonly from: number;
-  readonly until: number;
-}
+/** The position from which a union of ranges has every record up to `end`. */
+export const denseUpTo = (end: number, ranges: readonly RecordRange[]): Seq =>
+  toSeq(ranges.find(({ from, until }) => from < end && end <= until)?.from ?? end);
 
 /**
  * Trims the logs of a salvaged shard to the records after their last gaps. Damage or a lost segment leaves a
@@ -76,15 +77,17 @@ export function withoutGaps(found: readonly FoundLog[]): readonly FoundLog[] {
     if (source !== undefined && source.tail < until)
       logs.set(id, { ...source, tail: until, denseFrom: until });
   }
-  const gapEnd = (log: FoundLog | undefined): number => {
+  // Where the last gap before `end` ends.
+  const gapEnd = (log: FoundLog | undefined, end: number): number => {
     // If the salvage lacks a source, all records that its fork inherits are missing.
     if (log === undefined) return Number.POSITIVE_INFINITY;
     const { start, fork } = log.state;
-    if (log.denseFrom > start) return log.denseFrom;
-    return fork === null ? 0 : Math.min(start, gapEnd(logs.get(fork.source)));
+    const denseFrom = denseUpTo(end, log.ranges);
+    if (denseFrom > start) return denseFrom;
+    return fork === null ? 0 : Math.min(start, gapEnd(logs.get(fork.source), start));
   };
   return Array.from(logs.values(), (log) => {
-    const earliest = toSeq(gapEnd(log));
+    const earliest = toSeq(gapEnd(log, log.tail));
     return log.deleted || earliest <= log.state.earliest
       ? log
       : { ...log, state: { ...log.state, earliest }, hasGap: true };

@@ -5,13 +5,14 @@ import { decodeWith } from "../handlers/typed-metadata.ts";
 import { systemLogs } from "../log/limits.ts";
 import type { KeyRange, MapChange } from "../log/map-change.ts";
 import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX, decodeConsumer } from "../log/metadata.ts";
+import { unionOf } from "../log/needed.ts";
 import { type BatchStep, type LogId, type ProducerTuple, toSeq } from "../log/types.ts";
 import type { Incarnation, MetadataEntry } from "../log/view.ts";
 import { Memtable } from "../map/memtable.ts";
 import { MapReads } from "../state-machine/reads.ts";
 import { keyRanges, ownerOfKey, schema } from "../state-machine/schema.ts";
 import { decodeChanges } from "./changes.ts";
-import type { FoundLog, RecordRange } from "./found-logs.ts";
+import { denseUpTo, type FoundLog } from "./found-logs.ts";
 import type { Section } from "./sections.ts";
 
 export type FoundBatch = Omit<BatchStep, "kind">;
@@ -52,7 +53,10 @@ export class FoundShard {
   readonly #map = new Memtable({ get: () => null, scan: () => [] });
   /** It has no batches and no producers, and its snapshots are empty. */
   readonly view = new MapReads(this.#map);
-  /** The records that the backup has. A record never changes, so it does not matter when it was read. */
+  /**
+   * The records that the backup has. A readable record never changes,
+   * so it does not matter when it was read.
+   */
   readonly #records = new Map<LogId, { readonly from: number; until: number }[]>();
   readonly #closedBy = new Map<LogId, ProducerTuple | null>();
 
@@ -119,15 +123,13 @@ export class FoundShard {
   }
 
   logOf({ id, name, state, deleted }: Incarnation): Omit<FoundLog, "handlers" | "hasState"> {
-    const ranges: readonly RecordRange[] = (this.#records.get(id) ?? []).toSorted(
-      (a, b) => b.until - a.until,
-    );
+    const ranges = unionOf(this.#records.get(id) ?? []);
     const { seq: tail, timestamp } = schema.tail(id).get(this.#map) ?? {
-      seq: toSeq(Math.max(state.start, state.earliest, ranges[0]?.until ?? 0, this.#handledEnd(id, name))),
+      seq: toSeq(
+        Math.max(state.start, state.earliest, ranges.at(-1)?.until ?? 0, this.#handledEnd(id, name)),
+      ),
       timestamp: state.createdAt,
     };
-    let denseFrom: number = tail;
-    for (const { from, until } of ranges) if (until >= denseFrom) denseFrom = Math.min(denseFrom, from);
     const consumers = this.metadata(name, CONSUMER_PREFIX).map(
       ({ key, value }) => [key.slice(CONSUMER_PREFIX.length), decodeConsumer(value).position] as const,
     );
@@ -139,7 +141,8 @@ export class FoundShard {
       deleted,
       tail,
       timestamp,
-      denseFrom: toSeq(denseFrom),
+      denseFrom: denseUpTo(tail, ranges),
+      ranges,
       closedBy: this.#closedBy.get(id) ?? null,
       consumers: new Map(consumers),
       snapshotVersion: this.view.metadata(id, APP_SNAPSHOT_KEY)?.version ?? null,

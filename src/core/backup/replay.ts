@@ -2,7 +2,7 @@
  * Turns a backup into the commands that restore its logs. `../log/decide-restore.ts` decides them.
  *
  * - Each log gets its records in order.
- * - A fork only begins once its source has the records that they share.
+ * - A fork only begins once its source has the records that they share, and before the source skips a gap.
  * - Snapshots come after all records, in a separate pass.
  * - Timers and outboxes come after all logs have begun. An output would otherwise create its target.
  * - Logs are finished last, because finishing a source may trim records that its forks need.
@@ -72,6 +72,11 @@ class Replay {
   /** The current tail of each log whose restore has begun. */
   readonly #tails = new Map<RestoreTarget, Seq>();
   readonly #positions = new Map<RestoreTarget, HandlerPositions>();
+  /** The forks of each source that no gap has passed yet. The one that branches off first is the last. */
+  readonly #forks = new Map<RestoreTarget, RestoreTarget[]>();
+  /** The batches in the gaps of these logs, the first one last. None is missing before `#knownUntil`. */
+  #inGaps = new Map<RestoreTarget, FoundBatch[]>();
+  #knownUntil = 0;
   /** How often a log has begun or grown. */
   moves = 0;
 
@@ -81,26 +86,57 @@ class Replay {
     this.#read = read;
     this.#selection = selection;
     this.#options = options;
+    for (const fork of selection.targets.toSorted((a, b) => b.state.start - a.state.start)) {
+      const source = this.#sourceOf(fork);
+      if (source === undefined) continue;
+      if (!this.#forks.has(source)) this.#forks.set(source, []);
+      this.#forks.get(source)?.push(fork);
+    }
   }
 
   get hasAllRecords(): boolean {
     return this.#selection.targets.every((target) => this.#tails.get(target) === target.log.tail);
   }
 
-  /** Begins the logs that are empty or trimmed, and takes them to their first records. */
+  /** Begins the logs that are empty or trimmed, and takes them to their next records. */
   async *trimmed(sortedMax: number): AsyncGenerator<RestoreCommand> {
     const trimmed = new Set<RestoreTarget>();
     for (const target of this.#selection.targets) {
-      if (!this.#mayBegin(target)) continue;
-      if (isTrimmed(target)) trimmed.add(target);
-      if (isTrimmed(target) || target.log.tail === target.state.start) yield this.#begin(target);
+      const isEmpty = target.log.tail === target.state.start;
+      if ((isTrimmed(target) || isEmpty) && this.#mayBegin(target)) yield this.#begin(target);
+      if (isTrimmed(target) && (this.#tails.get(target) ?? Infinity) < target.log.denseFrom)
+        trimmed.add(target);
     }
     for (let hasMore = trimmed.size > 0; hasMore; ) {
+      const { moves } = this;
+      this.#inGaps = new Map(Array.from(trimmed, (target) => [target, []]));
       const batches = await this.#nextTrimmed(trimmed, sortedMax);
-      for (const [target, batch] of batches) yield* this.#append(target, batch);
-      hasMore = batches.length === sortedMax;
+      this.#knownUntil = batches[sortedMax - 1]?.[1].start ?? Infinity;
+      for (const [target, batch] of batches.reverse()) this.#inGaps.get(target)?.push(batch);
+      for (const target of trimmed) yield* this.#crossGap(target);
+      hasMore = batches.length === sortedMax && this.moves > moves;
     }
-    for (const target of trimmed) yield* this.#skip(target, target.log.denseFrom);
+  }
+
+  /** If a log has reached a gap, restores the producers of that gap, and skips the rest of it. */
+  *#crossGap(target: RestoreTarget): Generator<RestoreCommand> {
+    const batches = this.#inGaps.get(target);
+    const tail = this.#tailOf(target);
+    const end = this.#gapEnd(target, tail);
+    if (batches === undefined || end === tail) return;
+    // A new fork only gets what its source has after its last gap.
+    for (const fork of popWhile(this.#forks.get(target) ?? [], ({ state }) => state.start <= tail))
+      if (this.#mayBegin(fork)) yield this.#begin(fork);
+    for (const batch of popWhile(batches, ({ start }) => start < end)) yield* this.#append(target, batch);
+    if (end <= this.#knownUntil) yield* this.#skip(target, end);
+  }
+
+  /** The first record from `seq` on that is restored. Only forks have a use for those before the last gap. */
+  #gapEnd(target: RestoreTarget, seq: Seq): Seq {
+    const { denseFrom, ranges } = target.log;
+    if (!isTrimmed(target) || seq >= denseFrom) return seq;
+    const next = this.#forks.has(target) ? ranges.find(({ until }) => until > seq) : undefined;
+    return toSeq(Math.max(seq, Math.min(next?.from ?? denseFrom, denseFrom)));
   }
 
   /**
@@ -113,7 +149,8 @@ class Replay {
     for await (const [source, item] of this.#pass("producer")) {
       const { target } = source;
       const { start, count } = item.batch;
-      const isAhead = count > 0 && start >= this.#tailOf(target) && start + count <= target.log.denseFrom;
+      const isAhead =
+        count > 0 && start >= this.#tailOf(target) && start + count <= this.#gapEnd(target, start);
       if (targets.has(target) && isAhead && keepsProducer(source, item.batch))
         found.push([target, item.batch]);
       if (found.length === 2 * limit) found = first();
@@ -126,9 +163,11 @@ class Replay {
     for await (const [source, item] of this.#pass("batch")) {
       const { target } = source;
       const batch = batchFrom(source, item.batch);
+      if (batch !== null && this.#gapEnd(target, batch.start) > batch.start) continue;
       if (batch?.start !== this.#tailOf(target) || batch.start >= target.log.tail) continue;
       if (!isTrimmed(target) && this.#mayBegin(target)) yield this.#begin(target, batch.timestamp);
       if (this.#tails.has(target)) yield* this.#append(target, batch);
+      yield* this.#crossGap(target);
     }
   }
 
@@ -239,8 +278,12 @@ class Replay {
   }
 }
 
-/** Whether the backup lacks a log's first records. */
+/** Whether the backup lacks some of a log's records. */
 const isTrimmed = ({ log }: RestoreTarget): boolean => log.denseFrom > log.state.start;
+
+/** Removes the last items of a list while they match, and returns them in that order. */
+const popWhile = <T>(items: T[], matches: (item: T) => boolean): readonly T[] =>
+  items.splice(items.findLastIndex((item) => !matches(item)) + 1).reverse();
 
 function keepsProducer({ target, isInherited }: RestoreSource, batch: FoundBatch): boolean {
   const { log, state } = target;

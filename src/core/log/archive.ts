@@ -5,9 +5,11 @@
  * proposes an entry that refers to it. The segment only becomes part of the log when that entry is committed.
  * So a crash can leave an unused object behind, but never an entry whose object wasn't written.
  */
+
 import { crc32c } from "../raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../raft/types.ts";
 import { entryBase, type Subject } from "./decision.ts";
+import { neededRanges, nextNeeded, storedUntil } from "./needed.ts";
 import type { ArchiveRule } from "./settings.ts";
 import { allSlots, hasSlot } from "./slot.ts";
 import { isExpired, isRule } from "./state.ts";
@@ -39,10 +41,23 @@ export function nextSegment(subject: Subject, byDefault: ArchiveRule, segmentByt
     (afterBytes !== null && bytes <= tail.bytes - afterBytes) ||
     (afterAgeMs !== null && timestamp < now - afterAgeMs);
   const isFull = ({ bytes }: BatchPosition): boolean => bytes - first.bytes >= segmentBytes;
-  const span = { log, from: first.start, until: tail.seq };
+  const end = firstMissing({ log, from: first.start, until: tail.seq }, view);
+  const span = { log, from: first.start, until: end };
   const until = seek(span, view, (batch) => isOld(batch) && !isFull(batch));
+  // What a fork shares before a gap may never fill a segment, and all later records would wait for it.
+  if (until === end && end < tail.seq) return span;
   const next = view.batchAt(log, until);
   return next !== null && isFull(next) ? { ...span, until } : null;
+}
+
+/** Where a span's first batch is missing because nobody needs it, or else the span's end. */
+function firstMissing({ log, from, until }: Span, view: LogView): number {
+  for (const needed of neededRanges(log, view)) {
+    if (needed.until <= from || needed.until >= until) continue;
+    const end = storedUntil(log, needed.until, view);
+    if (view.batchAt(log, end) === null) return end;
+  }
+  return until;
 }
 
 /** When `nextSegment` will first find one if the log does not change, in ms since the epoch, or null. */
@@ -65,7 +80,7 @@ export function segmentTime(
  * read. This position never moves back.
  */
 function nextToArchive({ id, state }: Incarnation, view: LogView): number {
-  const first = Math.max(state.archived, firstNeeded(id, view));
+  const first = nextNeeded(id, state.archived, view).from;
   return view.batchAt(id, first)?.start ?? first;
 }
 

@@ -95,6 +95,31 @@ export function clipBatch(batch: StoredBatch, from: number, until: number): Stor
   return { ...batch, start: toSeq(batch.start + first), ...sliceBatch(batch.records, first, first + count) };
 }
 
+/**
+ * A copy of a batch in which each record that `isGone` is replaced by zeros: a binary record of the same
+ * encoded size. Returns null if that would change nothing. Throws `CodecError`.
+ */
+export function redactBatch(batch: Uint8Array, isGone: (position: number) => boolean): Uint8Array | null {
+  const reader = new BatchReader(new Uint8Array(batch));
+  let hasChanged = false;
+  for (let at = 0, rest = reader.rest(); reader.next(); at += 1, rest = reader.rest()) {
+    if (!isGone(at)) continue;
+    const record = rest.subarray(0, rest.length - reader.rest().length);
+    const offset = batch.length - rest.length;
+    overwriteRecord(record);
+    for (let byte = 0; !hasChanged && byte < record.length; byte += 1)
+      hasChanged = record[byte] !== batch[offset + byte];
+  }
+  return hasChanged ? reader.bytes : null;
+}
+
+function overwriteRecord(record: Uint8Array): void {
+  const head = [0x92, recordFormats.indexOf("binary")];
+  const isShort = record.length < 256;
+  record.fill(0).set(isShort ? [...head, 0xc4, record.length - 4] : [...head, 0xc6]);
+  if (!isShort) viewOf(record).setUint32(3, record.length - FRAMING_BYTES);
+}
+
 /** The size that `RECORD_BYTES_MAX` bounds: the value, and the names and values of headers in UTF-8. */
 export function recordBytes({ headers, value }: RawRecord): number {
   return headers.flat().reduce((sum, text) => sum + utf8.encode(text).length, value.length);

@@ -1,6 +1,7 @@
 /**
  * Finds the keys that no entry frees by itself (decision 46): old tombstones, the producers of trimmed
  * batches, and the due keys of deleted logs. They only take space, so `tasks/cleaner.ts` is in no hurry.
+ * It also redacts the batches for which a trim or a deletion had no room (`redaction.ts`).
  *
  * A pass goes in the order of the keys. Suppose that each append has a random id. If those expired in the
  * order of their times, each would change a page of its own.
@@ -12,6 +13,7 @@ import { digestOf, endOfName, type ForgottenName } from "../log/forgotten.ts";
 import { systemLogs } from "../log/limits.ts";
 import { deleteRange, type KeyRange, type MapChange } from "../log/map-change.ts";
 import { ITEM_BYTES, producerBytes } from "../log/metadata.ts";
+import { gapsIn, neededRanges } from "../log/needed.ts";
 import { hasSlot, holds, type Slots, slotOf } from "../log/slot.ts";
 import { isExpired, isIncomplete } from "../log/state.ts";
 import type { AlterEntry, LogId } from "../log/types.ts";
@@ -19,12 +21,15 @@ import { type Incarnation, isHeld, presentIncarnation } from "../log/view.ts";
 import type { MapView } from "../map/keys.ts";
 import { producerKeys } from "./producers.ts";
 import { MapReads } from "./reads.ts";
+import { cutBatches, redaction } from "./redaction.ts";
 import { keyRanges, ownerOfKey, schema } from "./schema.ts";
 import { rangeFrom } from "./typed-keys.ts";
 import { UsageChanges } from "./usage.ts";
 
 /** A log counts as this many keys, because it may take the read of a page. */
 const KEYS_PER_LOG = 8;
+/** A batch counts as one key for each of these. */
+const BYTES_PER_KEY = 4_096;
 
 export interface CleanupScope {
   readonly slots: Slots;
@@ -33,6 +38,8 @@ export interface CleanupScope {
   /** See `ForgettingOptions`. */
   readonly afterMs: number;
   readonly stepKeys: number;
+  /** A larger batch waits for a later pass. */
+  readonly redactedBytesMax: number;
 }
 
 /** Yields a place where the pass could go on, and how many keys it has looked at since the last one. */
@@ -48,6 +55,7 @@ export class CleanupStep {
   /** Entries that bring the times of idle logs up to date. After them, the same step frees more. */
   readonly touches = new Map<LogId, AlterEntry>();
   readonly #frees: KeyRange[] = [];
+  readonly #redactions: MapChange[] = [];
   readonly #usage: UsageChanges;
   readonly #held = new Map<LogId, boolean>();
   readonly #view: MapReads;
@@ -69,7 +77,7 @@ export class CleanupStep {
   }
 
   get changes(): readonly MapChange[] {
-    return [...this.#frees.map(deleteRange), ...this.#usage.changes];
+    return [...this.#frees.map(deleteRange), ...this.#redactions, ...this.#usage.changes];
   }
 
   *#visitAll(): CleanupSteps {
@@ -79,6 +87,7 @@ export class CleanupStep {
       const log = view.incarnationOf(id);
       // The tombstone of a log that a split has moved says where requests have to go.
       if (log !== null && holds(this.#scope.slots, log)) {
+        yield* this.#visitCutBatches(log);
         if (log.deleted) this.#visitTombstone(log);
         else yield* this.#visitLog(log);
       }
@@ -94,6 +103,25 @@ export class CleanupStep {
       const { range } = due.at(id);
       if (presentIncarnation(log, this.#view) === null) this.#frees.push(range);
       yield [range.until, 1];
+    }
+  }
+
+  *#visitCutBatches(log: Incarnation): CleanupSteps {
+    const { id, state, deleted } = log;
+    const batches = schema.batches(id);
+    const isWhole = !deleted && state.earliest <= state.start;
+    if (isWhole || isIncomplete(log) || this.#from >= batches.all.until) return;
+    const gaps = gapsIn(neededRanges(id, this.#view)).filter(
+      ({ until }) => until === Infinity || batches.at(until).key >= this.#from,
+    );
+    for (const batch of cutBatches(id, gaps, this.#view.map)) {
+      const { from, until } = batches.at(batch.start + batch.count).range;
+      if (from < this.#from) continue;
+      const { length } = batch.records;
+      const changes = length > this.#scope.redactedBytesMax ? [] : redaction(id, batch, gaps);
+      this.#redactions.push(...changes);
+      // One batch may fill an entry, so it ends the step.
+      yield [until, changes.length > 0 ? Infinity : length / BYTES_PER_KEY];
     }
   }
 

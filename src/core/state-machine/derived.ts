@@ -4,8 +4,12 @@
  * an entry, and names those keys in the entry. An append needs none of this.
  */
 
+import { batchOf } from "../log/entry-codec.ts";
 import { isInternalKey } from "../log/forgotten.ts";
+import { BATCH_BYTES_MAX } from "../log/limits.ts";
 import { deleteRange, type KeyRange, type MapChange } from "../log/map-change.ts";
+import { gapsIn, neededRanges, overlaps, type RecordRange, storedUntil } from "../log/needed.ts";
+import { isIncomplete } from "../log/state.ts";
 import type { LogEntry, LogId, SetMetadataEntry } from "../log/types.ts";
 import {
   firstNeeded,
@@ -20,11 +24,28 @@ import type { MapView } from "../map/keys.ts";
 import { Memtable } from "../map/memtable.ts";
 import { applyLogEntry, type EntryId } from "./apply.ts";
 import { MapReads } from "./reads.ts";
+import { cutBatches, redaction } from "./redaction.ts";
 import { dueId, keyRanges, schema } from "./schema.ts";
 import { indexOutputs } from "./waiting-outputs.ts";
 
-/** Adds to an entry what it frees. `latest` must have all entries before `id`, and no later one. */
-export function withDerived(entry: LogEntry, id: EntryId, latest: MapView): LogEntry {
+/** The most gaps that an entry frees in one log. Any others go when the forks next to them do. */
+const GAPS_MAX = 256;
+
+/**
+ * Adds to an entry what it frees. `latest` must have all entries before `id`, and no later one. A batch above
+ * `redactedBytesMax` is not redacted now, but by `cleanup.ts`.
+ */
+export function withDerived(
+  entry: LogEntry,
+  id: EntryId,
+  latest: MapView,
+  redactedBytesMax = Infinity,
+): LogEntry {
+  const releasing = (log: LogId): LogEntry =>
+    changing(
+      entry,
+      released(log, latest, viewAfter(entry, id, latest), batchOf(entry) ? 0 : redactedBytesMax),
+    );
   switch (entry.kind) {
     case "append":
     case "archive":
@@ -32,14 +53,14 @@ export function withDerived(entry: LogEntry, id: EntryId, latest: MapView): LogE
     case "metadata":
       return freeing(changing(entry, indexOutputs(entry, latest)), replacedByMetadata(entry, latest));
     case "alter":
-      return entry.trims ? freeing(entry, unneeded(entry.log, latest, viewAfter(entry, id, latest))) : entry;
+      return entry.trims ? releasing(entry.log) : entry;
     case "delete":
-      return freeing(entry, unneeded(entry.log, latest, viewAfter(entry, id, latest)));
+      return releasing(entry.log);
     case "create": {
       const replaces = schema.names().at(entry.name).get(latest);
       if (replaces === null) return entry;
-      const frees = [...unneeded(replaces, latest, viewAfter(entry, id, latest)), keyRanges.log(replaces)];
-      return freeing({ ...entry, replaces }, frees);
+      const { derived = [] } = releasing(replaces);
+      return freeing({ ...entry, replaces, derived }, [keyRanges.log(replaces)]);
     }
   }
 }
@@ -58,25 +79,73 @@ export function viewAfter(entry: LogEntry, id: EntryId, latest: MapView): MapRea
   return new MapReads(map);
 }
 
-/**
- * What nobody can read any more, in a log and in its ancestors. Suppose that a log is deleted while a fork
- * reads its records. The log will have no further entry, so a trim or deletion of the fork must free them.
- */
-function* unneeded(log: LogId, before: MapView, view: LogView): Generator<KeyRange> {
-  const wasNeeded = firstNeeded(log, new MapReads(before));
-  for (const { id, state } of withAncestors(log, view)) {
-    // Suppose that 10,000 forks of one log expire. If each looked at all others, that would take minutes.
-    if (id !== log && isNeeded(id, wasNeeded, view)) break;
-    const first = firstNeeded(id, view);
-    const end = Math.min(first, Number.MAX_SAFE_INTEGER);
-    if (end > state.archived) yield schema.batches(id).upTo(end);
-    if (state.archived > state.start) yield schema.segments(id).upTo(end);
-    if (wasNeeded >= state.start) break;
-  }
+/** Removes what nobody can read any more, after a trim of a log or its end. */
+function* released(log: LogId, before: MapView, view: MapReads, bytesMax: number): Generator<MapChange> {
+  const found = [...widenedGaps(log, new MapReads(before), view)];
+  for (const { incarnation, gaps } of found)
+    for (const gap of gaps) yield* Array.from(keysIn(gap, incarnation, view), deleteRange);
+  yield* firstRedactions(found, view.map, bytesMax);
   for (const { id, state } of withAncestors(log, view)) {
     if (state.fork === null || presentIncarnation(id, view) !== null || isHeld(id, view)) break;
-    yield schema.forks(state.fork.source).at(id).range;
+    yield deleteRange(schema.forks(state.fork.source).at(id).range);
   }
+}
+
+interface LogGaps {
+  readonly incarnation: Incarnation;
+  readonly gaps: readonly RecordRange[];
+}
+
+/**
+ * The gaps that may have grown, in a log and in its ancestors. Suppose that a log is deleted while a fork
+ * reads its records. The log will have no further entry, so a trim or deletion of the fork must free them.
+ */
+function* widenedGaps(log: LogId, before: LogView, view: LogView): Generator<LogGaps> {
+  const wasNeeded = firstNeeded(log, before);
+  const old = presentIncarnation(log, before);
+  // A restore may have brought records that nobody needs.
+  let givenUp = { from: old === null || isIncomplete(old) ? 0 : old.state.earliest, until: Infinity };
+  for (const incarnation of withAncestors(log, view)) {
+    const { id, state } = incarnation;
+    // Suppose that 10,000 forks of one log expire. If each looked at all others, that would take minutes.
+    if (id !== log && isCovered(id, givenUp, view)) break;
+    const gaps = gapsIn(neededRanges(id, view)).filter((gap) => overlaps(gap, givenUp));
+    yield { incarnation, gaps: gaps.slice(-GAPS_MAX) };
+    if (wasNeeded >= state.start) break;
+    givenUp = { from: wasNeeded, until: state.start };
+  }
+}
+
+/** The batches and segments that lie wholly in a gap. Both are keyed by their ends. */
+function* keysIn(gap: RecordRange, { id, state }: Incarnation, view: LogView): Generator<KeyRange> {
+  const kept = gap.from > state.start ? storedUntil(id, gap.from, view) : 0;
+  const end = Math.min(gap.until, Number.MAX_SAFE_INTEGER);
+  if (end <= kept) return;
+  if (end > state.archived) yield schema.batches(id).afterUpTo(kept, end);
+  if (state.archived > state.start) yield schema.segments(id).afterUpTo(kept, end);
+}
+
+/** An entry has room for one batch of any size, or for several small ones. */
+function* firstRedactions(found: readonly LogGaps[], map: MapView, bytesMax: number): Generator<MapChange> {
+  let bytes = 0;
+  // A log that is being restored may yet get forks.
+  for (const { incarnation, gaps } of found.filter((one) => !isIncomplete(one.incarnation)))
+    for (const batch of cutBatches(incarnation.id, gaps, map)) {
+      const changes = redaction(incarnation.id, batch, gaps);
+      if (changes.length === 0) continue;
+      const isFirst = bytes === 0;
+      bytes += batch.records.length;
+      if (bytes > bytesMax || (bytes > BATCH_BYTES_MAX && !isFirst)) return;
+      yield* changes;
+    }
+}
+
+/** Whether the log itself, or a single one of its forks, needs a whole range. */
+function isCovered(log: LogId, { from, until }: RecordRange, view: LogView): boolean {
+  const present = presentIncarnation(log, view);
+  if (present !== null && firstReadable(present.state) <= from) return true;
+  const reaches = (fork: LogId): boolean => (view.incarnationOf(fork)?.state.start ?? 0) >= until;
+  return hasFork(log, view, (fork) => reaches(fork) && isNeeded(fork, from, view));
 }
 
 /** Whether `firstNeeded` is at most `seq`. It stops at the first fork that shows this. */

@@ -71,6 +71,11 @@ export class KeyFamily<Id, Value> {
     return { from: this.#prefix, until: keyAfter(this.at(last).key) };
   }
 
+  /** The range includes `last`, but not `previous`. */
+  afterUpTo(previous: Id, last: Id): KeyRange {
+    return { from: this.after(previous).from, until: this.upTo(last).until };
+  }
+
   /** The range includes both. */
   between(first: Id, last: Id): KeyRange {
     return { from: this.at(first).key, until: keyAfter(this.at(last).key) };

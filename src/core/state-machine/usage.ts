@@ -10,13 +10,14 @@ import { batchOf } from "../log/entry-codec.ts";
 import { ALIASES_LOG, HANDLERS_LOG, systemLogs } from "../log/limits.ts";
 import type { MapChange } from "../log/map-change.ts";
 import { ITEM_BYTES, metadataGrowth, producerBytes } from "../log/metadata.ts";
+import { neededRanges } from "../log/needed.ts";
 import { slotOf, slotOfLog } from "../log/slot.ts";
-import type { LogEntry, SetMetadataEntry } from "../log/types.ts";
+import type { LogEntry, LogId, SetMetadataEntry } from "../log/types.ts";
 import type { Incarnation } from "../log/view.ts";
 import type { MapView } from "../map/keys.ts";
 import { lowered } from "../soft-invariant.ts";
 import type { MapReads } from "./reads.ts";
-import { type NameUsage, schema } from "./schema.ts";
+import { type NameUsage, ownerOfKey, schema } from "./schema.ts";
 
 /** What a handler's key is charged besides its own length and its value's. It covers the indexes. */
 export const HANDLER_KEY_BYTES = 300;
@@ -89,8 +90,18 @@ function newProducerBytes(entry: LogEntry, log: Incarnation, before: MapReads): 
 
 /** The logs that may store fewer records after an entry. A fork's trim or end frees its ancestors'. */
 function logsFreedBy(entry: LogEntry, log: Incarnation, before: MapReads): readonly Incarnation[] {
+  // An ancestor may have thousands of forks, so it is only counted again if it loses records.
+  const losesRecords = ({ id }: Incarnation): boolean =>
+    (entry.derived ?? []).some(
+      (change) =>
+        "from" in change &&
+        ownerOfKey(change.from) === id &&
+        !change.from.startsWith(schema.forks(id).all.from),
+    );
   const ancestors = (fork: Incarnation | null) =>
-    fork?.state.fork?.lineage.flatMap((ancestor) => before.incarnationOf(ancestor.log) ?? []) ?? [];
+    fork?.state.fork?.lineage
+      .flatMap((ancestor) => before.incarnationOf(ancestor.log) ?? [])
+      .filter(losesRecords) ?? [];
   if (entry.kind === "create") return ancestors(before.incarnation(log.name));
   const freesNothing = entry.kind === "append" || (entry.kind === "alter" && !entry.trims);
   return freesNothing ? [] : [log, ...ancestors(log)];
@@ -99,18 +110,31 @@ function logsFreedBy(entry: LogEntry, log: Incarnation, before: MapReads): reado
 /** The bytes of a log's records, including those that it only keeps for its forks. */
 function storedBytes({ id, state, deleted }: Incarnation, view: MapReads): number {
   const { bytes } = view.tail(id);
-  const readable = deleted ? 0 : bytes - state.trimmedBytes;
-  const isForForks = (end: number): boolean => deleted || end <= state.earliest;
-  const [segment] = state.archived > state.start ? view.segments(id, 0, 1) : [];
+  const isArchived = state.archived > state.start;
+  const first = nextStored(id, 0, isArchived, view);
+  const isForForks = first !== null && (deleted || first.until <= state.earliest);
+  if (!isForForks) return deleted ? 0 : bytes - state.trimmedBytes;
+  // The last batch before each gap, by its end. Several needed ranges may share one.
+  const lasts = neededRanges(id, view).flatMap(
+    ({ until }) => (until < Infinity && view.batchAt(id, until - 1)) || [],
+  );
+  let stored = bytes - first.bytesBefore;
+  for (const [end, last] of new Map(lasts.map((one) => [one.start + one.count, one])))
+    stored -= Math.max(0, (nextStored(id, end, isArchived, view)?.bytesBefore ?? bytes) - last.bytes);
+  return stored;
+}
+
+/** The first segment or batch that ends after `seq`, with the bytes of all records before it. */
+function nextStored(log: LogId, seq: number, isArchived: boolean, view: MapReads) {
+  const [segment] = isArchived ? view.segments(log, seq, 1) : [];
   if (segment !== undefined) {
     // A segment is only ever kept whole. Its length slightly overestimates the records in it.
     const length = segment.blocks.reduce((sum, block) => sum + block.length, 0);
-    return isForForks(segment.until) ? bytes - Math.max(0, segment.bytes - length) : readable;
+    return { until: segment.until, bytesBefore: Math.max(0, segment.bytes - length) };
   }
-  const [batch] = schema.batches(id).values(view.map);
-  return batch && isForForks(batch.start + batch.count)
-    ? bytes - batch.bytes + batch.records.length
-    : readable;
+  const batches = schema.batches(log);
+  const [batch] = batches.values(view.map, batches.after(seq));
+  return batch ? { until: batch.start + batch.count, bytesBefore: batch.bytes - batch.records.length } : null;
 }
 
 /**

@@ -10,11 +10,12 @@
 
 import { forgottenEnd } from "../../core/log/forgotten.ts";
 import { appSnapshotOf, storedQuotas } from "../../core/log/metadata.ts";
+import { nextNeeded } from "../../core/log/needed.ts";
 import { allSlots, holds, isWhole, movedTo, type Slots } from "../../core/log/slot.ts";
 import { isIncomplete, plainState } from "../../core/log/state.ts";
 import type { Span } from "../../core/log/sweep.ts";
 import { type LogId, type Seq, type StoredBatch, toSeq } from "../../core/log/types.ts";
-import { firstNeeded, firstReadable, type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
+import { firstReadable, type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
 import type { LogHead, NameRange, PageLimits } from "../../core/state-machine/ranges.ts";
 import type { MapReads } from "../../core/state-machine/reads.ts";
 import { MISSING_LOG } from "../../protocol/transport/answers.ts";
@@ -132,7 +133,7 @@ function asSeen(log: Incarnation): Incarnation {
 function archived({ log, from, until, bytesMax }: ArchivedQuery, reading: Reading, slots: Slots): Archived {
   const incarnation = isWhole(slots) ? null : reading.view.incarnationOf(log);
   const isMoved = incarnation !== null && !holds(slots, incarnation);
-  const first = toSeq(Math.max(from, firstNeeded(log, reading.view)));
+  const first = toSeq(nextNeeded(log, from, reading.view).from);
   if (isMoved || first >= until) return { kind: "archived", batches: [], next: until };
   const range = { log, from: first, until, recordsMax: Number.POSITIVE_INFINITY, bytesMax };
   const batches = reading.batches(range, until);

@@ -15,6 +15,7 @@ import { isRefused, type Outcome } from "../../core/log/outcome.ts";
 import { autoCreates } from "../../core/log/state.ts";
 import type { Command, LogEntry } from "../../core/log/types.ts";
 import { lowered } from "../../core/soft-invariant.ts";
+import { costMs } from "../../isolate/rate-limiter.ts";
 import { answerTo } from "../../protocol/transport/answers.ts";
 import type {
   Answer,
@@ -38,6 +39,7 @@ export type CommandDeps = Pick<
   | "logs"
   | "coalescing"
   | "quotas"
+  | "limiter"
   | "storageLimit"
   | "sickness"
   | "handlers"
@@ -61,7 +63,7 @@ interface Recipient {
 export function serveCommand(
   deps: CommandDeps,
   command: Command,
-  { near, beganAt, slot }: RequestHeader & Pick<CommandRequest, "near" | "beganAt">,
+  { near, beganAt, slot, tenant = "" }: RequestHeader & Pick<CommandRequest, "near" | "beganAt">,
   quotas: readonly Quota[],
   pending: PendingRequest,
 ): Answer | null {
@@ -82,7 +84,17 @@ export function serveCommand(
     return null;
   }
   serveCoalesced(deps);
-  return serveAs(deps, command, [{ caller, of: (outcome) => outcome }], began);
+  const bytesBefore = proposedBytes(deps);
+  const refusal = serveAs(deps, command, [{ caller, of: (outcome) => outcome }], began);
+  // Suppose that a tenant trims a batch of a megabyte record by record. Each tiny request writes it again.
+  if (command.kind === "trim")
+    deps.limiter.charge(tenant, (proposedBytes(deps) - bytesBefore) * costMs.byteTaken);
+  return refusal;
+}
+
+function proposedBytes({ raft }: CommandDeps): number {
+  const { role } = raft.state;
+  return role.name === "leader" ? role.proposals.bytes : 0;
 }
 
 /** Decides the queued appends. Those to the same log share one entry, and so cost one row on each node. */

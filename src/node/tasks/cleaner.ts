@@ -13,9 +13,12 @@ import { createCommand } from "../../core/log/state.ts";
 import { invariant, type Term } from "../../core/raft/types.ts";
 import { CleanupStep, firstLog } from "../../core/state-machine/cleanup.ts";
 import type { NodeDeps } from "../host.ts";
+import type { StorageLimit } from "./storage-limit.ts";
 import type { BackgroundTask } from "./task.ts";
 
-type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "options" | "propose" | "transaction">;
+type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "options" | "propose" | "transaction"> & {
+  readonly storageLimit: Pick<StorageLimit, "redactedBytesMax">;
+};
 
 /** Steps that free nothing write nothing, until a new leader would have to look at this many keys again. */
 const UNSAVED_KEYS_MAX = 16_384;
@@ -96,7 +99,9 @@ export class Cleaner implements BackgroundTask {
 
   #step(from: string): CleanupStep {
     const { raft, storage, splits, host, options, propose } = this.#deps;
-    const scope = { ...options.forgetting, slots: splits.slotsAt(raft.state.lastIndex), now: host.now() };
+    const { redactedBytesMax } = this.#deps.storageLimit;
+    const slots = splits.slotsAt(raft.state.lastIndex);
+    const scope = { ...options.forgetting, slots, now: host.now(), redactedBytesMax };
     const step = new CleanupStep(storage.latest.map, from, scope);
     if (step.touches.size === 0) return step;
     for (const entry of step.touches.values()) propose({ by: "task", name: entry.name, entry });

@@ -35,6 +35,9 @@ const RESERVE_BYTES_MAX = 268_435_456;
 /** Once a leader has freed this much, it assumes that its exhausted peers may have space again. */
 const RELIEF_BYTES = 131_072;
 
+/** An entry that frees space may always be this much larger. */
+const SMALL_BATCH_BYTES = 1_024;
+
 interface Hints {
   /** The peers for which the platform had no more space. */
   readonly exhausted?: readonly NodeId[];
@@ -159,6 +162,11 @@ export class StorageLimit implements BackgroundTask {
   /** What records may still take. It is negative in the reserve. */
   get freeBytes(): number {
     return this.#limit - this.usedBytes;
+  }
+
+  /** The largest batch that a trim may write again, to redact it. A trim must also work on a full shard. */
+  get redactedBytesMax(): number {
+    return Math.max(SMALL_BATCH_BYTES, this.freeBytes / 4);
   }
 
   /** Why there is no room for a write. The room that a copy has pinned comes back without an operator. */

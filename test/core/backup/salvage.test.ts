@@ -237,7 +237,8 @@ describe("a salvage of one shard", () => {
       nodes.wipe("main", 1, 2);
       nodes.damage("main/3", "rotten", place, change);
       const { logs, text } = await nodes.salvage();
-      expect(logs).toEqual({ ...all, [high]: ["h2"], [fork]: ["f1"] });
+      // The fork only shares the record before the gap.
+      expect(logs).toEqual({ ...all, [high]: ["h2"] });
       expect(text).toContain(report);
       expect(text).toContain(`${high} has a gap. Restored, it begins at record 2.`);
       expect(text).not.toContain(low);

@@ -16,6 +16,8 @@ export class Machine {
   readonly map = new Memtable({ get: () => null, scan: () => [] });
   readonly view = new MapReads(this.map);
   now = 1_000;
+  /** See `withDerived`. */
+  redactedBytesMax = Infinity;
   lastIndex = toIndex(0);
 
   run(command: Command): Outcome {
@@ -28,14 +30,20 @@ export class Machine {
   propose(entry: LogEntry): void {
     this.lastIndex = toIndex(this.lastIndex + 1);
     const id = { index: this.lastIndex, term: 1 };
-    for (const change of applyLogEntry(withBookkeeping(withDerived(entry, id, this.map), id, this.map), id))
-      this.map.apply(change);
+    const whole = withDerived(entry, id, this.map, this.redactedBytesMax);
+    for (const change of applyLogEntry(withBookkeeping(whole, id, this.map), id)) this.map.apply(change);
   }
 
   /** Runs a whole pass of the cleanup, in steps of `limit` keys. */
   cleanUp(limit: number, afterStep = () => {}): void {
     for (let from: string | null = ""; from !== null; afterStep()) {
-      const scope = { ...defaultForgetting, slots: allSlots, now: this.now, stepKeys: limit };
+      const scope = {
+        ...defaultForgetting,
+        slots: allSlots,
+        now: this.now,
+        stepKeys: limit,
+        redactedBytesMax: Infinity,
+      };
       for (const touch of new CleanupStep(this.map, from, scope).touches.values()) this.propose(touch);
       const { changes, next }: CleanupStep = new CleanupStep(this.map, from, scope);
       for (const change of changes) this.map.apply(change);

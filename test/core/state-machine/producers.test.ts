@@ -121,7 +121,7 @@ it("a step of the cleanup fits into an entry, even if the ids make the longest k
   machine.now += 2 * PRODUCER_MEMORY_MS;
   machine.run({ kind: "trim", name: "a", before: toSeq(100 * stepKeys) });
   const scope = { ...defaultForgetting, slots: allSlots, now: machine.now };
-  const { changes } = new CleanupStep(machine.map, "", scope);
+  const { changes } = new CleanupStep(machine.map, "", { ...scope, redactedBytesMax: 0 });
   expect(changes.length).toBeGreaterThanOrEqual(stepKeys);
   expect(encodeChanges(changes).length).toBeLessThan(ENTRY_BYTES_MAX);
 }, 30_000);

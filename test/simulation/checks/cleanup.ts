@@ -1,7 +1,7 @@
 import { nameOf, parseName } from "../../../src/core/log/archive.ts";
 import type { Bucket } from "../world/bucket.ts";
 import type { Machine } from "../world/machine.ts";
-import { firstNeeded } from "./live-keys.ts";
+import { firstNeeded, isNeeded } from "./live-keys.ts";
 import type { Oracle } from "./oracle.ts";
 import { Replay } from "./replay.ts";
 import { endOfTime, retains } from "./time-limits.ts";
@@ -35,12 +35,11 @@ export class CleanupCheck {
    */
   #isArchiveClean(last: number, machines: readonly Machine[]): boolean {
     const incarnations = [...this.#replay.names.values()].flat();
-    const needed = incarnations.flatMap((incarnation) => {
-      const first = firstNeeded(incarnation, last);
-      return incarnation.segments.flatMap(({ segment }) =>
-        segment.until > first ? nameOf(incarnation.id, segment) : [],
-      );
-    });
+    const needed = incarnations.flatMap((incarnation) =>
+      incarnation.segments.flatMap(({ segment }) =>
+        isNeeded(incarnation, segment, last) ? nameOf(incarnation.id, segment) : [],
+      ),
+    );
     const led = machines.flatMap(({ leads, status }) => (leads ? (status?.currentTerm ?? []) : []));
     const mayFollow = (name: string): boolean => {
       const named = parseName(name);

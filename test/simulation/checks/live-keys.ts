@@ -1,3 +1,4 @@
+import type { RecordRange } from "../../../src/core/log/needed.ts";
 import { AFTER_KEYS, type MapView } from "../../../src/core/map/keys.ts";
 import { keyRanges, ownerOfKey, schema } from "../../../src/core/state-machine/schema.ts";
 import { require } from "./finding.ts";
@@ -32,10 +33,17 @@ export function requireLiveKeys(map: MapView, replay: Replay, index: number): vo
 
 function requireRecords(map: MapView, incarnation: ReplayedIncarnation, index: number): void {
   const { id, name, state, batches, segments, forks } = incarnation;
-  const needed = firstNeeded(incarnation, index);
-  const ends = batches.map(({ end }) => end).filter((end) => end > Math.max(needed, state.archived));
+  const ends = batches
+    .filter(
+      ({ end }, at) =>
+        end > state.archived &&
+        isNeeded(incarnation, { from: batches[at - 1]?.end ?? state.start, until: end }, index),
+    )
+    .map(({ end }) => end);
   requireSame(`batches of ${name}`, schema.batches(id).ids(map), ends);
-  const archived = segments.map(({ segment }) => segment.until).filter((until) => until > needed);
+  const archived = segments.flatMap(({ segment }) =>
+    isNeeded(incarnation, segment, index) ? segment.until : [],
+  );
   requireSame(`segments of ${name}`, schema.segments(id).ids(map), archived);
   const holders = forks.flatMap((fork) => (fork.isPresentAt(index) || fork.isHeldAt(index) ? fork.id : []));
   requireSame(`forks of ${name}`, schema.forks(id).ids(map), holders);
@@ -63,6 +71,18 @@ function requireSame<T>(what: string, stored: Iterable<T>, needed: Iterable<T>):
   const [obsolete, lost] = [[...there.difference(live)], [...live.difference(there)]];
   require(obsolete.length + lost.length === 0, "what is alive is left", () =>
     `${what}: [${obsolete}] are obsolete, and [${lost}] are lost`);
+}
+
+/** Whether an incarnation or one of its forks needs any of these records. */
+export function isNeeded(
+  incarnation: ReplayedIncarnation,
+  { from, until }: RecordRange,
+  index: number,
+): boolean {
+  if (incarnation.isPresentAt(index) && until > incarnation.state.earliest) return true;
+  return incarnation.forks.some(
+    (fork) => Math.max(from, firstNeeded(fork, index)) < Math.min(until, fork.state.start),
+  );
 }
 
 /**

@@ -3,6 +3,7 @@ import { ALIASES_LOG, HANDLERS_LOG, systemLogs } from "../../../src/core/log/lim
 import { APP_SNAPSHOT_KEY, ITEM_BYTES, producerBytes } from "../../../src/core/log/metadata.ts";
 import { allSlots, hasSlot, holds, type Slots, slotOf, slotOfLog } from "../../../src/core/log/slot.ts";
 import { sweepTime } from "../../../src/core/log/sweep.ts";
+import type { LogId } from "../../../src/core/log/types.ts";
 import { firstNeeded } from "../../../src/core/log/view.ts";
 import type { MapView } from "../../../src/core/map/keys.ts";
 import type { LogHead } from "../../../src/core/state-machine/ranges.ts";
@@ -79,5 +80,23 @@ function recordBytes({ incarnation: { id, state, deleted }, tail }: LogHead, vie
   }
   if (!deleted && segment.until > state.earliest) return tail.bytes - state.trimmedBytes;
   const length = segment.blocks.reduce((sum, block) => sum + block.length, 0);
-  return tail.bytes - segment.bytes + Math.min(length, segment.bytes);
+  return tail.bytes - segment.bytes + Math.min(length, segment.bytes) - gapBytes(id, view);
+}
+
+/** The bytes that are missing after a log's first segment. */
+function gapBytes(id: LogId, view: MapReads): number {
+  const pieces = [
+    ...view
+      .segments(id, 0, Infinity)
+      .map(({ bytes, blocks }) => ({ bytes, length: blocks.reduce((sum, block) => sum + block.length, 0) })),
+    ...Array.from(schema.batches(id).values(view.map), ({ bytes, records: { length } }) => ({
+      bytes,
+      length,
+    })),
+    { bytes: view.tail(id).bytes, length: 0 },
+  ];
+  return pieces.reduce(
+    (sum, { bytes, length }, at) => sum + Math.max(0, bytes - length - (pieces[at - 1]?.bytes ?? bytes)),
+    0,
+  );
 }

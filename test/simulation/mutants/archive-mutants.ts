@@ -53,7 +53,7 @@ export const archiveMutants: readonly Mutant[] = [
     suits: (plan) => hasSegments(plan) && hasForks(plan),
     file: "src/core/state-machine/derived.ts",
     original: "if (state.archived > state.start) yield",
-    fault: "if (first === Infinity) yield",
+    fault: "if (gap.until === Infinity) yield",
   },
   {
     name: "what a leader leaves behind in the archive stays",

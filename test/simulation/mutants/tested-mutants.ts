@@ -8,6 +8,7 @@ import { cursorMutants } from "./cursor-mutants.ts";
 import { deploymentMutants } from "./deployment-mutants.ts";
 import { diskMutants } from "./disk-mutants.ts";
 import { testedCleanupMutants } from "./forgetting-mutants.ts";
+import { gapMutants } from "./gap-mutants.ts";
 import type { TestedMutant } from "./mutant.ts";
 import { outageMutants } from "./outage-mutants.ts";
 import { restoreMutants } from "./restore-mutants.ts";
@@ -19,6 +20,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...expiryMutants,
   ...sicknessMutants,
   ...comparisonMutants,
+  ...gapMutants,
   {
     name: "handlers: a replay runs a call that has failed",
     file: "src/node/handlers/stored/app-state.ts",

@@ -1,0 +1,41 @@
+import { expect, it } from "vitest";
+import { encodeRecords } from "../../src/core/log/records.ts";
+import { appendCommand } from "../../src/core/log/state.ts";
+import { ids, run, shardWith, sizeAt } from "./compacting.ts";
+import { appendTo, forkOf } from "./storage/fixture.ts";
+import { rowsContaining } from "./storage/stored.ts";
+
+it("a fork of one record does not make its source fill the shard", () => {
+  const cluster = shardWith({ storageBytesMax: 3_200_000, sleepAfterMs: 200 });
+  run(cluster, appendTo("a"), forkOf("a", "fork"));
+  for (let before = 0; before < 40; before += 1) {
+    run(cluster, appendTo("a", { bytes: 100_000 }), { kind: "trim", name: "a", before });
+    cluster.pass(500);
+  }
+  run(cluster, { kind: "delete", name: "a" });
+  cluster.pass(5_000);
+  expect(sizeAt(cluster, 1)).toBeLessThan(200_000);
+});
+
+it.each([
+  ["a small batch", 0, []],
+  ["a large batch", 20_000, []],
+  ["a batch that a fork shares", 0, [forkOf("a", "fork", 1)]],
+])("a record that is trimmed from %s leaves all rows in a day without requests", (_, bytes, forks) => {
+  const cluster = shardWith({ sleepAfterMs: 200 });
+  const values = ["first", "secret", "kept"].map((text) => new TextEncoder().encode(text.padEnd(bytes)));
+  const records = encodeRecords(values.map((value) => ({ format: "text", headers: [], value })));
+  run(cluster, appendCommand("a", { count: 3, records }), ...forks, { kind: "trim", name: "a", before: 2 });
+  cluster.pass(86_400_000 + 60_000);
+  for (const { database } of ids.map((id) => cluster.machine(id)))
+    expect([rowsContaining(database, "secret"), rowsContaining(database, "kept")]).toEqual([0, 1]);
+});
+
+it("a tenant pays for the batch that its trim writes again", () => {
+  const cluster = shardWith();
+  run(cluster, appendTo("a", { count: 2, bytes: 250_000, fill: 1 }));
+  const workMs = (): number => cluster.node(1).deps?.limiter.workMs ?? 0;
+  const before = workMs();
+  cluster.ask(1, { kind: "command", command: { kind: "trim", name: "a", before: 1 }, tenant: "a" });
+  expect(workMs() - before).toBeGreaterThan(19);
+});

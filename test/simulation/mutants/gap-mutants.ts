@@ -1,0 +1,64 @@
+import type { TestedMutant } from "./mutant.ts";
+
+const tests = "test/core/backup/gaps.test.ts";
+const nodeTests = "test/node/trimmed-records.test.ts";
+
+/** Known faults in removing the records that neither a log nor its forks need (decision 8). */
+export const gapMutants: readonly TestedMutant[] = [
+  {
+    name: "gaps: only a prefix is freed",
+    file: "src/core/state-machine/derived.ts",
+    original: "if (end <= kept) return;",
+    fault: "if (kept > 0) return;",
+    tests: nodeTests,
+    named: "fill the shard",
+  },
+  {
+    name: "gaps: the batch in which a fork branches off is freed",
+    file: "src/core/state-machine/derived.ts",
+    original: "storedUntil(id, gap.from, view)",
+    fault: "gap.from",
+    tests,
+    named: "at once",
+  },
+  {
+    name: "gaps: a trim redacts nothing",
+    file: "src/core/state-machine/derived.ts",
+    original: "yield* changes;",
+    fault: "",
+    tests: nodeTests,
+    named: "a small batch",
+  },
+  {
+    name: "gaps: no erasure follows a redaction",
+    file: "src/core/state-machine/redaction.ts",
+    original: "deleteRange({ from: batches.after(start).from, until: put.key }), ",
+    fault: "",
+    tests: nodeTests,
+    named: "a fork shares",
+  },
+  {
+    name: "gaps: the cleanup redacts nothing",
+    file: "src/core/state-machine/cleanup.ts",
+    original: "yield* this.#visitCutBatches(log);",
+    fault: "",
+    tests,
+    named: "after the cleanup",
+  },
+  {
+    name: "gaps: a restored source skips a gap before its fork begins",
+    file: "src/core/backup/replay.ts",
+    original: "state.start <= tail",
+    fault: "false",
+    tests,
+    named: "a restore",
+  },
+  {
+    name: "gaps: the archive waits at a gap",
+    file: "src/core/log/archive.ts",
+    original: "until === end && end < tail.seq",
+    fault: "false",
+    tests,
+    named: "the archive gets past",
+  },
+];
