@@ -37,6 +37,7 @@ const core = [
 /** The test files that need a process of their own. */
 const isolatedFiles = [
   // They replace a module.
+  "test/node/golden/swaps.test.ts",
   "test/node/upgrade.test.ts",
   "test/core/raft/format.test.ts",
   // They look at what a module remembers.

@@ -19,7 +19,7 @@ import { type NodeVars, optionsFrom } from "../protocol/platform/node-options.ts
 import { accountLimitIn } from "../protocol/transport/account-limit.ts";
 import { originOf, ownPath, refuseOutsider } from "../protocol/transport/boundary.ts";
 import { type BootstrapRecord, bodyInHeaders, inHeaders, paths } from "../protocol/transport/calls.ts";
-import { assertSqlite, CLASS_PATH, NODE_CLASS } from "../protocol/transport/classes.ts";
+import { assertSqlite, BAD_BUILD, CLASS_PATH, NODE_CLASS } from "../protocol/transport/classes.ts";
 import { decodeMessages, encodeMessages } from "../protocol/transport/message-codec.ts";
 import { decodeCall, encodeReply } from "../protocol/transport/request-codec.ts";
 import type { Answer } from "../protocol/transport/requests.ts";
@@ -33,6 +33,7 @@ import { ObjectHost } from "./object-host.ts";
 import type { FanOutOptions } from "./reading/fan-out.ts";
 import type { Sockets } from "./sessions/sockets.ts";
 import { Ballast, isFullError } from "./storage/ballast.ts";
+import { misreadRows } from "./storage/golden-rows.ts";
 import { Storage, UndeletableRows } from "./storage/storage.ts";
 import type { Database } from "./store/database.ts";
 import { corruptFile, isCorruptFile } from "./store/errors.ts";
@@ -53,6 +54,9 @@ const endedFull = new Set<string>();
 
 /** The same for a corrupt file. SQLite refuses all further writes in the transaction that has met it. */
 const endedCorrupt = new Set<string>();
+
+/** The golden rows that this build gets wrong. The first node of an isolate finds out. */
+let misread: readonly string[] | undefined;
 
 /** The nodes of an isolate share its memory. */
 const memory = new StoreMemory();
@@ -98,6 +102,8 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
 
   constructor(ctx: DurableObjectState, env: NodeEnv) {
     super(ctx, env);
+    misread ??= misreadRows();
+    if (misread.length > 0) throw new Error(`${BAD_BUILD} It fails on these rows: ${misread.join(", ")}.`);
     assertSqlite(ctx);
     softInvariants.areFatal = env.TIMBERLINE_LOCAL === "on";
     this.#alarm = new Alarm((at) => this.#setAlarm(at), ALARM_LOST_AFTER_MS);

@@ -16,7 +16,7 @@ export interface NodeRow {
   readonly isEmptying: boolean;
 }
 
-const codec = tuple<NodeRow>({
+export const nodeRowCodec = tuple<NodeRow>({
   identity: { write: (identity) => JSON.stringify(identity), read: (json) => JSON.parse(toText(json)) },
   isStarted: toBoolean,
   isEmptying: toBoolean,
@@ -47,12 +47,12 @@ export function checkSchema(sql: Sql): void {
 /** `damage` is the text of `writeDamage`. Throws `StorageError`. */
 export function readNodeRow(sql: Sql): NodeRow & { readonly damage: string | null } {
   const [row] = sql.exec<{ data: ArrayBuffer; damage: string | null }>("SELECT * FROM node").toArray();
-  return { ...readChecked(codec, row?.data, "the node's identity"), damage: row?.damage ?? null };
+  return { ...readChecked(nodeRowCodec, row?.data, "the node's identity"), damage: row?.damage ?? null };
 }
 
 /** Also removes the mark of damage. */
 export function writeNodeRow(sql: Sql, row: NodeRow): void {
-  sql.exec("REPLACE INTO node VALUES (1, ?, NULL, NULL)", withChecksum(codec, row));
+  sql.exec("REPLACE INTO node VALUES (1, ?, NULL, NULL)", withChecksum(nodeRowCodec, row));
 }
 
 /** The first mark stays. Otherwise a misreading, and its rollback, could clear a mark that was final. */

@@ -19,7 +19,7 @@ export type StoredValue = Uint8Array | BlobReference;
 const OVERHEAD_BYTES = 300;
 
 /** It covers the id, so that one blob can't pass for another. */
-const checksumOf = (id: number, value: Uint8Array): number => crc32c(value, id >>> 0);
+export const blobChecksum = (id: number, value: Uint8Array): number => crc32c(value, id >>> 0);
 
 /** Reads throw `StorageError` if a blob is damaged or missing. */
 export class Blobs {
@@ -39,7 +39,7 @@ export class Blobs {
 
   /** It replaces, because blobs stay behind if the log's last row goes back to an older version. */
   insert(id: number, value: Uint8Array): void {
-    this.#sql.exec("REPLACE INTO blobs VALUES (?, ?, ?)", id, checksumOf(id, value), value);
+    this.#sql.exec("REPLACE INTO blobs VALUES (?, ?, ?)", id, blobChecksum(id, value), value);
   }
 
   /** The bytes of a value, wherever they are. */
@@ -80,7 +80,8 @@ export class Blobs {
     const [row] = this.#sql.exec("SELECT checksum, data FROM blobs WHERE id = ?", id).toArray();
     if (typeof row?.data !== "object" || row.data === null) throw damage(`blob ${id} is missing`);
     const value = new Uint8Array(row.data);
-    if (checksumOf(id, value) !== row.checksum) throw damage(`blob ${id} is damaged`);
+    if (blobChecksum(id, value) !== row.checksum)
+      throw damage(`blob ${id} is damaged`, { table: "blobs", rowid: id });
     return value;
   }
 

@@ -9,7 +9,7 @@ export type StorageFault = "damaged" | "unreadable" | "other-format" | "misuse";
 
 /** A row that has failed its checksum. It is named by its number, because no erasure would reach a key. */
 export interface SuspectRow {
-  readonly table: "pages" | "wal" | "wal_directory" | "checkpoint" | "raft_metadata";
+  readonly table: "pages" | "blobs" | "wal" | "wal_directory" | "checkpoint" | "raft_metadata";
   readonly rowid: number;
 }
 

@@ -38,7 +38,7 @@ interface CheckpointRow extends CheckpointIndexes {
   readonly deferred: readonly KeyRange[];
 }
 
-const indexesCodec = tuple<CheckpointRow>({
+export const indexesCodec = tuple<CheckpointRow>({
   complete: toRaftIndex,
   begun: toRaftIndex,
   rowsWritten: toNatural,

@@ -7,15 +7,18 @@
  * log that is one row shorter, and could vote twice. So a row that is missing or stale is final.
  */
 
+import { Blobs } from "./blobs.ts";
 import { checkedBody } from "./checksums.ts";
 import { firstValue, type Sql } from "./database.ts";
 import { ifIntact, type SuspectRow } from "./errors.ts";
 import { verifyLogRow } from "./log-rows.ts";
+import { StoreMemory } from "./memory.ts";
 
 export const passesRecheck = (sql: Sql, row: SuspectRow): boolean =>
   ifIntact(() => verify(sql, row)) !== null;
 
 function verify(sql: Sql, { table, rowid }: SuspectRow): object {
   if (table === "wal") return verifyLogRow(sql, rowid, "the row");
+  if (table === "blobs") return new Blobs(sql, new StoreMemory()).read(rowid);
   return checkedBody(firstValue(sql, `SELECT data FROM ${table} WHERE rowid = ?`, rowid), "the row");
 }

@@ -30,7 +30,7 @@ interface Progress {
   readonly since: number;
 }
 
-const progressCodec = tuple<Progress>({ next: nullable(toText), since: toNatural });
+export const progressCodec = tuple<Progress>({ next: nullable(toText), since: toNatural });
 
 /** The leader's progress, which is ahead of the stored one by `unsavedKeys`. */
 interface LeaderProgress extends Progress {

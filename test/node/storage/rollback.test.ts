@@ -15,7 +15,7 @@ const nodes = ["main/1", "main/2", "main/3"];
 
 /** A sleeping shard with 20 records in one log. Some are in pages, and some only in the Raft log. */
 function written(): ScriptedCluster {
-  const cluster = filled();
+  const cluster = filled({ ...options, store: { ...options.store, blobBytesMin: 1 } });
   cluster.untilAsleep();
   cluster.compact(...nodes);
   for (let seq = 3; seq < 20; seq += 1) cluster.ask(1, batch(low, seq));
@@ -70,6 +70,7 @@ it.each([
   ["wal", "header"],
   ["wal", "data"],
   ["pages", "data"],
+  ["blobs", "data"],
 ])("a node is out for exactly as long as %s.%s fails its checksum", (table, column) => {
   const cluster = written();
   const set = (value: string): void => {

@@ -1,7 +1,17 @@
 import type { TestedMutant } from "./mutant.ts";
 
+export const swappedFields: TestedMutant = {
+  name: "deployment: two fields of a row's header are swapped",
+  file: "src/node/store/log-rows.ts",
+  original: "  bytes: toNatural,\n  dataChecksum: toNatural,\n",
+  fault: "  dataChecksum: toNatural,\n  bytes: toNatural,\n",
+  tests: "test/node/golden/golden.test.ts",
+  named: "reads the golden database",
+};
+
 /** Faults in the rules of decision 56. */
 export const deploymentMutants: readonly TestedMutant[] = [
+  swappedFields,
   {
     name: "deployment: a mark of damage is never checked again",
     file: "src/node/node.ts",
