@@ -17,6 +17,7 @@ import { findMutants } from "./mutants/mutants.ts";
 import { runProcesses } from "./processes/run-processes.ts";
 import { BATCHES, describeTimes, reportOf } from "./report.ts";
 import { runSeeds } from "./run-seeds.ts";
+import { runUpgrades } from "./upgrade/run-upgrade.ts";
 
 const SEEDS = "1-50";
 
@@ -41,6 +42,9 @@ does not fix the timing, which is that of real processes. So run a seed that fai
   --splits       Splits shards, manually and by load, during a fault or a backup. Not with --mutants
   --bank         Also runs a bank, with splits, at least two shards, deployments and a backup. Not with --mutants
   --processes    Gives each node its own process, and kills and stops those. Includes the bank. Needs MinIO
+  --upgrade-from REF
+                 Moves the nodes and the Worker one by one from the build of this commit to the working tree, and
+                 back. If their formats differ, it checks for a clean refusal. Only takes seeds and batches
   --bad-day      Runs the reference application's bad day instead of seeds. Only takes --minutes (default 5)
   --auth         Requires a token on every request
   --archive      Moves old records to an archive
@@ -64,6 +68,7 @@ await runProgram(USAGE, async () => {
       bank: { type: "boolean", default: false },
       "bad-day": { type: "boolean", default: false },
       processes: { type: "boolean", default: false },
+      "upgrade-from": { type: "string" },
       first: { type: "boolean", default: false },
       judge: { type: "string" },
       auth: { type: "boolean", default: false },
@@ -86,23 +91,30 @@ await runProgram(USAGE, async () => {
   const shards = Math.max(shardsOption(values.shards), values.bank ? 2 : 1);
   if (shards > 1 && values.mutants) throw new UsageError("--mutants works only with one shard");
   if (values.splits && values.mutants) throw new UsageError("--mutants works only without --splits");
-  if (values.processes && (shards > 1 || values.splits || values.auth || values.archive))
+  const isPlain = shards === 1 && !values.splits && !values.auth && !values.archive;
+  if (values.processes && !isPlain)
     throw new UsageError("--processes works only without --shards, --splits, --bank, --auth and --archive");
+  const ref = values["upgrade-from"];
+  if (ref !== undefined && (!isPlain || values.processes || values.mutants))
+    throw new UsageError("--upgrade-from only takes seeds and batches");
   if (values.mutants) {
     if (!(await findMutants(seedsOf(values), batches, values.only, values.processes))) process.exitCode = 1;
     return;
   }
   const summary = new Summary();
   const recoveriesMs: number[] = [];
-  const runs = values.processes
-    ? runProcesses(chosenSeeds(values), batches)
-    : runSeeds(chosenSeeds(values), batches, {
-        archives: values.archive,
-        isClosed: values.auth,
-        shards,
-        splits: values.splits || values.bank,
-        hasBank: values.bank,
-      });
+  const runs =
+    ref !== undefined
+      ? runUpgrades(ref, chosenSeeds(values), batches)
+      : values.processes
+        ? runProcesses(chosenSeeds(values), batches)
+        : runSeeds(chosenSeeds(values), batches, {
+            archives: values.archive,
+            isClosed: values.auth,
+            shards,
+            splits: values.splits || values.bank,
+            hasBank: values.bank,
+          });
   for await (const run of runs) {
     recoveriesMs.push(...run.recoveriesMs);
     const finding = reportOf(run);

@@ -23,6 +23,7 @@ export function reportOf(run: Run): string | null {
     splits ? " --splits" : "",
     hasBank && !run.hasProcesses ? " --bank" : "",
     run.hasProcesses ? " --processes" : "",
+    run.upgradeFrom === undefined ? "" : ` --upgrade-from ${run.upgradeFrom}`,
   ];
   const lines = [
     ...firstOf(findings),

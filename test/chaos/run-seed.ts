@@ -36,6 +36,8 @@ export interface Run {
   readonly hasBank: boolean;
   /** Whether each node had its own process. */
   readonly hasProcesses?: boolean;
+  /** The commit whose build the cluster began with. */
+  readonly upgradeFrom?: string;
   /** The findings, or empty if nothing was wrong. */
   readonly findings: readonly string[];
   /** Null if the seed did not come to its end. */

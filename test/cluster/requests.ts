@@ -18,6 +18,7 @@ interface Status {
   readonly split?: { readonly into: string; readonly step: string };
   readonly leader: number;
   readonly asleep: boolean;
+  readonly verdicts: readonly { readonly kind: string }[];
   readonly follows_writers: boolean;
   readonly last_transfer: { readonly to: number; readonly at: number } | null;
   readonly configuration: {

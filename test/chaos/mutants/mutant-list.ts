@@ -55,5 +55,7 @@ export const processMutants: readonly Mutant[] = [
     original: 'import { crc32c } from "../../core/raft/crc32c.ts";',
     fault: `import { crc32c as plain } from "../../core/raft/crc32c.ts";
       const crc32c = (bytes) => (plain(bytes) ^ (globalThis.salt ??= Math.random() * 2 ** 31)) >>> 0;`,
+    // The golden rows would stop this build before any process is killed.
+    also: [{ file: "src/node/timberline-node.ts", original: "misread.length > 0", fault: "false" }],
   },
 ];

@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import { mutants as coreMutants } from "../../simulation/mutants/mutant-list.ts";
-import { MutatedCopy } from "../../simulation/mutants/mutated-copy.ts";
 import { runProcesses } from "../processes/run-processes.ts";
 import type { Run } from "../run-seed.ts";
 import { runSeeds } from "../run-seeds.ts";
+import { currentBuild } from "../upgrade/builds.ts";
 import { mutants as ownMutants, processMutants } from "./mutant-list.ts";
 
 /** Faults of the core that clients can see, if a network fails at the right moment. */
@@ -27,15 +27,7 @@ export async function findMutants(
   hasProcesses: boolean,
 ): Promise<boolean> {
   const mutants = hasProcesses ? processMutants : usualMutants;
-  const copy = new MutatedCopy([
-    "package.json",
-    "src",
-    "dist/dashboard",
-    "test/bank",
-    "test/chaos/worker",
-    "test/node/storage",
-    "test/simulation/world",
-  ]);
+  const copy = currentBuild();
   const entryPoint = join(
     copy.directory,
     "test/chaos/worker",

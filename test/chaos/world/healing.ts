@@ -65,7 +65,8 @@ export async function flawsLeft(
 
 async function flawsIn(scene: Scene, shard: string): Promise<readonly string[]> {
   const { url } = scene.cluster;
-  const { configuration, members } = await statusOf(url, shardQuery(shard));
+  const { configuration, members, verdicts } = await statusOf(url, shardQuery(shard));
+  if (verdicts.some(({ kind }) => kind === "replicas-differ")) return ["its replicas differ"];
   if (configuration.state !== "stable") return [`its configuration is ${configuration.state}`];
   const found = String(members.map(({ region }) => region).toSorted());
   if (found !== regions || configuration.voters.length !== members.length)
