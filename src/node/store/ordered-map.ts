@@ -15,6 +15,7 @@ import { AFTER_KEYS, type BlobReference, type KeyValue, type MapView } from "../
 import { Memtable } from "../../core/map/memtable.ts";
 import { type Index, invariant, toIndex } from "../../core/raft/types.ts";
 import type { StoreOptions } from "../../core/store-options.ts";
+import { BlobScrubber } from "./blob-scrubber.ts";
 import type { Blobs } from "./blobs.ts";
 import { readSingleRow, withChecksum } from "./checksums.ts";
 import type { Database, Sql } from "./database.ts";
@@ -55,9 +56,6 @@ export const readCheckpoint = (sql: Sql): CheckpointRow =>
  */
 const STEP_REWRITES = 6;
 
-/** The scrubber's seed chooses a page by its remainder. Divided by this, it chooses one of its blobs. */
-const BLOB_SEED_DIVISOR = 1_009;
-
 interface Checkpoint extends PageUpdate {
   readonly changes: Memtable<BlobReference>;
   next: string;
@@ -84,8 +82,7 @@ export class OrderedMap implements MapView {
   readonly #blobs: Blobs;
   readonly #resolved: MapView;
   readonly #log: SharedBlobs["log"];
-  /** The keys of the last scrubbed page whose blobs are still to be verified. */
-  #unscrubbed: string[] = [];
+  readonly #scrubber: BlobScrubber<KeyValue<BlobReference>>;
   #recent: Memtable<BlobReference>;
   #checkpoint: Checkpoint | null = null;
   #indexes: CheckpointIndexes;
@@ -100,6 +97,10 @@ export class OrderedMap implements MapView {
   ) {
     this.#blobs = blobs;
     this.#resolved = blobs.resolving(() => this.#recent);
+    this.#scrubber = new BlobScrubber(blobs, {
+      next: (seed) => this.#pages.scrub(seed),
+      idOf: ([key]) => this.#blobIdAt(key),
+    });
     this.#log = log;
     this.#database = database;
     this.#options = options;
@@ -219,25 +220,7 @@ export class OrderedMap implements MapView {
 
   /** Verifies a page or some of its blobs, and returns their size. See `PageTable.scrub`. */
   scrub(seed: number): number {
-    const pageBytes = this.#unscrubbed.length === 0 ? this.#scrubPage(seed) : 0;
-    let blobBytes = 0;
-    while (blobBytes < this.#options.pageBytes) {
-      const key = this.#unscrubbed.pop();
-      if (key === undefined) break;
-      // A checkpoint may have deleted the blob since its page was read.
-      const id = this.#blobIdAt(key);
-      if (id !== null) blobBytes += this.#blobs.read(id).length;
-    }
-    return pageBytes + blobBytes;
-  }
-
-  #scrubPage(seed: number): number {
-    const { references, bytes } = this.#pages.scrub(seed);
-    const keys = references.map(([key]) => key);
-    // A shard that only wakes for a moment must not verify the same blob each time.
-    const first = Math.floor(seed / BLOB_SEED_DIVISOR) % Math.max(1, keys.length);
-    this.#unscrubbed = [...keys.slice(first), ...keys.slice(0, first)];
-    return bytes;
+    return this.#scrubber.scrub(seed, this.#options.pageBytes);
   }
 
   #blobIdAt(key: string): number | null {

@@ -8,6 +8,7 @@
 import type { Payload } from "../../core/log/map-change.ts";
 import { type Entry, type Index, invariant, type Term, toIndex } from "../../core/raft/types.ts";
 import type { LogSize, StoreOptions } from "../../core/store-options.ts";
+import { BlobScrubber } from "./blob-scrubber.ts";
 import { damage } from "./checksums.ts";
 import type { Database, Sql } from "./database.ts";
 import type { CompactionPoint, Erasure } from "./log-directory.ts";
@@ -51,6 +52,7 @@ export class WriteAheadLog {
   readonly #options: StoreOptions;
   readonly #rows: LogRows;
   readonly #large: LargeEntries;
+  readonly #scrubber: BlobScrubber<Stub>;
   readonly #cached = new Map<number, RowData>();
   #state: Uint8Array;
 
@@ -63,6 +65,13 @@ export class WriteAheadLog {
     large: LargeEntries,
   ) {
     this.#large = large;
+    this.#scrubber = new BlobScrubber(large.blobs, {
+      next: (seed) => {
+        const data = this.#rows.scrub(seed);
+        return { bytes: data.length, references: decodeRow(data).stubs };
+      },
+      idOf: ({ id }) => (id >= this.firstBlobId ? id : null),
+    });
     this.#database = database;
     this.#memory = memory;
     this.#options = options;
@@ -230,13 +239,9 @@ export class WriteAheadLog {
     if (at < (this.erasureDueAt ?? Infinity)) this.#rows.setErasures(this.#rows.erasures, Math.floor(at));
   }
 
-  /** Verifies the next row and its blobs, and returns their size. See `LogRows.scrub`. */
+  /** Verifies the next row or some of its blobs, and returns their size. See `LogRows.scrub`. */
   scrub(seed: number): number {
-    const data = this.#rows.scrub(seed);
-    return decodeRow(data).stubs.reduce(
-      (sum, { id }) => sum + this.#large.blobs.read(id).length,
-      data.length,
-    );
+    return this.#scrubber.scrub(seed, this.#options.pageBytes);
   }
 
   /**

@@ -132,7 +132,9 @@ describe.each([
 test("the scrubber does not miss a blob that was deleted during its pass", () => {
   const { store } = filled();
   erase(store);
-  store.scrub(1, 0, 0);
+  const first = store.log.lastIndex + 1;
+  store.write({ entries: keys.map((key, at) => entryOf(first + at, [put(key, large(key))])) });
+  store.scrub(1, 2, 0);
   change(store, removePrefix("log/"));
   erase(store);
   expect(() => store.scrub(10, 10, 0)).not.toThrow();

@@ -59,8 +59,8 @@ export const blobMutants: readonly TestedMutant[] = [
     named: "is damage",
   },
   {
-    name: "blobs: the scrubber skips a page's blobs",
-    file: "src/node/store/ordered-map.ts",
+    name: "blobs: the scrubber skips them",
+    file: "src/node/store/blob-scrubber.ts",
     original: "if (id !== null) blobBytes",
     fault: "if (false) blobBytes",
     tests: "test/node/store/blobs.test.ts",
