@@ -31,8 +31,8 @@ export const deploymentMutants: readonly TestedMutant[] = [
   {
     name: "deployment: a stale row is checked again",
     file: "src/node/store/log-rows.ts",
-    original: "throw damage(`${what} is stale`);",
-    fault: "throw damage(`${what} is stale`, rowAt(slot));",
+    original: "} is stale`);",
+    fault: "} is stale`, rowAt(slot));",
     tests: "test/node/storage/rollback.test.ts",
     named: "stale last row",
   },
