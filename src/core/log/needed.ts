@@ -47,7 +47,8 @@ export const gapsIn = (union: readonly RecordRange[]): readonly RecordRange[] =>
     .map((from, at) => ({ from, until: union[at]?.from ?? Infinity }))
     .filter(({ from, until }) => from < until);
 
-export const overlaps = (a: RecordRange, b: RecordRange): boolean => a.from < b.until && b.from < a.until;
+export const rangesOverlap = (a: RecordRange, b: RecordRange): boolean =>
+  a.from < b.until && b.from < a.until;
 
 /** Moves the end of a needed range to the end of its last batch or segment, which is only stored whole. */
 export function storedUntil(log: LogId, until: number, view: LogView): number {

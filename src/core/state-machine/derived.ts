@@ -8,7 +8,7 @@ import { batchOf } from "../log/entry-codec.ts";
 import { isInternalKey } from "../log/forgotten.ts";
 import { BATCH_BYTES_MAX } from "../log/limits.ts";
 import { deleteRange, type KeyRange, type MapChange } from "../log/map-change.ts";
-import { gapsIn, neededRanges, overlaps, type RecordRange, storedUntil } from "../log/needed.ts";
+import { gapsIn, neededRanges, type RecordRange, rangesOverlap, storedUntil } from "../log/needed.ts";
 import { isIncomplete } from "../log/state.ts";
 import type { LogEntry, LogId, SetMetadataEntry } from "../log/types.ts";
 import {
@@ -109,7 +109,7 @@ function* widenedGaps(log: LogId, before: LogView, view: LogView): Generator<Log
     const { id, state } = incarnation;
     // Suppose that 10,000 forks of one log expire. If each looked at all others, that would take minutes.
     if (id !== log && isCovered(id, givenUp, view)) break;
-    const gaps = gapsIn(neededRanges(id, view)).filter((gap) => overlaps(gap, givenUp));
+    const gaps = gapsIn(neededRanges(id, view)).filter((gap) => rangesOverlap(gap, givenUp));
     yield { incarnation, gaps: gaps.slice(-GAPS_MAX) };
     if (wasNeeded >= state.start) break;
     givenUp = { from: wasNeeded, until: state.start };

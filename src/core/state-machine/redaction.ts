@@ -7,7 +7,7 @@
  */
 
 import { deleteRange, type MapChange } from "../log/map-change.ts";
-import { overlaps, type RecordRange } from "../log/needed.ts";
+import { type RecordRange, rangesOverlap } from "../log/needed.ts";
 import { redactBatch } from "../log/records.ts";
 import type { LoggedBatch, LogId } from "../log/types.ts";
 import type { MapView } from "../map/keys.ts";
@@ -33,7 +33,7 @@ export function redaction(
   gaps: readonly RecordRange[],
 ): readonly MapChange[] {
   const { start, count } = batch;
-  const cuts = gaps.filter((gap) => overlaps(gap, { from: start, until: start + count }));
+  const cuts = gaps.filter((gap) => rangesOverlap(gap, { from: start, until: start + count }));
   const isGone = (at: number): boolean =>
     cuts.some(({ from, until }) => from <= start + at && start + at < until);
   const records = redactBatch(batch.records, isGone);

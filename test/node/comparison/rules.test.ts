@@ -52,3 +52,13 @@ it("a copy is not hashed before its replay has ended", () => {
   });
   expect(reads).toEqual([0, 1]);
 });
+
+it("a range is hashed at exactly its index, even if one commit goes past it", () => {
+  const { store } = new ScriptedCluster({ manual: true }).machine(1).storage;
+  const append = [1, 2, 3].map((index) => createEntry(toIndex(index), 1, "noop", new Uint8Array(0)));
+  store.write({ hardState: null, sleep: null, truncateFrom: null, append });
+  const readAt: number[] = [];
+  store.watch(toIndex(2), () => readAt.push(store.appliedIndex));
+  store.commit(toIndex(3));
+  expect(readAt).toEqual([2]);
+});

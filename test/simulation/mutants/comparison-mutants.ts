@@ -26,8 +26,8 @@ export const comparisonMutants: readonly TestedMutant[] = [
     file: "src/node/store/store.ts",
     original: "if (index === this.#appliedIndex) run();",
     fault: "run();",
-    tests,
-    named: "finds no difference",
+    tests: rules,
+    named: "exactly its index",
   },
   {
     name: "comparison: a copy is hashed while it replays",
