@@ -43,6 +43,10 @@ describe("the id of an output", () => {
     expect(new Map((await Promise.all(ids)).flat()).size).toBe(6);
   });
 
+  it("is the same in every version", async () => {
+    expect((await idsOf([charge])).join()).toMatchInlineSnapshot(`"be77382eff696d08c2b2de511522ae93,5"`);
+  });
+
   it("is not passed on to a batch with other records", async () => {
     const handler = eachBatch((_, { emit }) => emit("out", { json: 1 }));
     const runs = await Promise.all(

@@ -21,8 +21,8 @@ export const restoreMutants: readonly TestedMutant[] = [
   {
     name: "output ids: all receivers get the same",
     file: "src/runner/ids.ts",
-    original: "`${handler} ${log}`",
-    fault: "log",
+    original: "{handler}",
+    fault: "{log}",
     tests: "test/runner/ids.test.ts",
     named: "differs",
   },
