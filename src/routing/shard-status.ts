@@ -205,7 +205,12 @@ export function tryBootstrapRecord(
   update: BootstrapRecord | null,
   timeoutMs: number,
 ): Promise<BootstrapRecord | null | "unreachable"> {
-  return orElse(timeoutMs, nodes.bootstrapRecord(recordAddressOf(shard), update), "unreachable");
+  const asking = nodes.bootstrapRecord(recordAddressOf(shard), update).catch((error: unknown) => {
+    // A bad build may reach this object while a majority of the members still works.
+    if (error instanceof UnusableStorageError) return "unreachable" as const;
+    throw error;
+  });
+  return orElse(timeoutMs, asking, "unreachable");
 }
 
 /** Awaits `work`, and returns `otherwise` if it times out or can't reach a node. */

@@ -24,6 +24,12 @@ it.each([1, 2])("requests go around node %i if it can't start, and the status sa
   expect(members[id - 1]).toMatchObject({ state: "unreachable", error: BAD_BUILD });
 });
 
+it("the status goes around the object of the bootstrap record too", async () => {
+  const api = await withBadBuildOn(1);
+  vi.spyOn(api.nodes, "bootstrapRecord").mockRejectedValue(new UnusableStorageError(BAD_BUILD));
+  expect((await api.send("GET", "/v1/cluster")).json.members).toHaveLength(3);
+});
+
 it.each([[[1, 2]], [[1, 3]], [[1, 2, 3]]])(
   "without the nodes %j, the cluster is misconfigured",
   async (ids) => {
