@@ -2,6 +2,7 @@
 
 import { type History, hasDiverged } from "../core/log/epochs.ts";
 import type { Refusal } from "../core/log/outcome.ts";
+import { isIncomplete } from "../core/log/state.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { PageResult, PageStart } from "../protocol/transport/requests.ts";
@@ -91,9 +92,16 @@ export function assertInHistory(from: PageStart, history: History, log: string):
   throw new ProblemError("history-changed", detail);
 }
 
-/** Throws the problem `history-changed`, `beyond-tail` or `trimmed` unless a reader can go on with a page. */
+/**
+ * Throws the problem `history-changed`, `beyond-tail` or `trimmed` unless a reader can go on with a page.
+ * During a restore, a reader that resumes gets `unavailable` instead of the last two. Its records are still
+ * to come, or maybe a snapshot that replaces them.
+ */
 export function assertContinues(from: PageStart, page: PageResult, log: string): void {
   assertInHistory(from, page.state, log);
+  const resumes = from.at === "seq" && from.epoch !== undefined;
+  if (resumes && isIncomplete(page) && (from.seq > page.tail || from.seq < page.earliest))
+    throw new ProblemError("unavailable", `The log ${log} is still being restored.`);
   assertInRange(from, page, log);
 }
 

@@ -1,7 +1,8 @@
 /** Which logs some entries have changed. The map only knows the present, so this comes from the Raft log. */
 
 import { decodeLogEntry } from "../log/entry-codec.ts";
-import type { LogEntry, LogId } from "../log/types.ts";
+import { isIncomplete } from "../log/state.ts";
+import type { LogEntry, LogId, LogState } from "../log/types.ts";
 import type { Entry } from "../raft/types.ts";
 import { logOfEntry, tailOfEntry } from "./apply.ts";
 
@@ -10,7 +11,7 @@ export class EntryEffects {
   readonly touched = new Set<LogId>();
   /** The incarnations that ended, or had records trimmed or archived. */
   readonly freed = new Set<LogId>();
-  /** The names that were given to a new log, or to an alias. */
+  /** The names that were given to a new log or to an alias, or whose restore may have ended. */
   readonly claimed: string[] = [];
   readonly #bytes = new Map<LogId, number>();
 
@@ -34,10 +35,14 @@ export class EntryEffects {
     if (kind !== "metadata" && kind !== "archive") this.touched.add(log);
     if (kind === "delete" || kind === "archive" || (kind === "alter" && entry.trims)) this.freed.add(log);
     if (kind === "metadata" && log === aliases) this.claimed.push(entry.key);
-    if (kind === "create") this.claimed.push(entry.name);
+    if ("state" in entry && (kind === "create" || mayEndRestore(entry))) this.claimed.push(entry.name);
     if (kind === "create" && entry.replaces !== undefined) {
       this.touched.add(entry.replaces);
       this.freed.add(entry.replaces);
     }
   }
+}
+
+function mayEndRestore({ kind, state }: LogEntry & { readonly state: LogState }): boolean {
+  return state.restored !== null && (kind === "delete" || !isIncomplete({ state }));
 }

@@ -93,7 +93,7 @@ export function evaluate(
   const { id: log } = incarnation;
   switch (query.kind) {
     case "page":
-      return page(query, incarnation, reading);
+      return awaitsRestore(query, incarnation) ? missingPage(query) : page(query, incarnation, reading);
     case "describe":
       return describe({ incarnation, tail: view.tail(log) });
     case "metadata-list":
@@ -127,6 +127,15 @@ function namesIn(slots: Slots, range: NameRange, view: MapReads): readonly strin
 function asSeen(log: Incarnation): Incarnation {
   const earliest = firstReadable(log.state);
   return earliest === log.state.earliest ? log : { ...log, state: { ...log.state, earliest } };
+}
+
+/**
+ * A reader that waits for a log also waits for the end of its restore, unless it has records already. Suppose
+ * that a tab stays open during a restore. The log's trim and its snapshot come last. So the tab would get the
+ * zeros of a redacted batch as records, or meet a gap that no snapshot covers yet.
+ */
+function awaitsRestore({ allowMissing, from }: PageQuery, log: Incarnation): boolean {
+  return allowMissing === true && isIncomplete(log) && (from.at !== "seq" || from.seq === 0);
 }
 
 /** Reads archived batches. A log that has moved has none: its new shard may have removed the segments. */

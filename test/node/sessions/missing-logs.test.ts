@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { ALIASES_LOG } from "../../../src/core/log/limits.ts";
 import { aliasCommand, slotOf } from "../../../src/core/log/slot.ts";
 import { appendCommand, createCommand, plainSettings } from "../../../src/core/log/state.ts";
-import type { Command } from "../../../src/core/log/types.ts";
+import { type Command, type RestoreStep, toSeq } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Replica } from "../../../src/node/reading/replica.ts";
 import type { SessionState } from "../../../src/protocol/sessions/protocol.ts";
@@ -72,6 +72,28 @@ describe("a live reader of a log that does not exist yet", () => {
     run({ kind: "delete", name: low });
     await cluster.waitUntil(() => session.wire.said.at(-1).kind === "deleted");
     expect(await session.request(follow(low))).toEqual(["log-not-found"]);
+  });
+
+  test.each([
+    [0, false, first],
+    [1, false, { kind: "trimmed", earliest: 1 }],
+    [2, true, { kind: "deleted" }],
+  ])("waits for the end of a restore, which trims %i records", async (trimmed, deleted, expected) => {
+    const take = (step: RestoreStep) => run({ kind: "restore", name: low, from: "file", step });
+    const [start, common] = [toSeq(0), { timestamp: 1, producer: null }];
+    const session = await waiting(follow(low));
+    take({ kind: "begin", start, beyond: start, createdAt: 1, contentType: null, fork: null });
+    take({ kind: "batch", start, ...batchOf([0, 1]), ...common });
+    cluster.pass(1_000);
+    const open = { closed: false, closedBy: null, writerSeq: null, fencingToken: null };
+    take({
+      kind: "finish",
+      tail: toSeq(2),
+      state: { ...open, earliest: toSeq(trimmed) },
+      deleted,
+      ...common,
+    });
+    expect(await session.nextMessage()).toMatchObject(expected);
   });
 
   test("begins again if the log has a time to live, so that its client renews it", async () => {

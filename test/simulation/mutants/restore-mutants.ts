@@ -90,4 +90,12 @@ export const restoreMutants: readonly TestedMutant[] = [
     tests: "test/client/tail.test.ts",
     named: "another epoch",
   },
+  {
+    name: "restore: its end wakes no waiting reader",
+    file: "src/core/state-machine/effects.ts",
+    original: " || mayEndRestore(entry)",
+    fault: "",
+    tests: "test/node/sessions/missing-logs.test.ts",
+    named: "end of a restore",
+  },
 ];

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { backedUp, restore } from "../../../core/backup/files.ts";
+import { backedUp, restore, stepsIn } from "../../../core/backup/files.ts";
 import { plain, Streams } from "../../streams/streams.ts";
 import { type Answered, oneRegion, problem } from "../harness.ts";
 
@@ -77,4 +77,24 @@ test("a browser's cached page is not valid, although the log has the same Raft i
     expect(await before.send("GET", path, { headers })).toMatchObject({ status: 304 });
     expect(await after.send("GET", path, { headers })).toMatchObject({ status: 200 });
   }
+});
+
+test("at no step of a restore is a reader refused for good, or given an overwritten record", async () => {
+  const [before, after] = [new Streams(oneRegion), new Streams(oneRegion)];
+  await before.appendRecords("s", { data: "secret" }, { data: "kept" });
+  await before.command({ kind: "trim", name: "s", before: 1 });
+  const epoch = (await before.read("s")).headers.get("Timberline-Epoch");
+  const seen: unknown[] = [];
+  await after.put("other", plain);
+  for await (const command of await stepsIn(await backedUp(before))) {
+    await after.command(command);
+    const resumed = await after.read("s", `?from=2@${epoch}&allow_missing=true`);
+    const waiting = await after.read("s", "?allow_missing=true");
+    seen.push([command.step.kind, resumed.status, waiting.json.records]);
+  }
+  expect(seen).toMatchObject([
+    ["begin", 503, []],
+    ["batch", 200, []],
+    ["finish", 200, [{ data: "kept" }]],
+  ]);
 });
