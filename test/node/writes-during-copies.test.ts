@@ -10,6 +10,7 @@ import { run, shardWith, storeAt, times } from "./compacting.ts";
 import { DistantShard, MB } from "./distant-shard.ts";
 import { asking, doing, stepOf } from "./splitting.ts";
 import { appendTo } from "./storage/fixture.ts";
+import { noBlobs } from "./store/changes.ts";
 
 describe("while writers are faster than a snapshot,", () => {
   /** Node 3 gets 0.6 MB/s. */
@@ -48,7 +49,9 @@ describe("while writers are faster than a snapshot,", () => {
 /** A split that waits for a node, in a shard with room for 750 kB. */
 function stalledSplit(bytes: number): ScriptedCluster {
   const split = { ...testOptions.split, afterMs: 180_000 };
-  const cluster = shardWith({ storageBytesMax: MB, uncommittedBytesMax: MB, split });
+  // One batch stands for many small ones here, which a pin keeps twice.
+  const store = { ...defaultStoreOptions, ...noBlobs };
+  const cluster = shardWith({ storageBytesMax: MB, uncommittedBytesMax: MB, split, store });
   cluster.isolate("main~8/3");
   cluster.ask(1, { kind: "split" });
   run(cluster, appendTo("a", { bytes }));
