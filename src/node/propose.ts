@@ -72,8 +72,7 @@ export function proposeEntry(deps: Deps, proposal: NewEntry): ProposeResult {
   if (deps.divergence.hasDiverged) return "not-leader";
   if (transactions.mustWait) return "waits-for-checkpoint";
   const id = { index: toIndex(lastIndex + 1), term };
-  // All entries of a transaction must fit into one message.
-  const redactedBytesMax = continues || !("state" in entry) ? 0 : deps.storageLimit.redactedBytesMax;
+  const redactedBytesMax = redactedBytesMaxOf(deps, proposal);
   const whole = withBookkeeping(withDerived(entry, id, logs.map, redactedBytesMax), id, logs.map);
   const [data, ...overflow] = transactions.isOpen ? encodeInParts(whole) : [encodeLogEntry(whole)];
   // Each node that tried to store such an entry would crash.
@@ -94,6 +93,19 @@ export function proposeEntry(deps: Deps, proposal: NewEntry): ProposeResult {
     write();
   }
   return result;
+}
+
+/** The largest batch that retention redacts by itself. */
+const RETENTION_REDACTED_BYTES_MAX = 4_096;
+
+/**
+ * Suppose that a log keeps 1,000 records, and the oldest are in a batch of a megabyte. Each tiny append
+ * trims one of them, and would replicate that batch again. So retention leaves it to the daily cleanup.
+ */
+function redactedBytesMaxOf({ storageLimit }: Deps, { by, entry }: NewEntry): number {
+  if (!("state" in entry)) return 0;
+  const isRetention = by === "task" && entry.kind === "alter";
+  return Math.min(storageLimit.redactedBytesMax, isRetention ? RETENTION_REDACTED_BYTES_MAX : Infinity);
 }
 
 /** The key that an entry removes if it only carries derived changes. Nobody ever sets it. */

@@ -288,6 +288,19 @@ describe("damaged bytes in the archive", () => {
 });
 
 describe("an object that no entry is about", () => {
+  it("stays while the leader has diverged, because its map may have lost the segment", () => {
+    const cluster = filled();
+    const { divergence } = cluster.leader.node.deps ?? expect.fail("no member");
+    vi.spyOn(divergence, "hasDiverged", "get").mockReturnValue(true);
+    const [[name = "", bytes = new Uint8Array()] = []] = cluster.bucket.objects;
+    cluster.bucket.objects.set(name.replace(/[0-9a-f]+$/, "0"), bytes);
+    for (let scans = 0; scans < 4; scans += 1) {
+      cluster.leader.pass(archive.orphanScanMs);
+      cluster.rest();
+    }
+    expect(cluster.bucket.objects.size).toBe(3);
+  });
+
   it("is removed, but not that of another kind", () => {
     const cluster = filled();
     const [[name = "", bytes = new Uint8Array()] = []] = cluster.bucket.objects;

@@ -1,7 +1,8 @@
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { encodeRecords } from "../../src/core/log/records.ts";
-import { appendCommand } from "../../src/core/log/state.ts";
+import { appendCommand, createCommand, plainSettings } from "../../src/core/log/state.ts";
 import { ids, run, shardWith, sizeAt } from "./compacting.ts";
+import { appending, HandlerApp } from "./handlers/handler-app.ts";
 import { appendTo, forkOf } from "./storage/fixture.ts";
 import { rowsContaining } from "./storage/stored.ts";
 
@@ -38,4 +39,32 @@ it("a tenant pays for the batch that its trim writes again", () => {
   const before = workMs();
   cluster.ask(1, { kind: "command", command: { kind: "trim", name: "a", before: 1 }, tenant: "a" });
   expect(workMs() - before).toBeGreaterThan(19);
+});
+
+it.each([0, 20_000])("a trim that also stores a handler's cursor redacts %i more bytes", async (bytes) => {
+  const app = await new HandlerApp().deploy({}, () => {}, null);
+  app.append("in/a", "erika", "kept".padEnd(bytes));
+  await app.pass(100);
+  app.do({ kind: "trim", name: "in/a", before: 1 });
+  await app.pass(86_400_000 + 60_000);
+  expect(ids.map((id) => rowsContaining(app.cluster.machine(id).database, "erika"))).toEqual([0, 0, 0]);
+});
+
+it("retention does not write a large batch again for each append, and leaves it to the cleanup", () => {
+  const cluster = shardWith({ sleepAfterMs: 2_000 });
+  const settings = { ...plainSettings, retention: { ...plainSettings.retention, records: 100 } };
+  const values = ["secret", ...Array.from({ length: 99 }, () => "x".repeat(1_000))];
+  run(cluster, createCommand("c", { settings }), appending("c", values));
+  const proposed = vi.spyOn(cluster.node(1).deps?.raft ?? expect.fail("no member"), "propose");
+  for (let left = 10; left > 0; left -= 1) {
+    run(cluster, appending("c", [left]));
+    cluster.pass(1_500);
+  }
+  expect(cluster.node(1).deps?.logs.incarnation("c")?.state.earliest).toBe(10);
+  expect(proposed.mock.calls.reduce((sum, [data]) => sum + data.length, 0)).toBeLessThan(10_000);
+
+  cluster.pass(86_400_000);
+  run(cluster, appendTo("a"));
+  cluster.pass(86_400_000 + 60_000);
+  expect(rowsContaining(cluster.machine(1).database, "secret")).toBe(0);
 });

@@ -12,10 +12,13 @@ import { holds, type Slots, slotOfLog } from "../../core/log/slot.ts";
 import type { LogId } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
 import type { Index } from "../../core/raft/types.ts";
+import type { Divergence } from "../comparison/divergence.ts";
 import type { NodeDeps, ObjectStore } from "../host.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
 
-type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "options" | "now">;
+type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "options" | "now"> & {
+  readonly divergence: Divergence;
+};
 
 interface Hints {
   /** The names at which scans are still to begin. */
@@ -125,6 +128,8 @@ export class Reclaimer implements BackgroundTask {
 
   /** The wait keeps no shard awake, because a member may be absent for days. */
   #removeIfHeld(): void {
+    // Suppose that this node's map has lost a segment's key. The only copy of those records looks obsolete.
+    if (this.#deps.divergence.hasDiverged) this.#decided = null;
     const decided = this.#decided;
     this.isBusy = decided !== null && this.#isHeldByAll(decided.index);
     if (!this.isBusy) return;

@@ -151,9 +151,13 @@ export class Handlers implements BackgroundTask {
   /**
    * Like requests, handlers wait while a checkpoint makes room. A burst of timers would otherwise pile up
    * entries that can't be applied, and no request would get in until it is over.
+   *
+   * A leader that has diverged can commit nothing. But it could still give a wrong record to a handler that
+   * pays, or send a wrong output to another shard.
    */
   get #mayWork(): boolean {
-    return this.#knowsCommits && !this.#deps.storage.store.lacksMemory;
+    const { storage, divergence } = this.#deps;
+    return this.#knowsCommits && !storage.store.lacksMemory && !divergence.hasDiverged;
   }
 
   /**

@@ -4,6 +4,7 @@ import { createCommand } from "../../../src/core/log/state.ts";
 import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import type { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { hasHadCopy, ids, run, shardWith, storeAt, times } from "../compacting.ts";
+import { HandlerApp } from "../handlers/handler-app.ts";
 import { asking, doing } from "../splitting.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { rowsContaining } from "../storage/stored.ts";
@@ -72,6 +73,19 @@ describe("a node that has diverged", () => {
     cluster.until(() => cluster.leader() === 3, 500);
     run(cluster, appendTo("b"));
     expect(cluster.ask(3, localRead)).toMatchObject({ result: { tail: 2 } });
+  });
+
+  it("gives no record to a handler while it leads", async () => {
+    const app = await new HandlerApp().deploy({}, () => expect.fail("try again"));
+    app.append("in/a", 1);
+    await app.pass(100);
+    const { divergence, raft, placement } = app.cluster.node(1).deps ?? expect.fail("no member");
+    divergence.add([2, 3].map((high) => ({ low: 1, high })));
+    const handOver = vi.spyOn(placement, "beforeReplication").mockReturnValue();
+    await app.pass(20_000);
+    expect([raft.state.role.name, app.calls.length]).toEqual(["leader", 1]);
+    handOver.mockRestore();
+    await app.until(() => app.calls.length > 1);
   });
 
   it("does not get the leadership for being near the writers", () => {

@@ -93,4 +93,20 @@ export const comparisonMutants: readonly TestedMutant[] = [
     tests,
     named: "resumes after",
   },
+  {
+    name: "comparison: a diverged leader runs handlers",
+    file: "src/node/handlers/handlers.ts",
+    original: " && !divergence.hasDiverged",
+    fault: "",
+    tests,
+    named: "no record to a handler",
+  },
+  {
+    name: "comparison: a diverged leader removes archived objects",
+    file: "src/node/archive/reclaimer.ts",
+    original: "this.#deps.divergence.hasDiverged",
+    fault: "false",
+    tests: "test/node/archive.test.ts",
+    named: "has diverged",
+  },
 ];

@@ -61,4 +61,12 @@ export const gapMutants: readonly TestedMutant[] = [
     tests,
     named: "the archive gets past",
   },
+  {
+    name: "gaps: retention writes a large batch again for each append",
+    file: "src/node/propose.ts",
+    original: 'by === "task" && entry.kind === "alter"',
+    fault: "false",
+    tests: nodeTests,
+    named: "retention does not",
+  },
 ];

@@ -26,6 +26,7 @@ import type { Incarnation } from "../../../core/log/view.ts";
 import { invariant } from "../../../core/raft/types.ts";
 import type { MapReads } from "../../../core/state-machine/reads.ts";
 import type { RateLimiter } from "../../../isolate/rate-limiter.ts";
+import type { Divergence } from "../../comparison/divergence.ts";
 import type { NodeDeps } from "../../host.ts";
 import { mustProposeAgain } from "../../propose.ts";
 import type { Replica } from "../../reading/replica.ts";
@@ -43,6 +44,7 @@ export interface HandlerDeps extends Omit<NodeDeps, "identity" | "counters"> {
   readonly quotas: Quotas;
   readonly sharedCycles: SharedCycles;
   readonly storageLimit: StorageLimit;
+  readonly divergence: Divergence;
 }
 
 /** The first keys of two queues in the index by due time, as they were when the shard fell asleep. */
