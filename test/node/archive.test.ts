@@ -223,7 +223,8 @@ describe("old records", () => {
     cluster.rest();
     expect(cluster.ask("a")).toMatchObject({ result: { kind: "log-gone" } });
     expect(cluster.page("f").batches).toEqual(before.batches);
-    expect(cluster.bucket.objects.size).toBe(2);
+    // The fork shares nothing of the second segment.
+    expect(cluster.bucket.objects.size).toBe(1);
     cluster.do({ kind: "delete", name: "f" });
     expect(cluster.rest().bucket.objects.size).toBe(0);
   });
