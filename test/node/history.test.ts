@@ -7,7 +7,7 @@ import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 const create = { kind: "command", command: createCommand("a") } as const;
 const busy: Answer = { kind: "failure", reason: "busy", leader: 1 };
 
-test("every failure of a write counts, except those of reads and those that the Worker routes around", () => {
+test("every failure of a write counts, except bad input, those of reads, and those that are routed around", () => {
   const history = new NodeHistory();
   for (const reason of failureReasons) history.answered(create, { ...busy, reason }, 0);
   const counted: readonly string[] = history.status(0).refusals.map(({ reason }) => reason);
@@ -15,6 +15,7 @@ test("every failure of a write counts, except those of reads and those that the 
     [
       "not-leader",
       "superseded",
+      "entry-too-large",
       "account-limit",
       "too-many-readers",
       "unreadable",

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
+import { encodeRecords } from "../../../src/core/log/records.ts";
 import { appendCommand, createCommand } from "../../../src/core/log/state.ts";
 import type { AppendCommand, Command } from "../../../src/core/log/types.ts";
 import { Machine } from "../state-machine/machine.ts";
@@ -14,11 +15,10 @@ const tuple = fc.record({ id: fc.constantFrom("p", "q"), epoch: small, seq: smal
 const anyAppend: fc.Arbitrary<AppendCommand> = fc
   .record({
     name,
-    // Even an empty record has a frame.
-    batch: fc.record({
-      count: fc.integer({ min: 1, max: 3 }),
-      records: fc.uint8Array({ minLength: 1, maxLength: 3 }),
-    }),
+    batch: fc.array(fc.uint8Array({ maxLength: 3 }), { minLength: 1, maxLength: 3 }).map((values) => ({
+      count: values.length,
+      records: encodeRecords(values.map((value) => ({ format: "binary", headers: [], value }))),
+    })),
     parts: fc.record({
       expectedSeq: fc.option(fc.integer({ min: 0, max: 12 }), { freq: 2 }),
       producer: fc.option(tuple, { freq: 4 }),

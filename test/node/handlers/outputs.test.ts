@@ -312,7 +312,7 @@ it("the largest legal result fits into an entry", async () => {
     {},
     ({ json }, { emit }) => {
       if (json === "almost")
-        for (const at of range(1, EMIT_LOGS_MAX)) emit(logOf(json, at), { data: "x".repeat(2_280) });
+        for (const at of range(1, EMIT_LOGS_MAX)) emit(logOf(json, at), { data: "x".repeat(2_046) });
       else if (json === "most")
         for (const at of range(0, BATCH_RECORDS_MAX))
           emit(logOf(json, at % EMIT_LOGS_MAX), { json: largest, headers });

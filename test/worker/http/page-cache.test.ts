@@ -29,7 +29,7 @@ describe("a page may be kept", () => {
   ])("when it ends before the tail: %s", async (query) => {
     const { headers } = await read(query);
     expect(headers.get("Cache-Control")).toBe("private, no-cache");
-    expect(headers.get("ETag")).toMatch(/^W\/"[\w.]+"$/);
+    expect(headers.get("ETag")).toMatch(/^W\/"[\w.-]+"$/);
     expect(headers.get("Vary")).toBe("Accept, Authorization");
   });
 
@@ -54,7 +54,7 @@ describe("a page may be kept", () => {
       const before = await read("from=0&limit=1", null, accept);
       await api.appendRecords("a", { data: "more" });
       const after = await read("from=0&limit=1", null, accept);
-      expect(before.headers.get("ETag")).toMatch(/^"[\w.]+"$/);
+      expect(before.headers.get("ETag")).toMatch(/^"[\w.-]+"$/);
       expect([after.text, after.headers.get("ETag")]).toEqual([before.text, before.headers.get("ETag")]);
     }
   });

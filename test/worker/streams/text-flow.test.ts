@@ -137,7 +137,7 @@ test("in whichever way a text is cut into records and pages, a reader that recon
       }
       take(records.length, true);
       expect(output).toBe(utf8.decode.decode(whole).replaceAll(/\r\n|\r/g, "\n"));
-      expect(position).toEqual({ seq: records.length, byte: 0 });
+      expect(position).toEqual({ seq: records.length, byte: 0, epoch: records.length > 0 ? 1 : undefined });
     }),
     { numRuns: 2_000 },
   );

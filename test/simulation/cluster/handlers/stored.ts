@@ -6,7 +6,7 @@ import type { HandlerProgress, LogCursor, Outbox } from "../../../../src/core/ha
 import type { MetadataFamily, MetadataKey } from "../../../../src/core/handlers/typed-metadata.ts";
 import { HANDLERS_LOG } from "../../../../src/core/log/limits.ts";
 import { hasSlot } from "../../../../src/core/log/slot.ts";
-import { type MapView } from "../../../../src/core/map/keys.ts";
+import type { MapView } from "../../../../src/core/map/keys.ts";
 import { Memtable } from "../../../../src/core/map/memtable.ts";
 import type { Entry } from "../../../../src/core/raft/types.ts";
 import { applyEntry } from "../../../../src/core/state-machine/apply.ts";
