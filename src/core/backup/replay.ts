@@ -264,6 +264,7 @@ class Replay {
       contentType,
       archive,
       epochs: branchedAt(target.log.state, shared, this.#options.epoch),
+      trimmedTo: target.log.deleted ? target.log.tail : target.state.earliest,
     });
   }
 

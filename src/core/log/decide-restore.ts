@@ -125,7 +125,7 @@ function begin(
     beyond: toSeq(Math.max(step.beyond, endOfName(name, view))),
     contentType,
     archive,
-    restored: { from, denseFrom: start },
+    restored: { from, denseFrom: start, trimmedTo: step.trimmedTo ?? toSeq(0) },
     epochs: step.epochs ?? [{ id: now, start: toSeq(0) }],
     changedAt: { incarnation: now, fencingToken: now, settings: now },
   };
@@ -154,7 +154,7 @@ function forked(
   return {
     ...own,
     earliest,
-    restored: { from, denseFrom },
+    restored: own.restored && { ...own.restored, denseFrom },
     fork: { ...fork, source: source.id, lineage: lineageOf(source, own.start), slot: slotOfLog(source) },
   };
 }

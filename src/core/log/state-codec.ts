@@ -72,7 +72,7 @@ const layout: Layout<StoredState> = {
   fork: nullable(forkCodec),
   trimmedBytes: toNatural,
   beyond: toPosition,
-  restored: nullable(tuple({ from: toText, denseFrom: nullable(toPosition) })),
+  restored: nullable(tuple({ from: toText, denseFrom: nullable(toPosition), trimmedTo: toPosition })),
   archived: toPosition,
   changedAt: nullable(tuple({ incarnation: toNatural, fencingToken: toNatural, settings: toNatural })),
 };

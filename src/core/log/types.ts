@@ -107,6 +107,8 @@ export interface Restored {
   readonly from: string;
   /** The position after the last gap in the records restored so far. Null once the restore is complete. */
   readonly denseFrom: Seq | null;
+  /** See `BeginStep.trimmedTo`. */
+  readonly trimmedTo: Seq;
 }
 
 /** Where a fork's inherited records are. */
@@ -351,6 +353,11 @@ export interface BeginStep extends Pick<LogState, "start" | "beyond" | "createdA
   readonly archive?: ArchiveRule | undefined;
   /** The last one is new, and begins where the backup ends. By default, all records get a new epoch. */
   readonly epochs?: readonly Epoch[] | undefined;
+  /**
+   * Where the last step will trim the log, if anywhere. Readers get no earlier record meanwhile. Those are
+   * only restored for a fork, or as zeros in a batch that the trim has cut.
+   */
+  readonly trimmedTo?: Seq | undefined;
 }
 
 /**

@@ -85,7 +85,7 @@ export function evaluate(
     const mayWait = query.kind === "page" && query.allowMissing && forgottenEnd(query.name, view) === null;
     return mayWait ? missingPage(query) : { kind: "log-not-found" };
   }
-  const incarnation = asSeen(newest);
+  const incarnation = asSeen(newest, view);
   // This check comes first, so that `log-gone` can't reveal a private log to an anonymous reader.
   if (query.kind === "page" && query.onlyPublic && !incarnation.state.public)
     return { kind: "log-not-found" };
@@ -123,16 +123,18 @@ function namesIn(slots: Slots, range: NameRange, view: MapReads): readonly strin
   return own.slice(0, range.limit);
 }
 
-/** An incarnation as its readers see it: during a restore, it begins after its last gap. */
-function asSeen(log: Incarnation): Incarnation {
-  const earliest = firstReadable(log.state);
-  return earliest === log.state.earliest ? log : { ...log, state: { ...log.state, earliest } };
+/** An incarnation as its readers see it: during a restore, it begins after its last gap and its trim. */
+function asSeen(log: Incarnation, view: LogView): Incarnation {
+  if (!isIncomplete(log)) return log;
+  const trimmedTo = Math.min(log.state.restored?.trimmedTo ?? 0, view.tail(log.id).seq);
+  const earliest = toSeq(Math.max(firstReadable(log.state), trimmedTo));
+  return { ...log, state: { ...log.state, earliest } };
 }
 
 /**
  * A reader that waits for a log also waits for the end of its restore, unless it has records already. Suppose
- * that a tab stays open during a restore. The log's trim and its snapshot come last. So the tab would get the
- * zeros of a redacted batch as records, or meet a gap that no snapshot covers yet.
+ * that a tab stays open during a restore. The log's snapshot comes last, so the tab would meet a gap that no
+ * snapshot covers yet.
  */
 function awaitsRestore({ allowMissing, from }: PageQuery, log: Incarnation): boolean {
   return allowMissing === true && isIncomplete(log) && (from.at !== "seq" || from.seq === 0);
@@ -177,7 +179,7 @@ function logs(query: LogsQuery, view: MapReads, slots: Slots): LogsResult {
   const next = (names.length === limit ? names : scanned).at(-1) ?? null;
   const heads = headsIn(slots, names, view).map((it) => ({
     ...it,
-    incarnation: asSeen(it.incarnation),
+    incarnation: asSeen(it.incarnation, view),
   }));
   return { kind: "logs", logs: heads.map(describe), next: hasMore ? next : null };
 }

@@ -179,7 +179,7 @@ const state: LogState = {
     lineage: [{ log, until: start }],
     slot: 8,
   },
-  restored: { from: "file", denseFrom: start },
+  restored: { from: "file", denseFrom: start, trimmedTo: toSeq(3) },
   changedAt: { incarnation: 9, fencingToken: 10, settings: 11 },
   slot: 12,
   fencedAt: { tail: start, earliest: toSeq(13), closed: false },

@@ -65,7 +65,7 @@ const withoutSlot: fc.Arbitrary<LogState> = fc.record({
       slot: natural,
     }),
   ),
-  restored: fc.option(fc.record({ from: text, denseFrom: fc.option(seq) })),
+  restored: fc.option(fc.record({ from: text, denseFrom: fc.option(seq), trimmedTo: seq })),
   changedAt: fc.record({ incarnation: natural, fencingToken: natural, settings: natural }),
 });
 

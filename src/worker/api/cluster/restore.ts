@@ -117,6 +117,7 @@ const begin = z.strictObject({
     .array(z.strictObject({ id: timeSchema, start: seq }))
     .min(1)
     .optional(),
+  trimmedTo: seq.optional(),
 });
 
 const batch = z

@@ -90,11 +90,12 @@ test("at no step of a restore is a reader refused for good, or given an overwrit
     await after.command(command);
     const resumed = await after.read("s", `?from=2@${epoch}&allow_missing=true`);
     const waiting = await after.read("s", "?allow_missing=true");
-    seen.push([command.step.kind, resumed.status, waiting.json.records]);
+    const other = await after.read("s");
+    seen.push([command.step.kind, resumed.status, waiting.json.records, other.json.records]);
   }
   expect(seen).toMatchObject([
-    ["begin", 503, []],
-    ["batch", 200, []],
-    ["finish", 200, [{ data: "kept" }]],
+    ["begin", 503, [], []],
+    ["batch", 200, [], [{ data: "kept" }]],
+    ["finish", 200, [{ data: "kept" }], [{ data: "kept" }]],
   ]);
 });
