@@ -154,7 +154,7 @@ test("anonymous readers follow a public log through the cache, and its nodes ser
   expect(after - before).toBeLessThan(crowd);
   expect([...polls]).toEqual([
     "?from=0&max_bytes=65536",
-    "?from=1&max_bytes=65536&wait=30000&consistency=cached",
+    expect.stringMatching(/^\?from=1%40\d+&max_bytes=65536&wait=30000&consistency=cached$/),
   ]);
   expect(await following.ended).toMatchObject({ code: 0, stdout: expect.stringContaining("second") });
   await news.create({ public: false });
