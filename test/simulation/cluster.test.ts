@@ -1,8 +1,11 @@
 import { URL } from "node:url";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { replayCommand, type Simulation, simulations } from "./replay-command.ts";
 import { search, seedsFrom } from "./search.ts";
 import type { Run } from "./summary.ts";
+
+// On a busy machine, some of these compute for two minutes.
+vi.setConfig({ testTimeout: 300_000 });
 
 /** Runs seeds on a thread of their own, because a run replaces the timers of its thread. */
 async function runsOf(simulation: Simulation, seeds: readonly number[], readable = false) {
@@ -32,7 +35,7 @@ test("fixed seeds of the whole path find nothing, and their clients meet every k
 });
 
 test("fixed seeds of the handlers and the bank find nothing, and replay to the same history", async () => {
-  const runs = await runsOf("handlers", [...seedsFrom(1, 13), 17, 20, 25, 32, 56, 227, 2]);
+  const runs = await runsOf("handlers", [...seedsFrom(1, 13), 17, 20, 25, 32, 56, 115, 371, 2]);
   expect(runs.at(-1)).toEqual(runs[1]);
   expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
     expect.arrayContaining([

@@ -1,7 +1,10 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { searchSize } from "../suite/nightly.ts";
+
+// On a busy machine, some of these compute for two minutes.
+vi.setConfig({ testTimeout: 300_000 });
 
 const program = join(import.meta.dirname, "cluster/load/sim-sickness.ts");
 

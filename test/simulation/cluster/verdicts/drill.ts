@@ -52,8 +52,11 @@ export async function checkVerdicts(end: RunEnd, edge: Edge, drill: DrillName | 
   await oracle.check("a minute after the run's faults", allIsWell);
   if (drill === null) return;
 
-  // With a tiny limit, even a healthy follower needs a snapshot now and then, and the status says so.
+  // With tiny limits, even a healthy follower has to catch up now and then, and the status says so.
   Object.assign(world.plan.options.store, { catchUpMax: defaultStoreOptions.catchUpMax });
+  Object.assign(world.plan.options, { appendBytesMax: 524_288 });
+  // Raft reads its options when it starts.
+  redeploy(end);
   await dismissLetters(end, client);
   const site = siteOf(end, client);
   await site.append();
