@@ -1,6 +1,6 @@
 // Turns a leader's refusals into the problems (RFC 9457) that clients see.
 
-import { type History, hasDiverged } from "../core/log/epochs.ts";
+import { type History, hasOtherEpoch } from "../core/log/epochs.ts";
 import type { Refusal } from "../core/log/outcome.ts";
 import { isIncomplete } from "../core/log/state.ts";
 import type { NodeId } from "../core/raft/types.ts";
@@ -87,7 +87,7 @@ export function nodeNotFound(shard: string, id: NodeId): ProblemError {
 export function assertInHistory(from: PageStart, history: History, log: string): void {
   if (from.at !== "seq") return;
   const end = from.isWithin ? from.seq + 1 : from.seq;
-  if (!hasDiverged(history, end, from.epoch)) return;
+  if (!hasOtherEpoch(history, end, from.epoch)) return;
   const detail = `The log ${log} was restored or replaced, and the record ${end - 1} that you read is gone.`;
   throw new ProblemError("history-changed", detail);
 }

@@ -27,6 +27,6 @@ export function branchedAt(history: History, start: Seq, id: number): readonly E
 }
 
 /** Whether the record before `position` is not the one from `epoch`. Without an epoch, nobody can tell. */
-export function hasDiverged(history: History, position: number, epoch: number | undefined): boolean {
+export function hasOtherEpoch(history: History, position: number, epoch: number | undefined): boolean {
   return epoch !== undefined && (epochBefore(history, position) ?? epoch) !== epoch;
 }

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { allLogs, type Contents, oneLog } from "../../../src/core/backup/contents.ts";
-import { epochBefore, hasDiverged } from "../../../src/core/log/epochs.ts";
+import { epochBefore, hasOtherEpoch } from "../../../src/core/log/epochs.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { appendTo } from "../../node/storage/fixture.ts";
 import { backUp, stepsFrom, take } from "./rounds.ts";
@@ -67,7 +67,9 @@ class Model {
     for (const [name, records] of Object.entries(this.#logs)) {
       const { state } = this.#shard.view.incarnation(name) ?? expect.unreachable();
       for (const reader of this.#readers.values().filter((one) => one.name === name))
-        expect(hasDiverged(state, reader.seq + 1, reader.epoch)).toBe(records[reader.seq] !== reader.record);
+        expect(hasOtherEpoch(state, reader.seq + 1, reader.epoch)).toBe(
+          records[reader.seq] !== reader.record,
+        );
       for (const [seq, record] of records.entries())
         this.#readers.set(`${name} ${record}`, { name, seq, record, epoch: epochBefore(state, seq + 1) });
     }
