@@ -27,7 +27,7 @@ const maxWorkers = 4;
  * processes.
  */
 const core = [
-  "test/{core,isolate,protocol,routing,node,runner,worker,wording,dashboard}/**/*.test.ts",
+  "test/{base,raft,store,log,isolate,protocol,routing,node,worker,backup,handlers,wording,dashboard}/**/*.test.ts",
   "test/{explore,site}/*.test.ts",
   "test/client/ai/clearing.test.ts",
   "test/{bank,chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*.test.ts",
@@ -39,12 +39,12 @@ const isolatedFiles = [
   // They replace a module.
   "test/node/golden/swaps.test.ts",
   "test/node/upgrade.test.ts",
-  "test/core/raft/format.test.ts",
+  "test/raft/format.test.ts",
   // They look at what a module remembers.
   "test/worker/http/provider-tokens.test.ts",
   "test/routing/account-limit.test.ts",
-  "test/runner/{registry,without-node}.test.ts",
-  "test/core/soft-invariant.test.ts",
+  "test/handlers/runner/{registry,without-node}.test.ts",
+  "test/base/soft-invariant.test.ts",
   // It measures processor time.
   "test/worker/api/costs.test.ts",
 ];
@@ -83,7 +83,10 @@ export default defineConfig(({ mode }) => ({
     silent: "passed-only",
     globalSetup: ["test/suite/scratch.ts", "test/suite/property-seed.ts"],
     sequence: { sequencer: LongFirst },
-    coverage: { include: ["src/core/**/*.ts", "src/node/store/*.ts"], reporter: ["text", "html", "json"] },
+    coverage: {
+      include: ["src/{base,raft,store,log,backup/format,handlers/rules}/**/*.ts"],
+      reporter: ["text", "html", "json"],
+    },
     projects: [
       {
         test: {

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { SHARDS_MAX } from "../src/core/log/slot.ts";
+import { SHARDS_MAX } from "../src/log/slot.ts";
 import { withCluster } from "../src/tools/local/cluster.ts";
 import { attempt, currentLeader, moveLeadership, Platform } from "../src/tools/local/requests.ts";
 import { shardsNow, widestOf } from "../test/chaos/world/shards.ts";

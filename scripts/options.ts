@@ -1,7 +1,7 @@
 /** Command-line parsing and error reporting for the development scripts. */
 
 import { type ParseArgsConfig, parseArgs } from "node:util";
-import { shardCounts } from "../src/core/log/slot.ts";
+import { shardCounts } from "../src/log/slot.ts";
 import { describeError } from "../src/tools/cli/failure.ts";
 
 /** An invalid command line. The message is shown to the user. */

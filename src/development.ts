@@ -6,8 +6,8 @@
  */
 import "./node/sessions/sockets.ts";
 import "./worker/api/consumers.ts";
-import "./worker/api/handlers/idle.ts";
-import "./worker/api/handlers/status.ts";
+import "./handlers/api/idle.ts";
+import "./handlers/api/status.ts";
 import "./worker/api/logs/append.ts";
 import "./worker/api/logs/logs.ts";
 import "./worker/api/logs/read.ts";

@@ -5,12 +5,17 @@
 export type { DeclaredHandler } from "./client/calls.ts";
 export { defineLog, type LogDefinition, type LogFamily } from "./client/log-definition.ts";
 export { handle, handleBatch } from "./handle.ts";
+export type {
+  EmitOptions,
+  HandlerContext,
+  HandlerOptions,
+  HandlerRecord,
+} from "./handlers/runner/definition.ts";
+export { NonRetryableError, RetryAfterError } from "./handlers/runner/errors.ts";
+export { TimberlineRunner } from "./handlers/runner/timberline-runner.ts";
 export { TimberlineNode } from "./node/timberline-node.ts";
 export type { Permissions } from "./protocol/auth/grant.ts";
 export type { Region } from "./protocol/platform/regions.ts";
-export type { EmitOptions, HandlerContext, HandlerOptions, HandlerRecord } from "./runner/definition.ts";
-export { NonRetryableError, RetryAfterError } from "./runner/errors.ts";
-export { TimberlineRunner } from "./runner/timberline-runner.ts";
 export { TimberlineCache } from "./worker/cache.ts";
 export { client } from "./worker/own-client.ts";
 export { scheduled } from "./worker/scheduled.ts";

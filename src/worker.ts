@@ -4,8 +4,8 @@ import type { Env } from "./protocol/platform/env.ts";
 import { scheduled } from "./worker/scheduled.ts";
 import { wholeApp } from "./worker/timberline.ts";
 
+export { TimberlineRunner } from "./handlers/runner/timberline-runner.ts";
 export { TimberlineNode } from "./node/timberline-node.ts";
-export { TimberlineRunner } from "./runner/timberline-runner.ts";
 export { TimberlineCache } from "./worker/cache.ts";
 export { TimberlineService } from "./worker/service.ts";
 

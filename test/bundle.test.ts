@@ -22,13 +22,13 @@ async function runAtStart(entryPoint: string): Promise<ReadonlySet<string>> {
 
 test("the strict runtime is not a part of the Worker that is deployed", async () => {
   const script = await bundleWorker("src/index.ts");
-  expect(script).toContain("// src/core/raft/");
+  expect(script).toContain("// src/raft/");
   expect(script).not.toContain("// src/tools/strict/");
 });
 
 test("a new isolate runs what a node needs to answer a peer, and makes no schema", async () => {
   const modules = await runAtStart("src/worker.ts");
-  expect(modules).toContain("src/core/raft/raft.ts");
+  expect(modules).toContain("src/raft/raft.ts");
   const late = ["src/protocol/http/zod.ts", "src/node/sessions/sockets.ts"];
   expect(late.filter((module) => modules.has(module))).toEqual([]);
 });

@@ -2,30 +2,43 @@ import { globSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 
+/** The places without I/O, which run anywhere. */
+const pure = ["raft", "base", "store/map", "log", "backup/format", "handlers/rules"];
+const inWorker = [...pure, "isolate", "protocol", "routing", "client", "wording", "worker"];
+
 /** The places of ARCHITECTURE.md, each with the others that it may import. */
 const places: Readonly<Record<string, readonly string[]>> = {
-  core: [],
-  isolate: ["core"],
-  protocol: ["core", "isolate"],
-  routing: ["core", "isolate", "protocol"],
-  node: ["core", "isolate", "protocol", "routing"],
-  runner: ["core", "isolate", "protocol", "client"],
-  worker: ["core", "isolate", "protocol", "routing", "client", "wording"],
-  client: ["core", "protocol"],
-  wording: ["core", "client"],
-  dashboard: ["core", "protocol", "client", "wording"],
-  tools: ["core", "protocol", "routing", "client", "wording"],
+  raft: [],
+  base: ["raft", "log"],
+  store: ["raft", "base"],
+  "store/map": ["raft", "base"],
+  log: ["raft", "base", "store/map", "handlers/rules"],
+  isolate: pure,
+  protocol: [...pure, "isolate"],
+  routing: [...pure, "isolate", "protocol"],
+  node: [...pure, "store", "isolate", "protocol", "routing", "handlers/leader"],
+  worker: [...inWorker, "backup/api", "handlers/api"],
+  "backup/format": pure,
+  "backup/api": inWorker,
+  "handlers/rules": ["base", "log"],
+  "handlers/leader": [...pure, "store", "isolate", "protocol", "routing", "node"],
+  "handlers/runner": [...pure, "isolate", "protocol", "client"],
+  "handlers/api": inWorker,
+  client: [...pure, "protocol"],
+  wording: [...pure, "client"],
+  dashboard: [...pure, "protocol", "client", "wording"],
+  tools: [...pure, "protocol", "routing", "client", "wording"],
 };
 
 /** The packages that a place must not reach, not even through other files. */
 const foreignPackages: Readonly<Record<string, RegExp>> = {
-  core: /^(cloudflare:|node:|hono)/,
+  [`{${pure}}`]: /^(cloudflare:|node:|hono)/,
   isolate: /^(cloudflare:|node:|hono)/,
   protocol: /^(cloudflare:|node:)/,
   routing: /^(cloudflare:|node:|hono)/,
-  node: /^(node:|hono)/,
-  runner: /^node:/,
-  worker: /^node:/,
+  "{store,node,handlers/leader}": /^(node:|hono)/,
+  "handlers/runner": /^node:/,
+  "{worker,backup/api,handlers/api}": /^node:/,
   client: /^(cloudflare:|node:|hono)/,
   wording: /^(cloudflare:|node:|hono)/,
   dashboard: /^(cloudflare:|node:|hono)/,
@@ -33,24 +46,21 @@ const foreignPackages: Readonly<Record<string, RegExp>> = {
 
 /** The layers within the places: what a folder must not import. */
 const above: Readonly<Record<string, RegExp>> = {
-  "core/raft": /^core\/(log|map|state-machine|backup)\//,
-  "core/{log,map,handlers}": /^core\/(state-machine|backup)\//,
+  "handlers/rules": /^log\/state-machine\//,
   "protocol/transport": /^protocol\/(?!transport)/,
   "node/storage": /^(isolate|protocol|routing)\//,
-  "node/store":
-    /^(isolate|protocol|routing|core\/(handlers|backup|state-machine|log(?!\/(bytes|packed|map-change))))\//,
   "node/{archive,reading,requests,serving,splits,tasks}": /^(routing|protocol\/http)\//,
   "worker/{auth,http,reading}": /^worker\/(api|streams)\//,
   "worker/api": /^worker\/streams\//,
   "worker/streams": /^worker\/api\//,
   "client/ai": /^(?!client\/)/,
   "client/react": /^(?!client\/|react$)/,
-  "tools/local": /^(core|routing|protocol\/transport)\//,
+  "tools/local": /^(raft|base|store|log|backup|handlers|routing|protocol\/transport)\//,
 };
 
 /** The folders and files of `node/`, from the bottom up. Each imports only from the rows before its own. */
 const nodeLayers = [
-  ["store", "alarm.ts", "history.ts", "measures.ts"],
+  ["alarm.ts", "history.ts", "measures.ts"],
   ["storage"],
   ["backup.ts", "known-splits.ts", "transactions.ts"],
   ["propose.ts"],
@@ -60,7 +70,6 @@ const nodeLayers = [
   ["archive", "alarm-scheduler.ts", "shared-cycles.ts"],
   ["reading"],
   ["requests"],
-  ["handlers"],
   ["splits"],
   ["task-list.ts"],
   ["wiring.ts"],
@@ -94,9 +103,10 @@ function reachedFrom(files: readonly string[], { types }: { types: boolean }) {
   return [...reached].flatMap(counted);
 }
 
-test("each folder at the top of src/ is a place, and test/ has it too", () => {
+test("each file in a folder of src/ has a place, and test/ has the same folders", () => {
   const folders = readdirSync(src).filter((name) => !isFile(name));
-  expect(folders.sort()).toEqual(Object.keys(places).sort());
+  const placed = new Set(Object.keys(places).flatMap(filesIn));
+  expect(folders.flatMap(filesIn).filter((file) => !placed.has(file))).toEqual([]);
   expect(readdirSync(import.meta.dirname)).toEqual(expect.arrayContaining(folders));
 });
 
@@ -119,6 +129,11 @@ test.each(Object.entries(above))("%s/ imports nothing from above", (folder, refu
   expect(imports.filter(({ target }) => refused.test(target))).toEqual([]);
 });
 
+test("the rules of logs don't know how the state machine stores them", () => {
+  const imports = globSync("log/*.ts", { cwd: src }).flatMap(importsOf);
+  expect(imports.filter(({ target }) => target.startsWith("log/state-machine/"))).toEqual([]);
+});
+
 test("the parts of node/ import only from lower layers, so they form no cycle", () => {
   expect(readdirSync(join(src, "node")).sort()).toEqual(nodeLayers.flat().sort());
   const partOf = (file: string) => file.split("/")[1] ?? "";
@@ -134,7 +149,7 @@ test("only four files take objects from the bindings, so that no call leaves the
   const takes =
     /\.(TIMBERLINE_NODES|TIMBERLINE_RUNNERS)\b|\{[^{}]*\b(TIMBERLINE_NODES|TIMBERLINE_RUNNERS)\b[^{}]*\} =/;
   expect(files.filter((file) => takes.test(readFileSync(join(src, file), "utf8"))).sort()).toEqual([
-    "node/handlers/turns/object-calls.ts",
+    "handlers/leader/turns/object-calls.ts",
     "node/timberline-node.ts",
     "routing/jurisdiction.ts",
     "routing/setup.ts",
@@ -144,7 +159,7 @@ test("only four files take objects from the bindings, so that no call leaves the
 test("the client shares two small rules with the server, and a browser loads no other code of it", () => {
   const targets = reachedFrom(["client/index.ts"], { types: false }).map(({ target }) => target);
   const foreign = new Set(targets.filter((target) => !target.startsWith("client/")));
-  expect([...foreign].sort()).toEqual(["core/soft-invariant.ts", "protocol/transport/settling.ts"]);
+  expect([...foreign].sort()).toEqual(["base/soft-invariant.ts", "protocol/transport/settling.ts"]);
 });
 
 test("only timberline/react needs React, which is an optional peer dependency", () => {

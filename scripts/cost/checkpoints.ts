@@ -1,8 +1,8 @@
 /** The part of the cost model that counts the pages which checkpoints rewrite. */
 
-import { defaultStoreOptions } from "../../src/core/store-options.ts";
-import { KEPT_BYTES_MAX } from "../../src/node/store/log-rows.ts";
-import { defaultMemoryLimits } from "../../src/node/store/memory.ts";
+import { defaultStoreOptions } from "../../src/base/store-options.ts";
+import { KEPT_BYTES_MAX } from "../../src/store/log-rows.ts";
+import { defaultMemoryLimits } from "../../src/store/memory.ts";
 import { cyclesOf, type Workload } from "../../src/tools/cli/cost.ts";
 
 /** What a load stores. Its logs are old, so they share no pages. */

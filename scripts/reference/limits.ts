@@ -1,5 +1,6 @@
-import { RESULT_BYTES_MAX, STATE_BYTES_MAX } from "../../src/core/handlers/app-state.ts";
-import { LETTER_COPY_BYTES_MAX } from "../../src/core/handlers/letters.ts";
+import { RESULT_BYTES_MAX, STATE_BYTES_MAX } from "../../src/handlers/rules/app-state.ts";
+import { LETTER_COPY_BYTES_MAX } from "../../src/handlers/rules/letters.ts";
+import { EMIT_LOGS_MAX, TIMER_MS_MAX } from "../../src/handlers/runner/outputs.ts";
 import {
   APP_SNAPSHOT_BYTES_MAX,
   BATCH_BYTES_MAX,
@@ -12,7 +13,7 @@ import {
   PRODUCER_ID_LENGTH_MAX,
   RECORD_BYTES_MAX,
   TOKEN_LENGTH_MAX,
-} from "../../src/core/log/limits.ts";
+} from "../../src/log/limits.ts";
 import { CALL_BYTES_MIN } from "../../src/node/requests/load.ts";
 import { LIVE_READERS_MAX, SOCKETS_MAX } from "../../src/node/sessions/sockets.ts";
 import { unreadBytesMax } from "../../src/node/sessions/unread.ts";
@@ -22,7 +23,6 @@ import { defaultHeldBackMax, optionsFrom } from "../../src/protocol/platform/nod
 import { NODES_MAX } from "../../src/protocol/platform/placement.ts";
 import { JSON_BODY_BYTES_MAX } from "../../src/protocol/records/append-body.ts";
 import { sessionLimits } from "../../src/protocol/sessions/protocol.ts";
-import { EMIT_LOGS_MAX, TIMER_MS_MAX } from "../../src/runner/outputs.ts";
 import { HELD_BYTES_MAX } from "../../src/worker/http/held-bytes.ts";
 import { PAGE_RECORDS_MAX } from "../../src/worker/reading/read-parameters.ts";
 import { MESSAGES_MAX } from "../../src/worker/streams/messages.ts";

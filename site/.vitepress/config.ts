@@ -54,7 +54,7 @@ export default defineConfig({
   },
   /** Pages link to these as files. */
   buildEnd({ outDir }) {
-    for (const path of ["examples", "monitoring", "test/core/transcripts", "test/node/leader-death.test.ts"])
+    for (const path of ["examples", "monitoring", "test/raft/transcripts", "test/node/leader-death.test.ts"])
       cpSync(path, join(outDir, path), {
         recursive: true,
         // An example's own index.html must not replace the page of its README.

@@ -1,15 +1,15 @@
-import { decideAppend } from "../../src/core/log/decide-append.ts";
-import type { Decision } from "../../src/core/log/decision.ts";
-import { decodeLogEntry, encodeLogEntry } from "../../src/core/log/entry-codec.ts";
-import type { Outcome } from "../../src/core/log/outcome.ts";
-import { decodeRecords, encodeRecords } from "../../src/core/log/records.ts";
-import { appendCommand, plainState } from "../../src/core/log/state.ts";
-import { type AppendEntry, type ProducerTuple, toSeq } from "../../src/core/log/types.ts";
-import type { Incarnation, LogView, ProducerBatch, Tail } from "../../src/core/log/view.ts";
-import type { Raft } from "../../src/core/raft/raft.ts";
-import type { ConfirmedRead } from "../../src/core/raft/ready.ts";
-import type { State } from "../../src/core/raft/state.ts";
-import { type Entry, type Index, toIndex } from "../../src/core/raft/types.ts";
+import { decideAppend } from "../../src/log/decide-append.ts";
+import type { Decision } from "../../src/log/decision.ts";
+import { decodeLogEntry, encodeLogEntry } from "../../src/log/entry-codec.ts";
+import type { Outcome } from "../../src/log/outcome.ts";
+import { decodeRecords, encodeRecords } from "../../src/log/records.ts";
+import { appendCommand, plainState } from "../../src/log/state.ts";
+import { type AppendEntry, type ProducerTuple, toSeq } from "../../src/log/types.ts";
+import type { Incarnation, LogView, ProducerBatch, Tail } from "../../src/log/view.ts";
+import type { Raft } from "../../src/raft/raft.ts";
+import type { ConfirmedRead } from "../../src/raft/ready.ts";
+import type { State } from "../../src/raft/state.ts";
+import { type Entry, type Index, toIndex } from "../../src/raft/types.ts";
 import type { AppendRequest, Reply } from "./network.ts";
 
 interface AppendContext {

@@ -1,5 +1,5 @@
-import type { Seq } from "../../src/core/log/types.ts";
-import type { NodeId } from "../../src/core/raft/types.ts";
+import type { Seq } from "../../src/log/types.ts";
+import type { NodeId } from "../../src/raft/types.ts";
 import type { Agenda, AppendReply, AppendRequest, Reply } from "./network.ts";
 
 /** How long the client waits for an answer before it asks the next node. */

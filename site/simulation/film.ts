@@ -1,4 +1,4 @@
-import type { NodeId } from "../../src/core/raft/types.ts";
+import type { NodeId } from "../../src/raft/types.ts";
 import { textOf } from "./appends.ts";
 import { type Action, World } from "./world.ts";
 

@@ -1,4 +1,4 @@
-import type { Entry } from "../../src/core/raft/types.ts";
+import type { Entry } from "../../src/raft/types.ts";
 import { textOf } from "./appends.ts";
 import type { Client } from "./client.ts";
 import type { Server } from "./server.ts";

@@ -1,6 +1,6 @@
-import type { ProducerTuple, Seq } from "../../src/core/log/types.ts";
-import type { Message } from "../../src/core/raft/messages.ts";
-import type { NodeId } from "../../src/core/raft/types.ts";
+import type { ProducerTuple, Seq } from "../../src/log/types.ts";
+import type { Message } from "../../src/raft/messages.ts";
+import type { NodeId } from "../../src/raft/types.ts";
 
 /** How long lost mail stays visible. */
 const LOST_MS = 60;

@@ -1,9 +1,9 @@
-import { initialConfiguration } from "../../src/core/raft/configuration.ts";
-import type { Message } from "../../src/core/raft/messages.ts";
-import type { Raft } from "../../src/core/raft/raft.ts";
-import type { RaftTrace } from "../../src/core/raft/trace.ts";
-import type { NodeId, Options } from "../../src/core/raft/types.ts";
-import { Disk } from "../../test/core/raft/harness/disk.ts";
+import { initialConfiguration } from "../../src/raft/configuration.ts";
+import type { Message } from "../../src/raft/messages.ts";
+import type { Raft } from "../../src/raft/raft.ts";
+import type { RaftTrace } from "../../src/raft/trace.ts";
+import type { NodeId, Options } from "../../src/raft/types.ts";
+import { Disk } from "../../test/raft/harness/disk.ts";
 import { serveAppend, Waiting } from "./appends.ts";
 import { type Agenda, type AppendRequest, CLIENT, type Mail } from "./network.ts";
 

@@ -1,4 +1,4 @@
-import type { NodeId } from "../../src/core/raft/types.ts";
+import type { NodeId } from "../../src/raft/types.ts";
 import { textOf } from "./appends.ts";
 import { CLIENT, type Flight, type Mail } from "./network.ts";
 import type { Server } from "./server.ts";

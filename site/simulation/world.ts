@@ -1,5 +1,5 @@
-import type { RaftEvent, VoteRefusal } from "../../src/core/raft/trace.ts";
-import type { Entry, NodeId, Options } from "../../src/core/raft/types.ts";
+import type { RaftEvent, VoteRefusal } from "../../src/raft/trace.ts";
+import type { Entry, NodeId, Options } from "../../src/raft/types.ts";
 import { textOf } from "./appends.ts";
 import { Client } from "./client.ts";
 import { Agenda, CLIENT, type Flight, Network } from "./network.ts";

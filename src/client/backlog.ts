@@ -4,7 +4,7 @@
 // Invariants: batches leave the backlog in order, and a batch is sealed when it is first sent. If a record
 // could join it later, the log would refuse the retry as a different batch.
 
-import { lowered } from "../core/soft-invariant.ts";
+import { lowered } from "../base/soft-invariant.ts";
 import { type Appended, type AppendTerms, type BatchNumber, randomId, sortedId } from "./appending.ts";
 import { ArgumentError } from "./arguments.ts";
 import type { LogRecord } from "./codec.ts";

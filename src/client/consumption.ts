@@ -6,7 +6,7 @@
 // - Each write expects the version that the previous write returned. So if a worker stalls and another takes
 //   over, the first one's late write is refused, and can't move the position back.
 
-import { advanced } from "../core/soft-invariant.ts";
+import { advanced } from "../base/soft-invariant.ts";
 import { randomId } from "./appending.ts";
 import { ArgumentError } from "./arguments.ts";
 import type { LogRecord } from "./codec.ts";

@@ -6,9 +6,9 @@
 //
 // The shards take turns. During the last round, they hold their outputs (decision 47).
 
-import { isCopyStart } from "../core/backup/changes.ts";
-import { BackupError, framesOf } from "../core/backup/frames.ts";
-import { HOLD_MS_MAX } from "../core/backup/hold.ts";
+import { isCopyStart } from "../backup/format/changes.ts";
+import { BackupError, framesOf } from "../backup/format/frames.ts";
+import { HOLD_MS_MAX } from "../backup/format/hold.ts";
 import {
   type BackupPosition,
   decodeSection,
@@ -16,8 +16,8 @@ import {
   payloadOf,
   type Section,
   type WholeShard,
-} from "../core/backup/sections.ts";
-import { shardIdAt } from "../core/log/slot.ts";
+} from "../backup/format/sections.ts";
+import { shardIdAt } from "../log/slot.ts";
 import { whileHeld } from "./backup-hold.ts";
 import type { Connection } from "./connection.ts";
 import { isProblem, isRefusal, TimberlineError } from "./errors.ts";

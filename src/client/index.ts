@@ -3,7 +3,7 @@
  * @module timberline/client
  */
 
-export type { Retention } from "../core/log/settings.ts";
+export type { Retention } from "../log/settings.ts";
 export type { Appended, AppendOptions } from "./appending.ts";
 export type { RecordPosition } from "./backlog.ts";
 export type { CallOptions, DeclaredHandler, StateAtPosition } from "./calls.ts";

@@ -7,7 +7,7 @@
 // failing. That request returns the next records, or a proper error. A lost session needs no such request,
 // because hundreds of them would queue for the browser's few connections.
 
-import { advanced } from "../core/soft-invariant.ts";
+import { advanced } from "../base/soft-invariant.ts";
 import { type Connection, logPath } from "./connection.ts";
 import { isProblem, isRefusal, TimberlineError } from "./errors.ts";
 import { followEvents, holdConnection, shortPollTurn } from "./live-http.ts";

@@ -1,4 +1,4 @@
-import type { Settings } from "../core/log/settings.ts";
+import type { Settings } from "../log/settings.ts";
 
 /** A log with its settings and its state. */
 export interface LogDescription extends Settings {

@@ -1,7 +1,7 @@
 // Keeps one tenant from starving the others, in a node or in an isolate of the Worker. `RateLimiter` shares
 // CPU time, and `PermitPool` shares things that are held for a while, such as sockets and memory.
 
-import { lowered } from "../core/soft-invariant.ts";
+import { lowered } from "../base/soft-invariant.ts";
 import { type After, Clock } from "./time.ts";
 
 /**

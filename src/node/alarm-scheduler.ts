@@ -1,5 +1,5 @@
-import type { Term } from "../core/raft/types.ts";
 import type { Clock } from "../isolate/time.ts";
+import type { Term } from "../raft/types.ts";
 import type { NodeDeps } from "./host.ts";
 import type { BackgroundTask } from "./tasks/task.ts";
 

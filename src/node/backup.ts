@@ -1,17 +1,17 @@
-// The node's side of a backup or a salvage: the stream of changes that `core/backup/changes.ts` describes.
+// The node's side of a backup or a salvage: the stream of changes that `backup/format/changes.ts` describes.
 // The reader names its position in each call. So any member can continue, and a lost answer costs nothing.
 
-import { type CopyPosition, copyStart, encodeChanges, isCopyStart } from "../core/backup/changes.ts";
-import type { Loss } from "../core/backup/sections.ts";
-import { deleteRange, type KeyRange, type MapChange } from "../core/log/map-change.ts";
-import { allSlots, isWhole, type Slots } from "../core/log/slot.ts";
-import { AFTER_KEYS, type KeyValue } from "../core/map/keys.ts";
-import { type Entry, type Index, toIndex } from "../core/raft/types.ts";
-import { applyEntry } from "../core/state-machine/apply.ts";
-import { keyRanges, ownerOfKey, schema } from "../core/state-machine/schema.ts";
-import { isInheritedBy } from "../core/state-machine/split.ts";
+import { type CopyPosition, copyStart, encodeChanges, isCopyStart } from "../backup/format/changes.ts";
+import type { Loss } from "../backup/format/sections.ts";
+import { deleteRange, type KeyRange, type MapChange } from "../base/map-change.ts";
+import { allSlots, isWhole, type Slots } from "../log/slot.ts";
+import { applyEntry } from "../log/state-machine/apply.ts";
+import { keyRanges, ownerOfKey, schema } from "../log/state-machine/schema.ts";
+import { isInheritedBy } from "../log/state-machine/split.ts";
 import type { BackupPart, PartRange } from "../protocol/transport/backup.ts";
-import type { RaftStore } from "./store/raft-store.ts";
+import { type Entry, type Index, toIndex } from "../raft/types.ts";
+import { AFTER_KEYS, type KeyValue } from "../store/map/keys.ts";
+import type { RaftStore } from "../store/raft-store.ts";
 
 /** A map, and the log around it. Only a salvage reads past damage. */
 export interface CopySource {

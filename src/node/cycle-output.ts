@@ -1,6 +1,6 @@
-import type { Message } from "../core/raft/messages.ts";
-import type { Ready } from "../core/raft/ready.ts";
-import type { NodeId } from "../core/raft/types.ts";
+import type { Message } from "../raft/messages.ts";
+import type { Ready } from "../raft/ready.ts";
+import type { NodeId } from "../raft/types.ts";
 import type { NodeDeps } from "./host.ts";
 
 /** The messages that are returned in the response to a peer's call. */

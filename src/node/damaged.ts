@@ -3,13 +3,13 @@
 // misread (`store/recheck.ts`). It keeps its rows for a salvage until it is replaced, and tells Workers which
 // members it knew, so that they can find the shard.
 
-import { decodeConfiguration, type Identity, votersOf } from "../core/raft/configuration.ts";
-import type { Message } from "../core/raft/messages.ts";
-import { type Fault, toIndex } from "../core/raft/types.ts";
 import type { Status } from "../protocol/transport/status.ts";
+import { decodeConfiguration, type Identity, votersOf } from "../raft/configuration.ts";
+import type { Message } from "../raft/messages.ts";
+import { type Fault, toIndex } from "../raft/types.ts";
+import { ifIntact, type StorageError } from "../store/errors.ts";
 import type { Host } from "./host.ts";
 import type { Boot, Storage } from "./storage/storage.ts";
-import { ifIntact, type StorageError } from "./store/errors.ts";
 
 /** The timeout of the call that wakes another member. */
 const WAKE_MS = 5_000;

@@ -8,9 +8,9 @@
 // - Only timing depends on this file, not safety. To Raft, a suspicion is an early election timeout, and an
 //   ignored heartbeat is a lost message.
 
-import type { Message, PreVote } from "../core/raft/messages.ts";
-import type { NodeId, Term } from "../core/raft/types.ts";
 import type { Answer } from "../protocol/transport/requests.ts";
+import type { Message, PreVote } from "../raft/messages.ts";
+import type { NodeId, Term } from "../raft/types.ts";
 import type { NodeDeps } from "./host.ts";
 import type { SicknessMonitor } from "./sickness/monitor.ts";
 

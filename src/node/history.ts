@@ -5,10 +5,10 @@
 // that crashes on every write can still keep it. A deployment brings a new isolate, and with it a clean
 // slate.
 
-import type { Command } from "../core/log/types.ts";
-import type { Raft } from "../core/raft/raft.ts";
+import type { Command } from "../log/types.ts";
 import type { Answer, Request } from "../protocol/transport/requests.ts";
 import { type RecentStatus, type RefusalReason, refusalReasons } from "../protocol/transport/status.ts";
+import type { Raft } from "../raft/raft.ts";
 
 /** How long an event is remembered. A warning must be gone a minute after its cause, even in a cache. */
 const WINDOW_MS = 40_000;

@@ -1,16 +1,16 @@
 // The interfaces between a node and its environment. A node reaches its storage, the network and the clock
 // only through its `Host`, so the same code runs in a Durable Object and in the deterministic simulator.
 
-import type { Declaration, Invocation, Report } from "../core/handlers/invocation.ts";
-import type { Outcome } from "../core/log/outcome.ts";
-import type { AppendCommand } from "../core/log/types.ts";
-import type { Identity } from "../core/raft/configuration.ts";
-import type { Message } from "../core/raft/messages.ts";
-import type { Raft } from "../core/raft/raft.ts";
-import type { RaftTrace } from "../core/raft/trace.ts";
-import type { NodeId } from "../core/raft/types.ts";
+import type { Declaration, Invocation, Report } from "../handlers/rules/invocation.ts";
+import type { Outcome } from "../log/outcome.ts";
+import type { AppendCommand } from "../log/types.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
+import type { Identity } from "../raft/configuration.ts";
+import type { Message } from "../raft/messages.ts";
+import type { Raft } from "../raft/raft.ts";
+import type { RaftTrace } from "../raft/trace.ts";
+import type { NodeId } from "../raft/types.ts";
 import type { NodeHistory } from "./history.ts";
 import type { Splits } from "./known-splits.ts";
 import type { NodeCounters } from "./measures.ts";

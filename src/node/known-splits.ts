@@ -5,14 +5,14 @@
 // `split`. The slots change owner exactly at the `split` step, and never come back once it has committed. A
 // shard that was split off also has the earlier splits of the shard that it came from in its log.
 
-import { ALIASES_LOG, systemLogs } from "../core/log/limits.ts";
-import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf } from "../core/log/slot.ts";
-import { isStep, NEVER, type Split, type SplitPoint, splitsIn } from "../core/log/splits.ts";
-import type { Identity } from "../core/raft/configuration.ts";
-import type { Raft } from "../core/raft/raft.ts";
-import type { Persist } from "../core/raft/ready.ts";
-import type { Entry, Index } from "../core/raft/types.ts";
+import { ALIASES_LOG, systemLogs } from "../log/limits.ts";
+import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf } from "../log/slot.ts";
+import { isStep, NEVER, type Split, type SplitPoint, splitsIn } from "../log/splits.ts";
 import type { Request } from "../protocol/transport/requests.ts";
+import type { Identity } from "../raft/configuration.ts";
+import type { Raft } from "../raft/raft.ts";
+import type { Persist } from "../raft/ready.ts";
+import type { Entry, Index } from "../raft/types.ts";
 import type { MemberStorage } from "./storage/member-storage.ts";
 
 export class Splits {

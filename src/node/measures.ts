@@ -2,12 +2,8 @@
 // cost billed writes, so they live in memory and start from zero whenever the object restarts.
 // The counters of writes are the exception: the store keeps them in the rows that it writes anyway.
 
-import type { Command } from "../core/log/types.ts";
-import { membersOf } from "../core/raft/configuration.ts";
-import type { Message } from "../core/raft/messages.ts";
-import type { State } from "../core/raft/state.ts";
-import type { NodeId } from "../core/raft/types.ts";
-import { lowered } from "../core/soft-invariant.ts";
+import { lowered } from "../base/soft-invariant.ts";
+import type { Command } from "../log/types.ts";
 import {
   type Answer,
   type Failure,
@@ -16,6 +12,10 @@ import {
   type Request,
 } from "../protocol/transport/requests.ts";
 import type { Durations, MemberMeasures, ObjectMeasures } from "../protocol/transport/status.ts";
+import { membersOf } from "../raft/configuration.ts";
+import type { Message } from "../raft/messages.ts";
+import type { State } from "../raft/state.ts";
+import type { NodeId } from "../raft/types.ts";
 
 /** A request that is measured from its arrival to its answer. */
 interface MeasuredRequest {

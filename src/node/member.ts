@@ -11,16 +11,16 @@
 //   sent first so that all disks work in parallel (thesis §10.2.1).
 // - A node counts its own vote, or its own copy of an entry, only once it is durable.
 
-import type { Message } from "../core/raft/messages.ts";
-import { mayTrail, type Persist } from "../core/raft/ready.ts";
-import { lowered } from "../core/soft-invariant.ts";
+import { lowered } from "../base/soft-invariant.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
+import type { Message } from "../raft/messages.ts";
+import { mayTrail, type Persist } from "../raft/ready.ts";
+import type { Write } from "../store/raft-store.ts";
 import { CycleOutput, type MessageReply } from "./cycle-output.ts";
 import type { Host } from "./host.ts";
 import { serveCoalesced } from "./serving/serve-command.ts";
 import { onlyAppends } from "./storage/member-storage.ts";
 import type { Boot } from "./storage/storage.ts";
-import type { Write } from "./store/raft-store.ts";
 import { type MemberDeps, wire } from "./wiring.ts";
 
 /** Work that runs within a cycle, such as a request or a peer's messages. */
@@ -198,7 +198,7 @@ export class Member {
 
   /**
    * Handles a peer's messages. Entries commit either here or in `#awaitDisk`, depending on whose copy
-   * completes the majority (`core/raft/answers.ts`).
+   * completes the majority (`raft/answers.ts`).
    */
   receive(messages: readonly Message[], give: (messages: readonly Message[]) => void): void {
     const { raft, storage, readers, detector, sickness, storageLimit, enter, now } = this.deps;

@@ -10,19 +10,7 @@
 // A node that has lost its storage must never take part in Raft under its old id again. It has forgotten its
 // votes and entries, so it could help to elect a second leader, or one that lacks committed entries.
 
-import { CodecError } from "../core/log/packed.ts";
-import {
-  type Configuration,
-  type Identity,
-  isSameIdentity,
-  type Members,
-  membersOf,
-  NewerFormatError,
-  votersIn,
-} from "../core/raft/configuration.ts";
-import type { Message } from "../core/raft/messages.ts";
-import { committedConfiguration, lowestConfigurationIndex } from "../core/raft/state.ts";
-import type { Index, NodeId } from "../core/raft/types.ts";
+import { CodecError } from "../base/packed.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import { OTHER_FORMAT } from "../protocol/transport/classes.ts";
 import type { ShardHandlerStatus } from "../protocol/transport/handlers.ts";
@@ -35,6 +23,19 @@ import type {
   Request,
 } from "../protocol/transport/requests.ts";
 import type { MemberMeasures, Status } from "../protocol/transport/status.ts";
+import {
+  type Configuration,
+  type Identity,
+  isSameIdentity,
+  type Members,
+  membersOf,
+  NewerFormatError,
+  votersIn,
+} from "../raft/configuration.ts";
+import type { Message } from "../raft/messages.ts";
+import { committedConfiguration, lowestConfigurationIndex } from "../raft/state.ts";
+import type { Index, NodeId } from "../raft/types.ts";
+import { damageIn, isFault, type StorageError } from "../store/errors.ts";
 import { Damaged, faultyAnswers } from "./damaged.ts";
 import type { Host } from "./host.ts";
 import { Member } from "./member.ts";
@@ -44,7 +45,6 @@ import { admit } from "./serving/admission.ts";
 import { Bootstrapping } from "./splits/bootstrapping.ts";
 import { measuresOf, statusOf } from "./status.ts";
 import type { Boot } from "./storage/storage.ts";
-import { damageIn, isFault, type StorageError } from "./store/errors.ts";
 import { rankIn } from "./tasks/placement.ts";
 import { asRemoved, becomeTombstone, isTombstone } from "./tombstone.ts";
 import type { MemberDeps } from "./wiring.ts";

@@ -2,9 +2,6 @@
 // that the synchronous node expects. Every callback runs inside `guard`, so an exception restarts the object.
 // Nothing here waits for the disk before sending, because the output gate already does.
 
-import type { Message } from "../core/raft/messages.ts";
-import type { RaftTrace } from "../core/raft/trace.ts";
-import type { NodeId } from "../core/raft/types.ts";
 import { Clock, Deadlines } from "../isolate/time.ts";
 import {
   archivePrefix,
@@ -17,6 +14,9 @@ import {
 import type { NodeCall } from "../protocol/transport/request-codec.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
+import type { Message } from "../raft/messages.ts";
+import type { RaftTrace } from "../raft/trace.ts";
+import type { NodeId } from "../raft/types.ts";
 import type { Alarm } from "./alarm.ts";
 import { Bucket } from "./archive/bucket.ts";
 import type { NodeHistory } from "./history.ts";

@@ -1,18 +1,18 @@
 // The only place where a node proposes a change to a log. Requests, handlers and background tasks all come
 // through here, so the state that a leader derives from its entries (quotas, load) misses none.
 
-import { batchOf, encodeLogEntry } from "../core/log/entry-codec.ts";
-import { formatOf } from "../core/log/format-of.ts";
-import { ENCODED_ENTRY_BYTES_MAX } from "../core/log/limits.ts";
-import { holds } from "../core/log/slot.ts";
-import type { LogEntry } from "../core/log/types.ts";
-import type { Incarnation } from "../core/log/view.ts";
-import type { Raft } from "../core/raft/raft.ts";
-import { invariant, toIndex } from "../core/raft/types.ts";
-import { withBookkeeping } from "../core/state-machine/bookkeeping.ts";
-import { withDerived } from "../core/state-machine/derived.ts";
-import type { MapReads } from "../core/state-machine/reads.ts";
-import { schema } from "../core/state-machine/schema.ts";
+import { batchOf, encodeLogEntry } from "../log/entry-codec.ts";
+import { formatOf } from "../log/format-of.ts";
+import { ENCODED_ENTRY_BYTES_MAX } from "../log/limits.ts";
+import { holds } from "../log/slot.ts";
+import { withBookkeeping } from "../log/state-machine/bookkeeping.ts";
+import { withDerived } from "../log/state-machine/derived.ts";
+import type { MapReads } from "../log/state-machine/reads.ts";
+import { schema } from "../log/state-machine/schema.ts";
+import type { LogEntry } from "../log/types.ts";
+import type { Incarnation } from "../log/view.ts";
+import type { Raft } from "../raft/raft.ts";
+import { invariant, toIndex } from "../raft/types.ts";
 import type { Splits } from "./known-splits.ts";
 import type { Transactions } from "./transactions.ts";
 

@@ -2,19 +2,19 @@
 // (decision 30). It reads straight from storage and writes nothing, so it works without a leader, and even on
 // a damaged node.
 
-import type { Loss } from "../core/backup/sections.ts";
-import { decodeBlock, isIntactBlock } from "../core/log/entry-codec.ts";
-import { NEVER, splitsIn } from "../core/log/splits.ts";
-import type { LoggedBatch } from "../core/log/types.ts";
-import { Memtable } from "../core/map/memtable.ts";
-import { toIndex } from "../core/raft/types.ts";
-import { MapReads } from "../core/state-machine/reads.ts";
+import type { Loss } from "../backup/format/sections.ts";
+import { decodeBlock, isIntactBlock } from "../log/entry-codec.ts";
+import { NEVER, splitsIn } from "../log/splits.ts";
+import { MapReads } from "../log/state-machine/reads.ts";
+import type { LoggedBatch } from "../log/types.ts";
 import type { SalvageRequest, SalvageSummary } from "../protocol/transport/backup.ts";
 import type { Answer, Failure, Request } from "../protocol/transport/requests.ts";
+import { toIndex } from "../raft/types.ts";
+import { ifIntact } from "../store/errors.ts";
+import { Memtable } from "../store/map/memtable.ts";
+import type { SalvagedStore } from "../store/salvaged-store.ts";
 import { readPart } from "./backup.ts";
 import type { Host } from "./host.ts";
-import { ifIntact } from "./store/errors.ts";
-import type { SalvagedStore } from "./store/salvaged-store.ts";
 
 const failure = (reason: Failure["reason"]): Failure => ({ kind: "failure", reason, leader: null });
 

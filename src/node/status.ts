@@ -1,9 +1,4 @@
-import { membersOf, suffrageOf } from "../core/raft/configuration.ts";
-import { SCAN_START } from "../core/raft/copy.ts";
-import { NEWEST_FORMAT } from "../core/raft/format.ts";
-import type { Progress } from "../core/raft/progress.ts";
-import { toIndex } from "../core/raft/types.ts";
-import { softInvariants } from "../core/soft-invariant.ts";
+import { softInvariants } from "../base/soft-invariant.ts";
 import type {
   CatchUpStatus,
   DifferingMember,
@@ -13,6 +8,11 @@ import type {
   PeerStatus,
   Status,
 } from "../protocol/transport/status.ts";
+import { membersOf, suffrageOf } from "../raft/configuration.ts";
+import { SCAN_START } from "../raft/copy.ts";
+import { NEWEST_FORMAT } from "../raft/format.ts";
+import type { Progress } from "../raft/progress.ts";
+import { toIndex } from "../raft/types.ts";
 import { rivalsOf } from "./comparison/divergence.ts";
 import type { Boot } from "./storage/storage.ts";
 import type { MemberDeps } from "./wiring.ts";

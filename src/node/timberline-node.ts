@@ -10,10 +10,9 @@
 
 import { DurableObject } from "cloudflare:workers";
 import { LRUCache } from "lru-cache";
-import { CodecError } from "../core/log/packed.ts";
-import type { Identity } from "../core/raft/configuration.ts";
-import type { Message } from "../core/raft/messages.ts";
-import { softInvariants } from "../core/soft-invariant.ts";
+import { CodecError } from "../base/packed.ts";
+import { softInvariants } from "../base/soft-invariant.ts";
+import { ObjectCalls } from "../handlers/leader/turns/object-calls.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import { type NodeVars, optionsFrom } from "../protocol/platform/node-options.ts";
 import { accountLimitIn } from "../protocol/transport/account-limit.ts";
@@ -24,8 +23,12 @@ import { decodeMessages, encodeMessages } from "../protocol/transport/message-co
 import { decodeCall, encodeReply } from "../protocol/transport/request-codec.ts";
 import type { Answer } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
+import type { Identity } from "../raft/configuration.ts";
+import type { Message } from "../raft/messages.ts";
+import type { Database } from "../store/database.ts";
+import { corruptFile, isCorruptFile } from "../store/errors.ts";
+import { StoreMemory } from "../store/memory.ts";
 import { Alarm } from "./alarm.ts";
-import { ObjectCalls } from "./handlers/turns/object-calls.ts";
 import { NodeHistory } from "./history.ts";
 import { ObjectCounters, servedLine } from "./measures.ts";
 import { Node } from "./node.ts";
@@ -35,9 +38,6 @@ import type { Sockets } from "./sessions/sockets.ts";
 import { Ballast, isFullError } from "./storage/ballast.ts";
 import { misreadRows } from "./storage/golden-rows.ts";
 import { Storage, UndeletableRows } from "./storage/storage.ts";
-import type { Database } from "./store/database.ts";
-import { corruptFile, isCorruptFile } from "./store/errors.ts";
-import { StoreMemory } from "./store/memory.ts";
 
 /**
  * An alarm that is this late counts as lost and is set again. If it was merely delayed, for example by

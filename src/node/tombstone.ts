@@ -5,7 +5,7 @@
 // A tombstone must stay out of Raft, because it has forgotten its votes and entries. A member that missed the
 // removal still counts it as a voter, and together they could form a second majority.
 
-import { type Identity, isMember } from "../core/raft/configuration.ts";
+import { type Identity, isMember } from "../raft/configuration.ts";
 import type { Host } from "./host.ts";
 import type { Boot } from "./storage/storage.ts";
 

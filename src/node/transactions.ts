@@ -1,14 +1,14 @@
 // Transactions: consecutive entries that commit all or none (decision 42).
 //
 // Each entry but the last is marked as `continues`. The leader writes them in one cycle, and no AppendEntries
-// ends at a marked entry (`core/raft/replicate.ts`). So the majority that commits the first entry holds all
+// ends at a marked entry (`raft/replicate.ts`). So the majority that commits the first entry holds all
 // of them, and so does every later leader.
 
-import { markContinues } from "../core/log/entry-codec.ts";
-import { TRANSACTION_FORMAT } from "../core/log/format-of.ts";
-import type { Raft } from "../core/raft/raft.ts";
-import { type Index, invariant } from "../core/raft/types.ts";
-import type { RaftStore } from "./store/raft-store.ts";
+import { markContinues } from "../log/entry-codec.ts";
+import { TRANSACTION_FORMAT } from "../log/format-of.ts";
+import type { Raft } from "../raft/raft.ts";
+import { type Index, invariant } from "../raft/types.ts";
+import type { RaftStore } from "../store/raft-store.ts";
 
 /** Passes proposals to Raft, and checks that those of a transaction form one unbroken run of entries. */
 export class Transactions {

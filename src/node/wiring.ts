@@ -1,13 +1,13 @@
-import { continues } from "../core/log/entry-codec.ts";
+import { Handlers } from "../handlers/leader/handlers.ts";
 import { RateLimiter } from "../isolate/rate-limiter.ts";
 import { Clock } from "../isolate/time.ts";
+import { continues } from "../log/entry-codec.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import { AlarmScheduler } from "./alarm-scheduler.ts";
 import { BlockCache } from "./archive/block-cache.ts";
 import { Comparison } from "./comparison/comparison.ts";
 import { Divergence } from "./comparison/divergence.ts";
 import { FailureDetector } from "./failure-detector.ts";
-import { Handlers } from "./handlers/handlers.ts";
 import type { Host, NodeDeps } from "./host.ts";
 import { Splits } from "./known-splits.ts";
 import { NodeCounters } from "./measures.ts";

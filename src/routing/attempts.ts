@@ -4,9 +4,9 @@
 // Invariant: once an attempt may have taken effect, the only problem that `Attempts` reports is
 // `outcome-unknown`. Any other problem would tell the client that nothing happened.
 
-import { clusterNameOf } from "../core/log/slot.ts";
-import type { Command } from "../core/log/types.ts";
-import type { SpaceHolder } from "../core/state-machine/space-holder.ts";
+import { clusterNameOf } from "../log/slot.ts";
+import type { SpaceHolder } from "../log/state-machine/space-holder.ts";
+import type { Command } from "../log/types.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { ProblemName } from "../protocol/http/problem-table.ts";
 import { type AccountLimitName, describeLimit } from "../protocol/transport/account-limit.ts";

@@ -10,14 +10,14 @@
 // Once the record exists or any node has started, an empty member must have lost its storage, and it is never
 // prepared again.
 
-import { clusterNameOf } from "../core/log/slot.ts";
-import { bootstrapIdentity, type Identity, isMember } from "../core/raft/configuration.ts";
-import type { NodeId } from "../core/raft/types.ts";
 import { within } from "../isolate/time.ts";
+import { clusterNameOf } from "../log/slot.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
+import { bootstrapIdentity, type Identity, isMember } from "../raft/configuration.ts";
+import type { NodeId } from "../raft/types.ts";
 import { withLimit } from "./attempts.ts";
 import { inIdentity, recordAddressOf, type Shard, shardsOf } from "./shard.ts";
 import {

@@ -2,10 +2,9 @@
 // whichever shard and at whichever node can serve it. This file also renews the time to live of logs that are
 // being read.
 
-import { type DoneOutcome, isRefused, type Refusal, type Refused } from "../core/log/outcome.ts";
-import type { Settings } from "../core/log/settings.ts";
-import type { Command } from "../core/log/types.ts";
-import { type Index, type NodeId, toIndex } from "../core/raft/types.ts";
+import { type DoneOutcome, isRefused, type Refusal, type Refused } from "../log/outcome.ts";
+import type { Settings } from "../log/settings.ts";
+import type { Command } from "../log/types.ts";
 import type { ProblemError } from "../protocol/http/problem.ts";
 import type { ResultOf } from "../protocol/transport/answers.ts";
 import type {
@@ -17,6 +16,7 @@ import type {
   QueryRequest,
   QueryResult,
 } from "../protocol/transport/requests.ts";
+import { type Index, type NodeId, toIndex } from "../raft/types.ts";
 import { reachingAll } from "./bootstrap.ts";
 import { MembershipCache } from "./membership-cache.ts";
 import { refusalProblem } from "./refusal.ts";

@@ -9,10 +9,10 @@
 //
 // Everything here is a heuristic. A wrong guess costs time or extra calls, but never safety.
 
-import type { NodeId } from "../core/raft/types.ts";
 import { ELECTION_TIMEOUT_MS, isDistant, type SlowCall } from "../isolate/time.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
+import type { NodeId } from "../raft/types.ts";
 import type { Shard } from "./shard.ts";
 
 /**

@@ -1,8 +1,8 @@
 // The production implementation of `World`: real Durable Objects, the real clock and real timers.
 
-import type { Outcome } from "../core/log/outcome.ts";
-import type { AppendCommand } from "../core/log/types.ts";
 import { reportingSlow } from "../isolate/time.ts";
+import type { Outcome } from "../log/outcome.ts";
+import type { AppendCommand } from "../log/types.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import {
   askBootstrapRecord,

@@ -5,7 +5,7 @@
 // would seem to be gone. So the bootstrap pins the jurisdiction: it records the choice in objects outside any
 // jurisdiction, which the Worker can find whatever the variable says.
 
-import { firstSlotOf } from "../core/log/slot.ts";
+import { firstSlotOf } from "../log/slot.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { jurisdictionOf } from "../protocol/platform/placement.ts";

@@ -7,7 +7,7 @@
 // Turns are given out by time, and nobody has to return one. The runtime stops a request without notice when
 // its client disconnects, so a lock could stay locked forever.
 
-import type { NodeId } from "../core/raft/types.ts";
+import type { NodeId } from "../raft/types.ts";
 
 /**
  * How many calls may fail or be slow since the last success, before requests have to take turns. The budget

@@ -1,8 +1,8 @@
-import { clusterNameOf, firstSlotOf, shardNameAt } from "../core/log/slot.ts";
-import type { SplitPoint } from "../core/log/splits.ts";
-import { type Members, votersIn } from "../core/raft/configuration.ts";
-import { type Index, toIndex } from "../core/raft/types.ts";
+import { clusterNameOf, firstSlotOf, shardNameAt } from "../log/slot.ts";
+import type { SplitPoint } from "../log/splits.ts";
 import type { Status } from "../protocol/transport/status.ts";
+import { type Members, votersIn } from "../raft/configuration.ts";
+import { type Index, toIndex } from "../raft/types.ts";
 import { type Shard, shardsOf, splitOff } from "./shard.ts";
 
 /**

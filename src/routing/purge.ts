@@ -3,7 +3,7 @@
 // Invariant: a Durable Object that points to others is erased after them. A purge that fails halfway can
 // therefore be repeated, and still finds everything that is left.
 
-import { firstSlotOf, SHARDS_MAX, SLOTS, shardIdAt, shardNameAt } from "../core/log/slot.ts";
+import { firstSlotOf, SHARDS_MAX, SLOTS, shardIdAt, shardNameAt } from "../log/slot.ts";
 import { NODES_MAX } from "../protocol/platform/placement.ts";
 import { archivePrefix, eraseNode } from "../protocol/transport/calls.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";

@@ -2,7 +2,7 @@
 // node can mean three things, which this file tells apart: the shard is new and needs a bootstrap, its
 // members have been replaced, or it has lost its storage.
 
-import { firstSlotOf } from "../core/log/slot.ts";
+import { firstSlotOf } from "../log/slot.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";

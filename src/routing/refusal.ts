@@ -1,11 +1,11 @@
 // Turns a leader's refusals into the problems (RFC 9457) that clients see.
 
-import { type History, hasOtherEpoch } from "../core/log/epochs.ts";
-import type { Refusal } from "../core/log/outcome.ts";
-import { isIncomplete } from "../core/log/state.ts";
-import type { NodeId } from "../core/raft/types.ts";
+import { type History, hasOtherEpoch } from "../log/epochs.ts";
+import type { Refusal } from "../log/outcome.ts";
+import { isIncomplete } from "../log/state.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { PageResult, PageStart } from "../protocol/transport/requests.ts";
+import type { NodeId } from "../raft/types.ts";
 
 /** The problem is named after the refusal's reason, except that `batch-too-large` becomes `too-large`. */
 export function refusalProblem(refusal: Refusal, log: string): ProblemError {

@@ -7,9 +7,8 @@
 //
 // throttle.ts decides when each attempt may start, so that failures and overload don't multiply the calls.
 
-import type { OutcomeOf } from "../core/log/outcome.ts";
-import type { Command } from "../core/log/types.ts";
-import type { NodeId } from "../core/raft/types.ts";
+import type { OutcomeOf } from "../log/outcome.ts";
+import type { Command } from "../log/types.ts";
 import type { DoneAnswer, ResultOf } from "../protocol/transport/answers.ts";
 import type {
   CommandRequest,
@@ -20,6 +19,7 @@ import type {
   Request,
 } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
+import type { NodeId } from "../raft/types.ts";
 import { Attempts, failureProblem } from "./attempts.ts";
 import { SilentNodes } from "./hedging.ts";
 import { LeaderHints } from "./leader-hints.ts";

@@ -3,8 +3,6 @@
 // Nodes can disagree, because some are stale or were removed without knowing it. And a node that does not
 // answer is never treated as empty: only answers can show that a shard is new or has lost its storage.
 
-import { type Configuration, isMember, membersOf } from "../core/raft/configuration.ts";
-import { type Index, type NodeId, toIndex } from "../core/raft/types.ts";
 import { within } from "../isolate/time.ts";
 import { NODES_MAX } from "../protocol/platform/placement.ts";
 import type { AccountLimitName } from "../protocol/transport/account-limit.ts";
@@ -13,6 +11,8 @@ import { UnusableStorageError } from "../protocol/transport/classes.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
+import { type Configuration, isMember, membersOf } from "../raft/configuration.ts";
+import { type Index, type NodeId, toIndex } from "../raft/types.ts";
 import { recordAddressOf, type Shard } from "./shard.ts";
 import type { Nodes } from "./world.ts";
 

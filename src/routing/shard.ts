@@ -1,14 +1,14 @@
 // Names and addresses of shards and their nodes. They are derived from the Worker's configuration alone, so a
 // new isolate can reach a cluster without looking anything up.
 
-import { clusterNameOf, SLOTS, shardNameAt } from "../core/log/slot.ts";
-import type { SplitPoint } from "../core/log/splits.ts";
-import type { Identity } from "../core/raft/configuration.ts";
+import { clusterNameOf, SLOTS, shardNameAt } from "../log/slot.ts";
+import type { SplitPoint } from "../log/splits.ts";
 import { clusterNameFrom } from "../protocol/http/cluster-name.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { configuredShards, regionsOf } from "../protocol/platform/placement.ts";
 import { neighbourOf } from "../protocol/platform/regions.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
+import type { Identity } from "../raft/configuration.ts";
 
 /**
  * A Raft group and the addresses of its nodes. The first shard has the name of its cluster, and stands for

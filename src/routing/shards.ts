@@ -7,12 +7,11 @@
 // What the isolate remembers about splits and aliases is only a cache. A node refuses requests for the logs
 // of other shards, so a stale entry costs a redirect, and nothing more.
 
-import { ALIASES_LOG, systemLogs } from "../core/log/limits.ts";
-import { isRefused, type Outcome, type OutcomeOf, type Refusal, type Refused } from "../core/log/outcome.ts";
-import { aliasCommand, clusterNameOf, firstSlotOf, SHARDS_MAX, slotOf, slotOfLog } from "../core/log/slot.ts";
-import { createCommand, sourceOf } from "../core/log/state.ts";
-import type { Command } from "../core/log/types.ts";
-import { type NodeId, toIndex } from "../core/raft/types.ts";
+import { ALIASES_LOG, systemLogs } from "../log/limits.ts";
+import { isRefused, type Outcome, type OutcomeOf, type Refusal, type Refused } from "../log/outcome.ts";
+import { aliasCommand, clusterNameOf, firstSlotOf, SHARDS_MAX, slotOf, slotOfLog } from "../log/slot.ts";
+import { createCommand, sourceOf } from "../log/state.ts";
+import type { Command } from "../log/types.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import { type DoneAnswer, isMissing, type ResultOf } from "../protocol/transport/answers.ts";
 import type { SetStateRequest, StateRequest } from "../protocol/transport/handlers.ts";
@@ -25,6 +24,7 @@ import type {
   QueryRequest,
   QueryResult,
 } from "../protocol/transport/requests.ts";
+import { type NodeId, toIndex } from "../raft/types.ts";
 import { canRepeat, isShardLost } from "./attempts.ts";
 import type { MembershipCache } from "./membership-cache.ts";
 import type { Router } from "./router.ts";

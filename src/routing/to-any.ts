@@ -1,12 +1,12 @@
 // Routes the requests that any member can serve: reads, the question of who leads, and WebSockets. They
 // change no log, so they can be retried and hedged freely.
 
-import { clusterNameOf } from "../core/log/slot.ts";
-import type { NodeId } from "../core/raft/types.ts";
+import { clusterNameOf } from "../log/slot.ts";
 import type { AnswerOf, DoneAnswer } from "../protocol/transport/answers.ts";
 import { UnusableStorageError } from "../protocol/transport/classes.ts";
 import type { FailureReason, NodeAddress, QueryRequest } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
+import type { NodeId } from "../raft/types.ts";
 import { type Attempts, failureProblem, isFinal, limitReached } from "./attempts.ts";
 import { HedgedCalls, hedgeMsOf } from "./hedging.ts";
 import { type NodeCalls, waitMsOf } from "./node-calls.ts";

@@ -10,8 +10,7 @@
 // which the leader remembers in a "window": an in-memory table with a random id of its own. An append that
 // names a window runs only at the instance that has it, so a new or restarted leader can't run it again.
 
-import type { AppendCommand, Command } from "../core/log/types.ts";
-import type { NodeId } from "../core/raft/types.ts";
+import type { AppendCommand, Command } from "../log/types.ts";
 import { nullIfProblem, ProblemError } from "../protocol/http/problem.ts";
 import { distance, distanceBetween } from "../protocol/platform/regions.ts";
 import { type AnswerOf, type DoneAnswer, mayRunAgain } from "../protocol/transport/answers.ts";
@@ -35,6 +34,7 @@ import type {
   TransferRequest,
 } from "../protocol/transport/requests.ts";
 import { settlesEarlierAttempts } from "../protocol/transport/settling.ts";
+import type { NodeId } from "../raft/types.ts";
 import { Attempts, canRepeat, isFinal } from "./attempts.ts";
 import { hedgeMsOf } from "./hedging.ts";
 import type { Target } from "./leader-hints.ts";

@@ -1,8 +1,6 @@
 // The interfaces through which routing reaches nodes, time and randomness. isolate.ts implements them for
 // production, and tests substitute their own.
 
-import type { Identity } from "../core/raft/configuration.ts";
-import type { Index, NodeId } from "../core/raft/types.ts";
 import type { SlowCall } from "../isolate/time.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { GeoLocation } from "../protocol/platform/regions.ts";
@@ -10,6 +8,8 @@ import type { AnswerOf } from "../protocol/transport/answers.ts";
 import type { BootstrapRecord } from "../protocol/transport/calls.ts";
 import type { NodeAddress, Reply, Request, RequestHeader } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
+import type { Identity } from "../raft/configuration.ts";
+import type { Index, NodeId } from "../raft/types.ts";
 
 /** What the Worker needs from the world around it. */
 export interface World {

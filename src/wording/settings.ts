@@ -5,8 +5,8 @@ import type { Limits, Tenant } from "../client/cluster.ts";
 import type { Region } from "../client/cluster-status.ts";
 import type { ConsumerState } from "../client/consumer.ts";
 import { camelCased } from "../client/errors.ts";
-import type { ArchiveRule, Retention } from "../core/log/settings.ts";
-import { type Setting, type Settings, settingKeys, settingsTable } from "../core/log/settings.ts";
+import type { ArchiveRule, Retention } from "../log/settings.ts";
+import { type Setting, type Settings, settingKeys, settingsTable } from "../log/settings.ts";
 import { count, exactSpan, formatTime, size, span } from "./text.ts";
 
 /** Which records a log keeps: `36 hours, 1,000 records`. */

@@ -1,9 +1,9 @@
 // Scheduled backups to R2. Old backups are only removed after the new one is complete.
 
+import { ByteQueue, frame } from "../backup/format/frames.ts";
+import { BackupPosition } from "../backup/format/sections.ts";
 import { Connection } from "../client/connection.ts";
 import { download } from "../client/download-backup.ts";
-import { ByteQueue, frame } from "../core/backup/frames.ts";
-import { BackupPosition } from "../core/backup/sections.ts";
 import { clusterNameFrom } from "../protocol/http/cluster-name.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { backupsKept } from "../protocol/platform/variables.ts";

@@ -4,7 +4,7 @@
  */
 import { SignJWT } from "jose";
 import { script } from "../../dist/dashboard/files.js";
-import { pack } from "../../src/core/log/packed.ts";
+import { pack } from "../../src/base/packed.ts";
 
 type Texts = Readonly<Record<string, string>>;
 

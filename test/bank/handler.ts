@@ -2,8 +2,8 @@
  * A bank, as in Jepsen's bank test. Each account is a log, and one handler keeps its balance. The state also
  * lists every command that it has applied, so that `checker.ts` can tell their order from the final states.
  */
-import type { HandlerContext, HandlerRecord } from "../../src/runner/definition.ts";
-import { NonRetryableError } from "../../src/runner/errors.ts";
+import type { HandlerContext, HandlerRecord } from "../../src/handlers/runner/definition.ts";
+import { NonRetryableError } from "../../src/handlers/runner/errors.ts";
 
 /**
  * Only the handler sends a `credit` or a `release`. Those have the id of their transfer or hold. A

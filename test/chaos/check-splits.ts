@@ -7,7 +7,7 @@ import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { quantile } from "../../scripts/bench/statistics.ts";
 import { integerOption, parseCommandLine, runProgram } from "../../scripts/options.ts";
-import { hasSlot, middleOf, type Slots, slotOf } from "../../src/core/log/slot.ts";
+import { hasSlot, middleOf, type Slots, slotOf } from "../../src/log/slot.ts";
 import { untilServed } from "../../src/tools/local/requests.ts";
 import type { Append } from "./history.ts";
 import { write } from "./play.ts";

@@ -1,9 +1,9 @@
-import { withFingerprint } from "../../src/core/log/fingerprint.ts";
-import { appendCommand, createCommand, plainSettings } from "../../src/core/log/state.ts";
-import type { Command, ProducerTuple } from "../../src/core/log/types.ts";
+import { withFingerprint } from "../../src/log/fingerprint.ts";
+import { appendCommand, createCommand, plainSettings } from "../../src/log/state.ts";
+import type { Command, ProducerTuple } from "../../src/log/types.ts";
 import { appendedJson } from "../../src/protocol/records/schemas.ts";
 import { refusalProblem } from "../../src/routing/refusal.ts";
-import { Machine, run } from "../core/state-machine/machine.ts";
+import { Machine, run } from "../log/state-machine/machine.ts";
 
 /** An append, as a session sends it. */
 export interface Append {

@@ -3,7 +3,7 @@ import { describe, expect, expectTypeOf, it, onTestFinished, vi } from "vitest";
 import { z } from "zod";
 import { defineLog, encodeId, type Log, Timberline } from "../../src/client/index.ts";
 import { decodeId } from "../../src/client/log-definition.ts";
-import { slotOf } from "../../src/core/log/slot.ts";
+import { slotOf } from "../../src/log/slot.ts";
 import { isLogName } from "../../src/protocol/http/log-name.ts";
 import { FakeServer } from "./fake-server.ts";
 

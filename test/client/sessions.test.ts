@@ -3,7 +3,7 @@
 import { beforeEach, expect, it, onTestFinished, vi } from "vitest";
 import { type TailOptions, Timberline } from "../../src/client/index.ts";
 import { List } from "../../src/client/react/views.ts";
-import { slotOf } from "../../src/core/log/slot.ts";
+import { slotOf } from "../../src/log/slot.ts";
 import type { Said } from "../sockets/conversation.ts";
 import { eventsOf, FakeServer, problem } from "./fake-server.ts";
 import { type FakeSocket, welcome } from "./fake-socket.ts";

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
-import { slotOf } from "../../src/core/log/slot.ts";
+import { slotOf } from "../../src/log/slot.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { send } from "../cluster/requests.ts";
 import { Socket } from "../cluster/sockets.ts";

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { packWire } from "../../src/protocol/transport/wire-format.ts";
 import { bundleWorker } from "../../src/tools/local/bundle.ts";
 import { type Runtime, startRuntime } from "../../src/tools/local/runtime.ts";
-import { batchOf } from "../core/handlers/records.ts";
+import { batchOf } from "../handlers/rules/records.ts";
 
 const data = mkdtempSync(join(tmpdir(), "timberline-boundary-"));
 const objects = {

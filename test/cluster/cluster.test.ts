@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { RECORD_BYTES_MAX } from "../../src/core/log/limits.ts";
+import { RECORD_BYTES_MAX } from "../../src/log/limits.ts";
 import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog, locations, readFrom, send } from "./requests.ts";
 

@@ -2,7 +2,7 @@ import { globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
-import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { shardsIn } from "../../src/wording/members.ts";
 import { Program } from "../tools/cli/program.ts";
 import { type LocalCluster, useCluster } from "./local-cluster.ts";

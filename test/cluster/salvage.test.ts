@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
-import { slotOf } from "../../src/core/log/slot.ts";
+import { slotOf } from "../../src/log/slot.ts";
 import { Program } from "../tools/cli/program.ts";
 import { LocalCluster } from "./local-cluster.ts";
 

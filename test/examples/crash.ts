@@ -1,4 +1,4 @@
-import { SLOTS, shardIdAt, slotOf } from "../../src/core/log/slot.ts";
+import { SLOTS, shardIdAt, slotOf } from "../../src/log/slot.ts";
 import { currentLeader, untilServed } from "../../src/tools/local/requests.ts";
 
 /** Crashes the leader that has a log, in a local cluster that began with this many shards. */

@@ -1,10 +1,10 @@
-/** Copies in the model. The map and its checks are in `test/core/raft/harness/map.ts`. */
+/** Copies in the model. The map and its checks are in `test/raft/harness/map.ts`. */
 
-import { SCAN_START } from "../../src/core/raft/copy.ts";
-import type { Raft } from "../../src/core/raft/raft.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
-import type { Image } from "../core/raft/harness/disk.ts";
-import { SECOND_PART } from "../core/raft/harness/map.ts";
+import { SCAN_START } from "../../src/raft/copy.ts";
+import type { Raft } from "../../src/raft/raft.ts";
+import { toIndex } from "../../src/raft/types.ts";
+import type { Image } from "../raft/harness/disk.ts";
+import { SECOND_PART } from "../raft/harness/map.ts";
 import type { Core } from "./time.ts";
 import { demand } from "./violation.ts";
 

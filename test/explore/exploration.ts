@@ -3,7 +3,7 @@
  * shortest trace.
  */
 
-import { initialConfiguration } from "../../src/core/raft/configuration.ts";
+import { initialConfiguration } from "../../src/raft/configuration.ts";
 import { type Bounds, budgets } from "./bounds.ts";
 import { ClusterChecks } from "./cluster-checks.ts";
 import { type ClusterState, decode, Symmetry } from "./cluster-state.ts";

@@ -3,7 +3,7 @@
  * same moment, so each state also records who was elected in each term.
  */
 
-import type { Entry, Index, NodeId, Term } from "../../src/core/raft/types.ts";
+import type { Entry, Index, NodeId, Term } from "../../src/raft/types.ts";
 import type { Applied, NodeState } from "./node-state.ts";
 import { demand } from "./violation.ts";
 

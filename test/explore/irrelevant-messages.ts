@@ -1,4 +1,4 @@
-import type { Message } from "../../src/core/raft/messages.ts";
+import type { Message } from "../../src/raft/messages.ts";
 import type { NodeState } from "./node-state.ts";
 import { codeOfDelivery, type Outcomes } from "./outcomes.ts";
 

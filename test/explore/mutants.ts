@@ -13,7 +13,7 @@ export interface Verdict {
 }
 
 /** The known faults in the core. The explorer does not run the code of a node or its storage. */
-export const coreMutants: readonly Mutant[] = mutants.filter(({ file }) => file.startsWith("src/core/raft/"));
+export const coreMutants: readonly Mutant[] = mutants.filter(({ file }) => file.startsWith("src/raft/"));
 
 /** Explores the copy of the project in `directory`. */
 export function exploreCopy(directory: string, args: readonly string[]): Verdict {

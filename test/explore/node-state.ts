@@ -3,13 +3,13 @@
  * search can branch from any of them.
  */
 
-import type { Configuration } from "../../src/core/raft/configuration.ts";
-import type { Message } from "../../src/core/raft/messages.ts";
-import type { Raft } from "../../src/core/raft/raft.ts";
-import { mayTrail } from "../../src/core/raft/ready.ts";
-import { type NodeId, toIndex } from "../../src/core/raft/types.ts";
-import { both, Disk, type Image, type Outputs } from "../core/raft/harness/disk.ts";
-import { bytesOf } from "../core/raft/harness/entries.ts";
+import type { Configuration } from "../../src/raft/configuration.ts";
+import type { Message } from "../../src/raft/messages.ts";
+import type { Raft } from "../../src/raft/raft.ts";
+import { mayTrail } from "../../src/raft/ready.ts";
+import { type NodeId, toIndex } from "../../src/raft/types.ts";
+import { both, Disk, type Image, type Outputs } from "../raft/harness/disk.ts";
+import { bytesOf } from "../raft/harness/entries.ts";
 import { compactAll } from "./copies.ts";
 import { atOnce, type Core, electionDue, heartbeatDue, options, rebase, silentFor } from "./time.ts";
 import { proposeTransaction } from "./transactions.ts";

@@ -3,8 +3,8 @@
  * runs once for each input and the search reuses the result.
  */
 
-import type { Message } from "../../src/core/raft/messages.ts";
-import type { Entry } from "../../src/core/raft/types.ts";
+import type { Message } from "../../src/raft/messages.ts";
+import type { Entry } from "../../src/raft/types.ts";
 import { isComplete } from "./copies.ts";
 import { type History, recorded } from "./history.ts";
 import { Interned, Shapes } from "./interned.ts";

@@ -1,4 +1,4 @@
-import type { NodeId } from "../../src/core/raft/types.ts";
+import type { NodeId } from "../../src/raft/types.ts";
 
 /** Node k becomes `numbers[k]`; there is no node 0. */
 export type Permutation = readonly NodeId[];

@@ -1,5 +1,5 @@
-import { toIndex } from "../../src/core/raft/types.ts";
-import { compactedTo, type Image, imageOf } from "../core/raft/harness/disk.ts";
+import { toIndex } from "../../src/raft/types.ts";
+import { compactedTo, type Image, imageOf } from "../raft/harness/disk.ts";
 import { withHalfMap } from "./copies.ts";
 import { withTransaction } from "./transactions.ts";
 

@@ -1,4 +1,4 @@
-import { continues } from "../core/raft/harness/disk.ts";
+import { continues } from "../raft/harness/disk.ts";
 import { checkCopy } from "./copies.ts";
 import { isSame } from "./history.ts";
 import type { Input, NodeState } from "./node-state.ts";

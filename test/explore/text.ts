@@ -1,4 +1,4 @@
-import type { NodeId } from "../../src/core/raft/types.ts";
+import type { NodeId } from "../../src/raft/types.ts";
 
 /**
  * The fields that hold the number of a node, or several in any order. All maps and sets have such numbers as

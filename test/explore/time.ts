@@ -1,6 +1,6 @@
-import type { State } from "../../src/core/raft/state.ts";
-import { type Options, toIndex } from "../../src/core/raft/types.ts";
-import { defaults } from "../core/raft/harness/cluster.ts";
+import type { State } from "../../src/raft/state.ts";
+import { type Options, toIndex } from "../../src/raft/types.ts";
+import { defaults } from "../raft/harness/cluster.ts";
 
 /**
  * Makes time finite. Each node's clock stands at 0 while nothing happens at it. An input may come later than

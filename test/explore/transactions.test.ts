@@ -23,13 +23,13 @@ test.each([
 const partialSteps: readonly Mutant[] = [
   {
     name: "transaction: the leader commits one entry at a time",
-    file: "src/core/raft/answers.ts",
+    file: "src/raft/answers.ts",
     original: "state.commitIndex = toIndex(held);",
     fault: "state.commitIndex = toIndex(Math.max(leader.termStart, state.commitIndex + 1));",
   },
   {
     name: "transaction: a follower that truncates takes only one entry",
-    file: "src/core/raft/receive.ts",
+    file: "src/raft/receive.ts",
     original: "const lastNewIndex =",
     fault: `if (message.prevIndex < state.lastIndex)
         message = { ...message, entries: message.entries.slice(0, 1) };

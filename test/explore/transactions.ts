@@ -1,11 +1,11 @@
 /** Transactions in the model: consecutive entries that commit all or none (decision 42). */
 
-import { FIRST_FORMAT } from "../../src/core/raft/format.ts";
-import { createEntry } from "../../src/core/raft/messages.ts";
-import type { Raft } from "../../src/core/raft/raft.ts";
-import { type Term, toIndex } from "../../src/core/raft/types.ts";
-import type { Disk, Image } from "../core/raft/harness/disk.ts";
-import { bytesOf } from "../core/raft/harness/entries.ts";
+import { FIRST_FORMAT } from "../../src/raft/format.ts";
+import { createEntry } from "../../src/raft/messages.ts";
+import type { Raft } from "../../src/raft/raft.ts";
+import { type Term, toIndex } from "../../src/raft/types.ts";
+import type { Disk, Image } from "../raft/harness/disk.ts";
+import { bytesOf } from "../raft/harness/entries.ts";
 import { atOnce } from "./time.ts";
 
 /** A message has room for one entry. With three, it has to grow more than once. */

@@ -1,6 +1,6 @@
 import { expect, it, vi } from "vitest";
-import { createCommand } from "../../src/core/log/state.ts";
 import { costMs } from "../../src/isolate/rate-limiter.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import { Listener } from "./follower.ts";
 import { Leader, page } from "./leader.ts";

@@ -4,7 +4,7 @@
  */
 
 import { describe, expect, test } from "vitest";
-import { defaultStoreOptions } from "../../src/core/store-options.ts";
+import { defaultStoreOptions } from "../../src/base/store-options.ts";
 import { isNightly, searchSize } from "../suite/nightly.ts";
 import { hasHadCopy, ids, storeAt } from "./compacting.ts";
 import { DistantShard, MB, MIB } from "./distant-shard.ts";

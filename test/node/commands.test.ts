@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { type RestoreCommand, type RestoreStep, toSeq } from "../../src/core/log/types.ts";
+import { type RestoreCommand, type RestoreStep, toSeq } from "../../src/log/types.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { append, create, Leader } from "./leader.ts";

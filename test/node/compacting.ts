@@ -1,10 +1,10 @@
 /** What the tests of compaction, erasure and back pressure share. */
 
 import { expect } from "vitest";
-import { createCommand } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
-import type { RaftStore } from "../../src/node/store/raft-store.ts";
+import { createCommand } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
 import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
+import type { RaftStore } from "../../src/store/raft-store.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { doing } from "./splitting.ts";
 

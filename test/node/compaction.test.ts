@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from "vitest";
-import { createCommand } from "../../src/core/log/state.ts";
-import { defaultStoreOptions } from "../../src/core/store-options.ts";
-import { OrderedMap } from "../../src/node/store/ordered-map.ts";
+import { defaultStoreOptions } from "../../src/base/store-options.ts";
+import { createCommand } from "../../src/log/state.ts";
+import { OrderedMap } from "../../src/store/ordered-map.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { eagerStore } from "../simulation/scripted/world.ts";
 import { hasHadCopy, ids, run, shardWith, storeAt, times } from "./compacting.ts";

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
-import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
-import { defaultStoreOptions } from "../../src/core/store-options.ts";
+import { defaultStoreOptions } from "../../src/base/store-options.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
+import { toIndex } from "../../src/raft/types.ts";
 import type { NodeName, ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { batch, damageAt, described, filled, grow, low, options, splitWithout, stepOf } from "./splitting.ts";
 import { extraByte, filledRows } from "./storage/stored.ts";

@@ -1,10 +1,10 @@
 /** A shard with the options of production, whose nodes are a round trip of 148 ms apart. */
 
-import { createCommand } from "../../src/core/log/state.ts";
-import type { Message } from "../../src/core/raft/messages.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { type NodeOptions, optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import type { Answer } from "../../src/protocol/transport/requests.ts";
 import type { PeerStatus, Status } from "../../src/protocol/transport/status.ts";
+import type { Message } from "../../src/raft/messages.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { Random } from "../simulation/world/random.ts";
 import { run, storeAt } from "./compacting.ts";

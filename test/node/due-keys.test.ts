@@ -1,9 +1,9 @@
 import { describe, expect, it, vi } from "vitest";
-import type { Settings } from "../../src/core/log/settings.ts";
-import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
-import { MapReads } from "../../src/core/state-machine/reads.ts";
-import { schema } from "../../src/core/state-machine/schema.ts";
+import type { Settings } from "../../src/log/settings.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
+import { MapReads } from "../../src/log/state-machine/reads.ts";
+import { schema } from "../../src/log/state-machine/schema.ts";
+import type { Command } from "../../src/log/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { appendTo } from "./storage/fixture.ts";
 import { storedRows, storedView } from "./storage/stored.ts";

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { createCommand, plainSettings } from "../../src/core/log/state.ts";
+import { createCommand, plainSettings } from "../../src/log/state.ts";
 import { DuePasses } from "../../src/node/tasks/due-passes.ts";
-import { Machine, run } from "../core/state-machine/machine.ts";
+import { Machine, run } from "../log/state-machine/machine.ts";
 
 it("a log that comes due during a long pass does not wait for its end", () => {
   const machine = new Machine();

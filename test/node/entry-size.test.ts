@@ -1,11 +1,11 @@
 import { expect, it, vi } from "vitest";
-import { metadataChange } from "../../src/core/log/decide-metadata.ts";
-import { ENCODED_ENTRY_BYTES_MAX, ENTRY_BYTES_MAX } from "../../src/core/log/limits.ts";
-import { invariant } from "../../src/core/raft/types.ts";
-import { schema } from "../../src/core/state-machine/schema.ts";
-import { define, type HandlerContext, type HandlerRecord } from "../../src/runner/definition.ts";
-import { range } from "../core/handlers/records.ts";
-import { HandlerApp, nameIn } from "./handlers/handler-app.ts";
+import { define, type HandlerContext, type HandlerRecord } from "../../src/handlers/runner/definition.ts";
+import { metadataChange } from "../../src/log/decide-metadata.ts";
+import { ENCODED_ENTRY_BYTES_MAX, ENTRY_BYTES_MAX } from "../../src/log/limits.ts";
+import { schema } from "../../src/log/state-machine/schema.ts";
+import { invariant } from "../../src/raft/types.ts";
+import { HandlerApp, nameIn } from "../handlers/leader/handler-app.ts";
+import { range } from "../handlers/rules/records.ts";
 import { filled, low, newNodes } from "./splitting.ts";
 import { storedKeys } from "./storage/stored.ts";
 

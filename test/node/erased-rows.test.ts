@@ -1,6 +1,6 @@
 /** When deleted bytes leave the rows of the nodes: see docs/guides/erasure.md. */
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../src/core/log/state.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { hasHadCopy, ids, run, shardWith, storeAt } from "./compacting.ts";
 import { dayMs, erase, holders, plant, planted, secretRecord, stayBusy } from "./erasing.ts";
 import { high, split } from "./splitting.ts";

@@ -1,6 +1,6 @@
 /** Plants a secret in a shard, erases it, and looks for it in the nodes' rows. */
 import { expect } from "vitest";
-import type { Command } from "../../src/core/log/types.ts";
+import type { Command } from "../../src/log/types.ts";
 import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
 import type { ErasurePosition } from "../../src/protocol/transport/erasure.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";

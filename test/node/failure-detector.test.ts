@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { between } from "../core/raft/harness/messages.ts";
+import { between } from "../raft/harness/messages.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { SoloNode } from "../simulation/scripted/solo-node.ts";
 import { batch, filled, low, options } from "./splitting.ts";

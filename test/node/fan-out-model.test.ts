@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
-import { type Command, toSeq } from "../../src/core/log/types.ts";
-import { type NodeId, toIndex } from "../../src/core/raft/types.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
+import { type Command, toSeq } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import type { PageResult } from "../../src/protocol/transport/requests.ts";
+import { type NodeId, toIndex } from "../../src/raft/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { searchSize } from "../suite/nightly.ts";
 import { Listener, recordsIn, upTo } from "./follower.ts";

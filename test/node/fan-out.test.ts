@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { createCommand, plainSettings } from "../../src/core/log/state.ts";
-import { type Command, type LogId, toSeq } from "../../src/core/log/types.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
+import { createCommand, plainSettings } from "../../src/log/state.ts";
+import { type Command, type LogId, toSeq } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import type { Replica } from "../../src/node/reading/replica.ts";
-import { StorageError } from "../../src/node/store/errors.ts";
 import type { ReaderPosition } from "../../src/protocol/sessions/protocol.ts";
+import { toIndex } from "../../src/raft/types.ts";
+import { StorageError } from "../../src/store/errors.ts";
 import { Listener, upTo } from "./follower.ts";
 import { Leader } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";

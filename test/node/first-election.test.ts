@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
 import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 
 /** A new shard whose nodes are prepared. */

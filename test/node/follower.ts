@@ -1,9 +1,9 @@
-import { decodeRecords } from "../../src/core/log/records.ts";
-import { type LogId, toSeq } from "../../src/core/log/types.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
+import { decodeRecords } from "../../src/log/records.ts";
+import { type LogId, toSeq } from "../../src/log/types.ts";
 import type { LogSubscriber } from "../../src/node/reading/replica.ts";
 import type { ReaderEnd, ReaderPosition } from "../../src/protocol/sessions/protocol.ts";
 import type { PageResult } from "../../src/protocol/transport/requests.ts";
+import { toIndex } from "../../src/raft/types.ts";
 
 interface Got {
   readonly seq: number;

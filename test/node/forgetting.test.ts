@@ -1,10 +1,10 @@
 import { describe, expect, it, vi } from "vitest";
-import { ALIASES_LOG, FORGOTTEN_LOG } from "../../src/core/log/limits.ts";
-import { consumerKey, ITEM_BYTES } from "../../src/core/log/metadata.ts";
-import { aliasCommand, slotOf } from "../../src/core/log/slot.ts";
-import { createCommand } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
-import { CleanupStep } from "../../src/core/state-machine/cleanup.ts";
+import { ALIASES_LOG, FORGOTTEN_LOG } from "../../src/log/limits.ts";
+import { consumerKey, ITEM_BYTES } from "../../src/log/metadata.ts";
+import { aliasCommand, slotOf } from "../../src/log/slot.ts";
+import { createCommand } from "../../src/log/state.ts";
+import { CleanupStep } from "../../src/log/state-machine/cleanup.ts";
+import type { Command } from "../../src/log/types.ts";
 import { defaultForgetting } from "../../src/protocol/platform/node-options.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { pageQuery } from "../simulation/splits/answers.ts";

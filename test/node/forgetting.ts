@@ -1,4 +1,4 @@
-import { schema } from "../../src/core/state-machine/schema.ts";
+import { schema } from "../../src/log/state-machine/schema.ts";
 import { defaultForgetting } from "../../src/protocol/platform/node-options.ts";
 import type { NodeName, ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { storedView } from "./storage/stored.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { noLimits } from "../../src/core/log/metadata.ts";
-import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
+import { noLimits } from "../../src/log/metadata.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
 import type { Answer, RequestHeader } from "../../src/protocol/transport/requests.ts";
 import { Leader, options } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createCommand } from "../../src/core/log/state.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { NodeHistory } from "../../src/node/history.ts";
 import { type Answer, failureReasons } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";

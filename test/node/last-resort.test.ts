@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from "vitest";
-import type { Command } from "../../src/core/log/types.ts";
+import type { Command } from "../../src/log/types.ts";
 import { Ballast, isFullError } from "../../src/node/storage/ballast.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from "vitest";
-import { toIndex } from "../../src/core/raft/types.ts";
 import type { Answer } from "../../src/protocol/transport/requests.ts";
+import { toIndex } from "../../src/raft/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { create, once, page } from "./leader.ts";
 

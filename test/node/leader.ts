@@ -1,8 +1,8 @@
 import { expect } from "vitest";
-import { createCommand } from "../../src/core/log/state.ts";
-import { NEWEST_FORMAT } from "../../src/core/raft/format.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
+import { createCommand } from "../../src/log/state.ts";
 import type { PageQuery, QueryRequest, Request } from "../../src/protocol/transport/requests.ts";
+import { NEWEST_FORMAT } from "../../src/raft/format.ts";
+import { toIndex } from "../../src/raft/types.ts";
 import { SoloNode, type SoloSetup } from "../simulation/scripted/solo-node.ts";
 import { testOptions as plainOptions } from "../simulation/scripted/world.ts";
 import { appendTo } from "./storage/fixture.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from "vitest";
-import { createCommand } from "../../src/core/log/state.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { run } from "./compacting.ts";

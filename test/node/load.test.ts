@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../src/core/log/state.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
+import { createCommand } from "../../src/log/state.ts";
 import type { Answer, FailureReason, Request } from "../../src/protocol/transport/requests.ts";
-import { between } from "../core/raft/harness/messages.ts";
+import { toIndex } from "../../src/raft/types.ts";
+import { between } from "../raft/harness/messages.ts";
 import { append, create, Leader, page } from "./leader.ts";
 import { doing, filled, isInitialized, options, split } from "./splitting.ts";
 

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { createCommand, plainSettings } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
-import { NEWEST_FORMAT } from "../../src/core/raft/format.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
+import { createCommand, plainSettings } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
-import { between } from "../core/raft/harness/messages.ts";
+import { NEWEST_FORMAT } from "../../src/raft/format.ts";
+import { toIndex } from "../../src/raft/types.ts";
+import { between } from "../raft/harness/messages.ts";
 import { append, create, Leader, page } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";
 

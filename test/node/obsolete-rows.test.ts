@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { BACKUPS_LOG } from "../../src/core/log/limits.ts";
-import { APP_SNAPSHOT_KEY } from "../../src/core/log/metadata.ts";
-import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
+import { BACKUPS_LOG } from "../../src/log/limits.ts";
+import { APP_SNAPSHOT_KEY } from "../../src/log/metadata.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
 import { Leader, options as leaderOptions } from "./leader.ts";
 import { appendTo, snapshotOf } from "./storage/fixture.ts";
 

@@ -1,8 +1,8 @@
 /** A member that is down for hours catches up from the log, whatever is erased meanwhile (decision 53). */
 import { describe, expect, it, vi } from "vitest";
-import { createCommand } from "../../src/core/log/state.ts";
-import { defaultStoreOptions } from "../../src/core/store-options.ts";
-import { range } from "../core/handlers/records.ts";
+import { defaultStoreOptions } from "../../src/base/store-options.ts";
+import { createCommand } from "../../src/log/state.ts";
+import { range } from "../handlers/rules/records.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { testOptions } from "../simulation/scripted/world.ts";
 import { Random } from "../simulation/world/random.ts";

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { createEntry } from "../../src/core/raft/messages.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
-import { between } from "../core/raft/harness/messages.ts";
+import { createEntry } from "../../src/raft/messages.ts";
+import { toIndex } from "../../src/raft/types.ts";
+import { between } from "../raft/harness/messages.ts";
 import { append, create, Leader, page } from "./leader.ts";
 
 const read = page({ at: "earliest" });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { Placement } from "../../src/node/tasks/placement.ts";
 import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
-import { Cluster, defaults } from "../core/raft/harness/cluster.ts";
+import { Cluster, defaults } from "../raft/harness/cluster.ts";
 import { options as leaderOptions } from "./leader.ts";
 
 const writers = { windowMs: 1_000, windows: 2, share: 0.6, appendsMin: 4, coolDownMs: 3_000 };

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { PRODUCER_MEMORY_MS } from "../../src/core/log/limits.ts";
-import { ITEM_BYTES, noLimits } from "../../src/core/log/metadata.ts";
-import { createCommand } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
+import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
+import { ITEM_BYTES, noLimits } from "../../src/log/metadata.ts";
+import { createCommand } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
 import { usageOf } from "../../src/node/reading/usage.ts";
 import { Leader } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";

@@ -1,10 +1,10 @@
 import { describe, expect, it, vi } from "vitest";
-import { decodeRecords } from "../../src/core/log/records.ts";
-import { createCommand } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
+import { decodeRecords } from "../../src/log/records.ts";
+import { createCommand } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
 import { evaluate } from "../../src/node/reading/queries.ts";
 import type { PageQuery, PageResult, QueryResult } from "../../src/protocol/transport/requests.ts";
-import { Machine, run } from "../core/state-machine/machine.ts";
+import { Machine, run } from "../log/state-machine/machine.ts";
 import { appendTo, forkOf } from "./storage/fixture.ts";
 
 const remove = (name: string): Command => ({ kind: "delete", name });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
+import { createCommand } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { ids, run, shardWith, sizeAt, times } from "./compacting.ts";
 import { append, options } from "./leader.ts";

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
-import { toIndex } from "../../src/core/raft/types.ts";
-import { schema } from "../../src/core/state-machine/schema.ts";
+import { schema } from "../../src/log/state-machine/schema.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
+import { toIndex } from "../../src/raft/types.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import {
   asking,

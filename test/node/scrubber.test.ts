@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
-import { AFTER_KEYS } from "../../src/core/map/keys.ts";
-import { defaultStoreOptions } from "../../src/core/store-options.ts";
+import { defaultStoreOptions } from "../../src/base/store-options.ts";
+import { AFTER_KEYS } from "../../src/store/map/keys.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { ids, run, shardWith, times } from "./compacting.ts";
 import { options } from "./leader.ts";

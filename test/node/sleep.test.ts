@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { createCommand } from "../../src/core/log/state.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
-import { defaultMemoryLimits } from "../../src/node/store/memory.ts";
+import { createCommand } from "../../src/log/state.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
+import { toIndex } from "../../src/raft/types.ts";
+import { defaultMemoryLimits } from "../../src/store/memory.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { SoloNode } from "../simulation/scripted/solo-node.ts";
 import { options as leaderOptions, once } from "./leader.ts";

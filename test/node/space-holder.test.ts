@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { PRODUCER_MEMORY_MS } from "../../src/core/log/limits.ts";
-import { createCommand } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
-import { range } from "../core/handlers/records.ts";
+import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
+import { createCommand } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
+import { range } from "../handlers/rules/records.ts";
 import { Harness, newNodes, oneRegion } from "../worker/api/harness.ts";
 import { appendTo, snapshotOf } from "./storage/fixture.ts";
 

@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from "vitest";
-import { createCommand } from "../../src/core/log/state.ts";
-import { defaultStoreOptions } from "../../src/core/store-options.ts";
-import { defaultMemoryLimits } from "../../src/node/store/memory.ts";
+import { defaultStoreOptions } from "../../src/base/store-options.ts";
+import { createCommand } from "../../src/log/state.ts";
+import { defaultMemoryLimits } from "../../src/store/memory.ts";
 import { EqualMaps } from "../simulation/checks/equal-maps.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import {

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { pack } from "../../src/core/log/packed.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
-import { schema } from "../../src/core/state-machine/schema.ts";
+import { pack } from "../../src/base/packed.ts";
+import { schema } from "../../src/log/state-machine/schema.ts";
 import type { PulledPart, Request } from "../../src/protocol/transport/requests.ts";
+import { toIndex } from "../../src/raft/types.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import {
   asking,

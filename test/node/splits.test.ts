@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { SOURCE_PREFIX } from "../../src/core/handlers/keys.ts";
-import { BACKUPS_LOG } from "../../src/core/log/limits.ts";
-import { slotOf } from "../../src/core/log/slot.ts";
-import { NEVER } from "../../src/core/log/splits.ts";
-import { createCommand } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
-import { defaultStoreOptions } from "../../src/core/store-options.ts";
+import { defaultStoreOptions } from "../../src/base/store-options.ts";
+import { SOURCE_PREFIX } from "../../src/handlers/rules/keys.ts";
+import { BACKUPS_LOG } from "../../src/log/limits.ts";
+import { slotOf } from "../../src/log/slot.ts";
+import { NEVER } from "../../src/log/splits.ts";
+import { createCommand } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
 import {

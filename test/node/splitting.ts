@@ -1,10 +1,10 @@
 import { expect } from "vitest";
-import { slotOf } from "../../src/core/log/slot.ts";
-import { createCommand } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
-import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
+import { slotOf } from "../../src/log/slot.ts";
+import { createCommand } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
 import type { Query, Request } from "../../src/protocol/transport/requests.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
+import { toIndex } from "../../src/raft/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { eagerStore } from "../simulation/scripted/world.ts";
 import { options as plain } from "./leader.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { BACKUPS_LOG, TENANTS_LOG } from "../../src/core/log/limits.ts";
-import { createCommand } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
+import { BACKUPS_LOG, TENANTS_LOG } from "../../src/log/limits.ts";
+import { createCommand } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
 import type { Answer } from "../../src/protocol/transport/requests.ts";
 import { append, create, Leader, options } from "./leader.ts";
 import { appendTo, snapshotOf } from "./storage/fixture.ts";

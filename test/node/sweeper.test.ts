@@ -1,9 +1,9 @@
 import { expect, it, vi } from "vitest";
-import type { Settings } from "../../src/core/log/settings.ts";
-import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
-import { toSeq } from "../../src/core/log/types.ts";
-import type { Incarnation } from "../../src/core/log/view.ts";
-import { RetentionGuard } from "../../src/node/handlers/cursors/retention.ts";
+import { RetentionGuard } from "../../src/handlers/leader/cursors/retention.ts";
+import type { Settings } from "../../src/log/settings.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
+import { toSeq } from "../../src/log/types.ts";
+import type { Incarnation } from "../../src/log/view.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { Leader, options } from "./leader.ts";

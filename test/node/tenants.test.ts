@@ -1,22 +1,22 @@
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { ALIASES_LOG, TENANTS_LOG } from "../../src/core/log/limits.ts";
+import { RateLimiter } from "../../src/isolate/rate-limiter.ts";
+import { ALIASES_LOG, TENANTS_LOG } from "../../src/log/limits.ts";
 import {
   APP_SNAPSHOT_KEY,
   encodeLimits,
   ITEM_BYTES,
   noLimits,
   type TenantLimits,
-} from "../../src/core/log/metadata.ts";
-import { aliasCommand } from "../../src/core/log/slot.ts";
-import { createCommand, plainSettings } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
-import { MapReads } from "../../src/core/state-machine/reads.ts";
-import { RateLimiter } from "../../src/isolate/rate-limiter.ts";
+} from "../../src/log/metadata.ts";
+import { aliasCommand } from "../../src/log/slot.ts";
+import { createCommand, plainSettings } from "../../src/log/state.ts";
+import { MapReads } from "../../src/log/state-machine/reads.ts";
+import type { Command } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import { COUNTERS_MAX, usageOf } from "../../src/node/reading/usage.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
+import { toIndex } from "../../src/raft/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { Listener } from "./follower.ts";
 import { Leader, options, page } from "./leader.ts";

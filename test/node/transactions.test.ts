@@ -1,10 +1,10 @@
 import { assert, expect, test, vi } from "vitest";
-import { decide } from "../../src/core/log/decide.ts";
-import { continues } from "../../src/core/log/entry-codec.ts";
-import { createCommand } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
+import { decide } from "../../src/log/decide.ts";
+import { continues } from "../../src/log/entry-codec.ts";
+import { createCommand } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
 import type { MemberDeps } from "../../src/node/wiring.ts";
+import { toIndex } from "../../src/raft/types.ts";
 import { SoloNode } from "../simulation/scripted/solo-node.ts";
 import { appendTo, lastIndex } from "./storage/fixture.ts";
 

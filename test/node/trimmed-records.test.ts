@@ -1,8 +1,8 @@
 import { expect, it, vi } from "vitest";
-import { encodeRecords } from "../../src/core/log/records.ts";
-import { appendCommand, createCommand, plainSettings } from "../../src/core/log/state.ts";
+import { encodeRecords } from "../../src/log/records.ts";
+import { appendCommand, createCommand, plainSettings } from "../../src/log/state.ts";
+import { appending, HandlerApp } from "../handlers/leader/handler-app.ts";
 import { ids, run, shardWith, sizeAt } from "./compacting.ts";
-import { appending, HandlerApp } from "./handlers/handler-app.ts";
 import { appendTo, forkOf } from "./storage/fixture.ts";
 import { rowsContaining } from "./storage/stored.ts";
 

@@ -1,17 +1,17 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
-import type { LogEntry } from "../../src/core/log/types.ts";
-import { FIRST_FORMAT, NEWEST_FORMAT } from "../../src/core/raft/format.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
+import type { LogEntry } from "../../src/log/types.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
-import { HandlerApp } from "./handlers/handler-app.ts";
+import { FIRST_FORMAT, NEWEST_FORMAT } from "../../src/raft/format.ts";
+import { toIndex } from "../../src/raft/types.ts";
+import { HandlerApp } from "../handlers/leader/handler-app.ts";
 import { append, create, Leader } from "./leader.ts";
 import { batch, doing, filled, high, low, newNodes, stepOf } from "./splitting.ts";
 
 // The program of these tests is a later one, whose deletions need a second format. In one test, so
 // does what handlers write.
 const formats = vi.hoisted(() => ({ metadata: 1 }));
-vi.mock("../../src/core/raft/format.ts", () => ({ FIRST_FORMAT: 1, NEWEST_FORMAT: 2 }));
-vi.mock("../../src/core/log/format-of.ts", () => ({
+vi.mock("../../src/raft/format.ts", () => ({ FIRST_FORMAT: 1, NEWEST_FORMAT: 2 }));
+vi.mock("../../src/log/format-of.ts", () => ({
   formatOf: ({ kind }: LogEntry) => (kind === "metadata" ? formats.metadata : kind === "delete" ? 2 : 1),
   get TRANSACTION_FORMAT() {
     return formats.metadata;

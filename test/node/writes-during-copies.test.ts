@@ -1,16 +1,16 @@
 /** A pin stops no writes while there is room, and writers that outrun a copy are slowed down. */
 
 import { describe, expect, test, vi } from "vitest";
-import { copyStart, isCopyStart } from "../../src/core/backup/changes.ts";
-import { defaultStoreOptions } from "../../src/core/store-options.ts";
+import { copyStart, isCopyStart } from "../../src/backup/format/changes.ts";
+import { defaultStoreOptions } from "../../src/base/store-options.ts";
 import { answerTo } from "../../src/protocol/transport/answers.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { testOptions } from "../simulation/scripted/world.ts";
+import { noBlobs } from "../store/changes.ts";
 import { run, shardWith, storeAt, times } from "./compacting.ts";
 import { DistantShard, MB } from "./distant-shard.ts";
 import { asking, doing, stepOf } from "./splitting.ts";
 import { appendTo } from "./storage/fixture.ts";
-import { noBlobs } from "./store/changes.ts";
 
 describe("while writers are faster than a snapshot,", () => {
   /** Node 3 gets 0.6 MB/s. */

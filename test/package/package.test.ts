@@ -70,7 +70,7 @@ describe("the client", () => {
     const files = Object.keys(metafile.inputs).map((path) => path.replace(/.*node_modules\//, ""));
     expect(
       files.filter((path) => !/^timberline\/dist\/client(\/sessions)?$/.test(dirname(path))).sort(),
-    ).toEqual(["timberline/dist/core/soft-invariant.js", "timberline/dist/protocol/transport/settling.js"]);
+    ).toEqual(["timberline/dist/base/soft-invariant.js", "timberline/dist/protocol/transport/settling.js"]);
   });
 });
 

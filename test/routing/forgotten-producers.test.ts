@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { Connection } from "../../src/client/connection.ts";
-import { PRODUCER_MEMORY_MS } from "../../src/core/log/limits.ts";
+import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
 import { appendBatches } from "../../src/tools/cli/files/append-batches.ts";
 import { options } from "../node/leader.ts";
 import { MemoryBucket } from "../node/memory-bucket.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from "vitest";
-import { PRODUCER_MEMORY_MS } from "../../src/core/log/limits.ts";
-import { createCommand } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
+import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
+import { createCommand } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
 import { AppendQueue } from "../../src/node/sessions/appends.ts";
 import type { AskableNode } from "../../src/node/sessions/ask.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";

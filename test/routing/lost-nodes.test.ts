@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { createCommand } from "../../src/core/log/state.ts";
+import { createCommand } from "../../src/log/state.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { stepOf } from "../node/splitting.ts";
 import type { ScriptedNodes } from "../simulation/scripted/nodes.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { Members } from "../../src/core/raft/configuration.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
+import type { Members } from "../../src/raft/configuration.ts";
+import { toIndex } from "../../src/raft/types.ts";
 import { MembershipCache } from "../../src/routing/membership-cache.ts";
 import { shardOf } from "../../src/routing/shard.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Refusal } from "../../src/core/log/outcome.ts";
+import type { Refusal } from "../../src/log/outcome.ts";
 import { problemResponse } from "../../src/protocol/http/problem.ts";
 import { refusalProblem } from "../../src/routing/refusal.ts";
 

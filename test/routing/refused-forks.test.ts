@@ -1,9 +1,9 @@
 import { beforeEach, expect, test } from "vitest";
-import { noLimits, type TenantLimits } from "../../src/core/log/metadata.ts";
-import { aliasOf } from "../../src/core/log/slot.ts";
-import { createCommand, plainSettings } from "../../src/core/log/state.ts";
-import type { CreateCommand } from "../../src/core/log/types.ts";
-import { MapReads } from "../../src/core/state-machine/reads.ts";
+import { noLimits, type TenantLimits } from "../../src/log/metadata.ts";
+import { aliasOf } from "../../src/log/slot.ts";
+import { createCommand, plainSettings } from "../../src/log/state.ts";
+import { MapReads } from "../../src/log/state-machine/reads.ts";
+import type { CreateCommand } from "../../src/log/types.ts";
 import { ProblemError } from "../../src/protocol/http/problem.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { createApi } from "../../src/routing/context.ts";

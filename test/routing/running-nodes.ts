@@ -1,5 +1,5 @@
 import { expect } from "vitest";
-import { slotOf } from "../../src/core/log/slot.ts";
+import { slotOf } from "../../src/log/slot.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { stepOf } from "../node/splitting.ts";
 import { type ClusterSetup, ScriptedCluster } from "../simulation/scripted/cluster.ts";

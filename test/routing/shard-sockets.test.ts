@@ -1,6 +1,6 @@
 import { sign } from "hono/jwt";
 import { beforeEach, describe, expect, test } from "vitest";
-import { slotOf } from "../../src/core/log/slot.ts";
+import { slotOf } from "../../src/log/slot.ts";
 import { Harness, problem } from "../worker/api/harness.ts";
 import { from, plain, Streams } from "../worker/streams/streams.ts";
 

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { SLOTS, shardNameAt, slotOf } from "../../src/core/log/slot.ts";
-import { createCommand } from "../../src/core/log/state.ts";
+import { SLOTS, shardNameAt, slotOf } from "../../src/log/slot.ts";
+import { createCommand } from "../../src/log/state.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { createApi } from "../../src/routing/context.ts";
 import { firstShard } from "../../src/routing/shard.ts";

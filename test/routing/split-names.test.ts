@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { createCommand } from "../../src/core/log/state.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { problem } from "../worker/api/harness.ts";
 import { isCommand, isQuery, splitShard } from "./running-nodes.ts";
 import {

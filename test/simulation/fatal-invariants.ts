@@ -1,3 +1,3 @@
-import { softInvariants } from "../../src/core/soft-invariant.ts";
+import { softInvariants } from "../../src/base/soft-invariant.ts";
 
 softInvariants.areFatal = true;

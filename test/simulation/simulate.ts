@@ -7,9 +7,9 @@
  * The same seed always gives the same run.
  */
 
-import { CodecError } from "../../src/core/log/packed.ts";
-import { bootstrapIdentity, type Identity } from "../../src/core/raft/configuration.ts";
-import { StorageError } from "../../src/node/store/errors.ts";
+import { CodecError } from "../../src/base/packed.ts";
+import { bootstrapIdentity, type Identity } from "../../src/raft/configuration.ts";
+import { StorageError } from "../../src/store/errors.ts";
 import "./fatal-invariants.ts";
 import { Audit } from "./checks/audit.ts";
 import { FinalPhase } from "./checks/final-phase.ts";

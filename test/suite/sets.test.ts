@@ -12,9 +12,6 @@ test("each file is either fast or slow, and runs if no set is named", () => {
   }
 });
 
-test.each(["core/raft", "core/log", "simulation", "workerd", "cluster"])(
-  "the fast set has tests of %s",
-  (folder) => {
-    expect(globSync(`test/${folder}/*.test.ts`).filter((file) => runsIn("fast", file))).not.toEqual([]);
-  },
-);
+test.each(["raft", "log", "simulation", "workerd", "cluster"])("the fast set has tests of %s", (folder) => {
+  expect(globSync(`test/${folder}/*.test.ts`).filter((file) => runsIn("fast", file))).not.toEqual([]);
+});

@@ -6,7 +6,7 @@ import { matchesGlob } from "node:path";
  */
 const fast = [
   "test/{,suite/}*.test.ts",
-  "test/{core,isolate,protocol,routing,node,runner,worker,wording,dashboard}/**",
+  "test/{base,raft,store,log,isolate,protocol,routing,node,worker,backup,handlers,wording,dashboard}/**",
   "test/site/*",
   "test/{chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*",
   "test/simulation/{short,copy/short}.test.ts",
@@ -23,10 +23,11 @@ const fast = [
  */
 const tooLong = [
   "test/worker/api/{costs,cross-origin,memory}.test.ts",
-  "test/worker/api/*/{consume-model,restore-input}.test.ts",
-  "test/core/backup/{shards,round-trip,splits}.test.ts",
+  "test/worker/api/consumers/consume-model.test.ts",
+  "test/backup/api/restore-input.test.ts",
+  "test/backup/format/{shards,round-trip,splits}.test.ts",
   "test/node/{catching-up,fan-out-model,outage,split-faults,tenants}.test.ts",
-  "test/node/handlers/many-logs.test.ts",
+  "test/handlers/leader/many-logs.test.ts",
   "test/node/storage/sparse-index.test.ts",
   "test/routing/{later-members,lost-nodes,split-names}.test.ts",
   "test/worker/http/{cached-reader,held-bytes}.test.ts",

@@ -1,11 +1,11 @@
 import { regions } from "../../scripts/bench/reference/workload.ts";
-import { shardNameAt, slotOf } from "../../src/core/log/slot.ts";
-import type { SplitPoint } from "../../src/core/log/splits.ts";
-import type { Command } from "../../src/core/log/types.ts";
-import { bootstrapIdentity, votersIn } from "../../src/core/raft/configuration.ts";
+import type { Definition } from "../../src/handlers/runner/definition.ts";
+import { shardNameAt, slotOf } from "../../src/log/slot.ts";
+import type { SplitPoint } from "../../src/log/splits.ts";
+import type { Command } from "../../src/log/types.ts";
 import type { Node } from "../../src/node/node.ts";
 import type { Answer, NodeAddress, Request } from "../../src/protocol/transport/requests.ts";
-import type { Definition } from "../../src/runner/definition.ts";
+import { bootstrapIdentity, votersIn } from "../../src/raft/configuration.ts";
 import { BilledMachine } from "./bills/machine.ts";
 import { type Bill, BilledWorld, mapBill } from "./bills/world.ts";
 

@@ -1,12 +1,10 @@
 import { runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { expect, onTestFinished, vi } from "vitest";
-import type { Outcome } from "../../src/core/log/outcome.ts";
-import { encodeRecords } from "../../src/core/log/records.ts";
-import { appendCommand, createCommand } from "../../src/core/log/state.ts";
-import type { ProducerTuple } from "../../src/core/log/types.ts";
-import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
+import type { Outcome } from "../../src/log/outcome.ts";
+import { encodeRecords } from "../../src/log/records.ts";
+import { appendCommand, createCommand } from "../../src/log/state.ts";
+import type { ProducerTuple } from "../../src/log/types.ts";
 import {
   askNode,
   eraseNode,
@@ -18,6 +16,8 @@ import {
 import type { Answer, NodeAddress, PageResult, Request } from "../../src/protocol/transport/requests.ts";
 import type { Status } from "../../src/protocol/transport/status.ts";
 import { TransportError } from "../../src/protocol/transport/transport-error.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
+import { toIndex } from "../../src/raft/types.ts";
 
 const polling = { timeout: 50_000, interval: 20 };
 let made = 0;

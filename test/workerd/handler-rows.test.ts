@@ -5,13 +5,13 @@
 
 import { env } from "cloudflare:workers";
 import { expect, test } from "vitest";
-import { CALL_HEADER } from "../../src/core/handlers/app-state.ts";
-import { encodeRecords } from "../../src/core/log/records.ts";
-import { appendCommand, createCommand } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
-import { type Definition, define } from "../../src/runner/definition.ts";
-import { RetryAfterError } from "../../src/runner/errors.ts";
-import { batchOf, range } from "../core/handlers/records.ts";
+import { CALL_HEADER } from "../../src/handlers/rules/app-state.ts";
+import { type Definition, define } from "../../src/handlers/runner/definition.ts";
+import { RetryAfterError } from "../../src/handlers/runner/errors.ts";
+import { encodeRecords } from "../../src/log/records.ts";
+import { appendCommand, createCommand } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
+import { batchOf, range } from "../handlers/rules/records.ts";
 import { inObject } from "./bare.ts";
 import { BilledShard } from "./billed-shard.ts";
 import { DAY_MS, handler, type Run } from "./bills/load.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import type { Command } from "../../src/core/log/types.ts";
+import type { Command } from "../../src/log/types.ts";
 import { askNode, linkTo, type NodeLink } from "../../src/protocol/transport/calls.ts";
 import type { Answer } from "../../src/protocol/transport/requests.ts";
 import { TestCluster } from "./cluster.ts";

@@ -1,12 +1,12 @@
 import { evictDurableObject, runDurableObjectAlarm } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
-import { decodeRecords } from "../../src/core/log/records.ts";
-import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
+import { decodeRecords } from "../../src/log/records.ts";
 import { originOf } from "../../src/protocol/transport/boundary.ts";
 import { prepareNode, requestAbort } from "../../src/protocol/transport/calls.ts";
 import type { PageResult } from "../../src/protocol/transport/requests.ts";
 import { WIRE_FORMAT } from "../../src/protocol/transport/wire-format.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { openStore } from "../node/storage/stored.ts";
 import { appendOf, orLost, TestCluster } from "./cluster.ts";
 import { faults } from "./worker.ts";

@@ -1,7 +1,6 @@
 import { runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { expect, it, vi } from "vitest";
-import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import {
   askBootstrapRecord,
@@ -10,6 +9,7 @@ import {
   prepareNode,
   requestAbort,
 } from "../../src/protocol/transport/calls.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import worker from "../../src/worker.ts";
 import { TestCluster } from "./cluster.ts";
 

@@ -1,10 +1,10 @@
 import { createScheduledController } from "cloudflare:test";
 import { env, exports } from "cloudflare:workers";
 import { beforeAll, expect, it, vi } from "vitest";
+import { contentsOf } from "../../src/backup/format/contents.ts";
+import { sectionsOf } from "../../src/backup/format/sections.ts";
 import type { ClusterStatus } from "../../src/client/cluster-status.ts";
-import { contentsOf } from "../../src/core/backup/contents.ts";
-import { sectionsOf } from "../../src/core/backup/sections.ts";
-import { slotOf } from "../../src/core/log/slot.ts";
+import { slotOf } from "../../src/log/slot.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { backupStatus, longestGapMs, recordingRun } from "../../src/worker/backup-record.ts";
 import { serveOwn } from "../../src/worker/own-client.ts";

@@ -6,8 +6,8 @@
 import { expect, test } from "vitest";
 import { regions } from "../../scripts/bench/reference/workload.ts";
 import { compare, distancesOf, scaled, TOLERANCE } from "../../scripts/cost/month.ts";
-import { CALL_HEADER } from "../../src/core/handlers/app-state.ts";
-import { appendCommand, createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
+import { CALL_HEADER } from "../../src/handlers/rules/app-state.ts";
+import { appendCommand, createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
 import { type Work, type Workload, workOf } from "../../src/tools/cli/cost.ts";
 import { inObject } from "./bare.ts";
 import { BilledShard } from "./billed-shard.ts";

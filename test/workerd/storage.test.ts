@@ -2,14 +2,14 @@
 import { runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { expect, it } from "vitest";
-import { toSeq } from "../../src/core/log/types.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
-import { MapReads } from "../../src/core/state-machine/reads.ts";
+import { MapReads } from "../../src/log/state-machine/reads.ts";
+import { toSeq } from "../../src/log/types.ts";
 import { SCHEMA_VERSION } from "../../src/node/storage/node-row.ts";
 import type { Storage } from "../../src/node/storage/storage.ts";
-import type { Database } from "../../src/node/store/database.ts";
 import { requestAbort } from "../../src/protocol/transport/calls.ts";
 import { OTHER_FORMAT } from "../../src/protocol/transport/classes.ts";
+import { toIndex } from "../../src/raft/types.ts";
+import type { Database } from "../../src/store/database.ts";
 import { account } from "../../src/tools/strict/account.ts";
 import { type StorageAccess, strictStorage } from "../../src/tools/strict/storage.ts";
 import worker from "../../src/worker.ts";

@@ -1,10 +1,10 @@
 /** The store with its default options on a Durable Object's SQLite, which counts rows as they are billed. */
 import { expect, it } from "vitest";
-import { ENTRY_BYTES_MAX } from "../../src/core/log/limits.ts";
-import { defaultStoreOptions } from "../../src/core/store-options.ts";
-import type { Binding, Database } from "../../src/node/store/database.ts";
-import { StoreMemory } from "../../src/node/store/memory.ts";
-import { Store } from "../../src/node/store/store.ts";
+import { defaultStoreOptions } from "../../src/base/store-options.ts";
+import { ENTRY_BYTES_MAX } from "../../src/log/limits.ts";
+import type { Binding, Database } from "../../src/store/database.ts";
+import { StoreMemory } from "../../src/store/memory.ts";
+import { Store } from "../../src/store/store.ts";
 import {
   bytesOf,
   change,
@@ -15,7 +15,7 @@ import {
   put,
   settle,
   textOf,
-} from "../node/store/changes.ts";
+} from "../store/changes.ts";
 import { inObject } from "./bare.ts";
 
 /** Creates a store. `billed` returns the rows since its last call. */

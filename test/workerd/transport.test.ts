@@ -1,7 +1,7 @@
 import { runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
-import { encodeRecords } from "../../src/core/log/records.ts";
+import { encodeRecords } from "../../src/log/records.ts";
 import { ObjectCounters } from "../../src/node/measures.ts";
 import { type ObjectDeps, ObjectHost } from "../../src/node/object-host.ts";
 import {

@@ -1,12 +1,12 @@
 import { DurableObject } from "cloudflare:workers";
-import type { Persist } from "../../src/core/raft/ready.ts";
+import { TimberlineRunner as Runner } from "../../src/handlers/runner/timberline-runner.ts";
 import type { FanOutOptions } from "../../src/node/reading/fan-out.ts";
 import { Storage } from "../../src/node/storage/storage.ts";
-import { StoreMemory } from "../../src/node/store/memory.ts";
 import type { NodeEnv } from "../../src/node/timberline-node.ts";
 import { TimberlineNode as Node } from "../../src/node/timberline-node.ts";
 import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
-import { TimberlineRunner as Runner } from "../../src/runner/timberline-runner.ts";
+import type { Persist } from "../../src/raft/ready.ts";
+import { StoreMemory } from "../../src/store/memory.ts";
 import { strictCache, strictObject, strictWorker } from "../../src/tools/strict/strict.ts";
 import worker, { TimberlineCache as Cache } from "../../src/worker.ts";
 

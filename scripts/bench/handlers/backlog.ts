@@ -1,4 +1,4 @@
-import { SLOTS, slotOf } from "../../../src/core/log/slot.ts";
+import { SLOTS, slotOf } from "../../../src/log/slot.ts";
 import { timed } from "../../../src/tools/rehearsal/protocol.ts";
 import { Client } from "../regions/client.ts";
 import { type DistantCluster, LEADER } from "../regions/cluster.ts";

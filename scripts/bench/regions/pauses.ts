@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { pause, unlessAborted } from "../../../src/client/pause.ts";
-import { SLOTS, slotOf } from "../../../src/core/log/slot.ts";
+import { SLOTS, slotOf } from "../../../src/log/slot.ts";
 import { median } from "../statistics.ts";
 import { Client } from "./client.ts";
 import { clientRegions, type DistantCluster, LEADER, shortestMs } from "./cluster.ts";

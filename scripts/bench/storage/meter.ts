@@ -1,4 +1,4 @@
-import type { Binding, Database, SqlCursor } from "../../../src/node/store/database.ts";
+import type { Binding, Database, SqlCursor } from "../../../src/store/database.ts";
 
 type Cursor = SqlCursor<never> & { readonly rowsRead: number };
 

@@ -1,14 +1,14 @@
 /** The measurements of one store alone, on keys that look like batches. This runs in a Durable Object. */
 
-import { decodeChanges, encodeChanges } from "../../../src/core/backup/changes.ts";
-import { deleteRange, type MapChange } from "../../../src/core/log/map-change.ts";
-import { AFTER_KEYS } from "../../../src/core/map/keys.ts";
-import { createEntry } from "../../../src/core/raft/messages.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
-import { schema } from "../../../src/core/state-machine/schema.ts";
-import { defaultStoreOptions } from "../../../src/core/store-options.ts";
-import { StoreMemory } from "../../../src/node/store/memory.ts";
-import { type StateMachine, Store } from "../../../src/node/store/store.ts";
+import { decodeChanges, encodeChanges } from "../../../src/backup/format/changes.ts";
+import { deleteRange, type MapChange } from "../../../src/base/map-change.ts";
+import { defaultStoreOptions } from "../../../src/base/store-options.ts";
+import { schema } from "../../../src/log/state-machine/schema.ts";
+import { createEntry } from "../../../src/raft/messages.ts";
+import { toIndex } from "../../../src/raft/types.ts";
+import { AFTER_KEYS } from "../../../src/store/map/keys.ts";
+import { StoreMemory } from "../../../src/store/memory.ts";
+import { type StateMachine, Store } from "../../../src/store/store.ts";
 import { Random } from "../../../test/simulation/world/random.ts";
 import { Meter, type ObjectStorage } from "./meter.ts";
 

@@ -193,7 +193,7 @@ function announce(opening: Opening, state: Claim["state"], error?: Error): void 
   }
 }
 
-/** The same as `slotOf` in core/log/slot.ts, whose libraries a browser should not have to load. */
+/** The same as `slotOf` in log/slot.ts, whose libraries a browser should not have to load. */
 function slotOf(name: string): number {
   let crc = -1;
   for (const character of name.split("~", 1)[0] ?? "") {

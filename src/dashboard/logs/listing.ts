@@ -4,7 +4,7 @@
  */
 import type { LogDescription } from "../../client/log-description.ts";
 import type { LogsOptions, Timberline } from "../../client/timberline.ts";
-import { LOG_NAME_LENGTH_MAX } from "../../core/log/limits.ts";
+import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
 
 /** A log, or the sum of the logs in a folder. */
 export interface ListingRow {

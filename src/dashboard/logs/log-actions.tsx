@@ -1,6 +1,6 @@
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
-import type { Retention } from "../../core/log/settings.ts";
+import type { Retention } from "../../log/settings.ts";
 import { FORCED_TRIM_WARNING } from "../../wording/handlers.ts";
 import { timeUnits, unitOf } from "../../wording/text.ts";
 import { type Access, logHref } from "../session.ts";

@@ -1,7 +1,7 @@
 import type { ConsumerState } from "../../client/consumer.ts";
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
-import { matchesGlob } from "../../core/handlers/pattern.ts";
+import { matchesGlob } from "../../handlers/rules/pattern.ts";
 import { trimmedText } from "../../wording/settings.ts";
 import { visible } from "../../wording/text.ts";
 import { worstFirst } from "../../wording/verdicts/handlers.ts";

@@ -6,15 +6,15 @@
 // gaps and was read back intact. A failure before that leaves at most an orphaned object, which
 // `reclaimer.ts` removes.
 
-import { archival, nameOf, nextSegment } from "../../core/log/archive.ts";
-import { concat } from "../../core/log/bytes.ts";
-import { encodeBlock, isIntactBlock } from "../../core/log/entry-codec.ts";
-import { holds, slotOfLog } from "../../core/log/slot.ts";
-import type { Span } from "../../core/log/sweep.ts";
-import { type Block, type LogId, type Segment, toSeq } from "../../core/log/types.ts";
-import { type LogView, presentIncarnation } from "../../core/log/view.ts";
-import { crc32c } from "../../core/raft/crc32c.ts";
-import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
+import { concat } from "../../base/bytes.ts";
+import { archival, nameOf, nextSegment } from "../../log/archive.ts";
+import { encodeBlock, isIntactBlock } from "../../log/entry-codec.ts";
+import { holds, slotOfLog } from "../../log/slot.ts";
+import type { Span } from "../../log/sweep.ts";
+import { type Block, type LogId, type Segment, toSeq } from "../../log/types.ts";
+import { type LogView, presentIncarnation } from "../../log/view.ts";
+import { crc32c } from "../../raft/crc32c.ts";
+import { type Index, type Term, toIndex } from "../../raft/types.ts";
 import type { NodeDeps, ObjectStore } from "../host.ts";
 import { mustProposeAgain } from "../propose.ts";
 import type { BackgroundTask } from "../tasks/task.ts";

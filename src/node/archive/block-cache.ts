@@ -2,10 +2,10 @@
 // a read that misses the cache fetches its blocks here and then starts over. The blocks of one fetch enter
 // the cache together, just before the reader is called, so other fetches can't evict them in between.
 
-import { decodeBlock, isIntactBlock } from "../../core/log/entry-codec.ts";
-import type { Block, LoggedBatch } from "../../core/log/types.ts";
-import { lowered } from "../../core/soft-invariant.ts";
+import { lowered } from "../../base/soft-invariant.ts";
 import { costMs, type RateLimiter } from "../../isolate/rate-limiter.ts";
+import { decodeBlock, isIntactBlock } from "../../log/entry-codec.ts";
+import type { Block, LoggedBatch } from "../../log/types.ts";
 import type { ObjectStore } from "../host.ts";
 
 /** A block of a segment, and where it is. */

@@ -4,14 +4,14 @@
 // Reads are synchronous. One that needs a block that isn't cached throws `BlocksMissing`, and its caller
 // fetches the blocks and tries again.
 
-import { nameOf } from "../../core/log/archive.ts";
-import { type Span, seek } from "../../core/log/sweep.ts";
-import type { LoggedBatch } from "../../core/log/types.ts";
-import { type LogId, type Segment, type Seq, type StoredBatch, toSeq } from "../../core/log/types.ts";
-import type { LogView } from "../../core/log/view.ts";
-import { type BatchRange, batchBytes, pageOfBatches } from "../../core/state-machine/ranges.ts";
-import type { MapReads } from "../../core/state-machine/reads.ts";
-import { StorageError } from "../store/errors.ts";
+import { nameOf } from "../../log/archive.ts";
+import { type BatchRange, batchBytes, pageOfBatches } from "../../log/state-machine/ranges.ts";
+import type { MapReads } from "../../log/state-machine/reads.ts";
+import { type Span, seek } from "../../log/sweep.ts";
+import type { LoggedBatch } from "../../log/types.ts";
+import { type LogId, type Segment, type Seq, type StoredBatch, toSeq } from "../../log/types.ts";
+import type { LogView } from "../../log/view.ts";
+import { StorageError } from "../../store/errors.ts";
 import type { BlockCache, BlockLocation } from "./block-cache.ts";
 
 /** Thrown by a read that can't continue until these blocks have been fetched. */

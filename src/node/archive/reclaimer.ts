@@ -7,11 +7,11 @@
 // - All members must have stored those entries. Otherwise a member that missed a trim could be the only
 //   survivor of a disaster, and a salvage from it would need objects that are gone.
 
-import { folderOf, folderOfSlot, isObsolete, parseName } from "../../core/log/archive.ts";
-import { holds, type Slots, slotOfLog } from "../../core/log/slot.ts";
-import type { LogId } from "../../core/log/types.ts";
-import type { LogView } from "../../core/log/view.ts";
-import type { Index } from "../../core/raft/types.ts";
+import { folderOf, folderOfSlot, isObsolete, parseName } from "../../log/archive.ts";
+import { holds, type Slots, slotOfLog } from "../../log/slot.ts";
+import type { LogId } from "../../log/types.ts";
+import type { LogView } from "../../log/view.ts";
+import type { Index } from "../../raft/types.ts";
 import type { Divergence } from "../comparison/divergence.ts";
 import type { NodeDeps, ObjectStore } from "../host.ts";
 import type { BackgroundTask } from "../tasks/task.ts";

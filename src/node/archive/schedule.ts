@@ -1,7 +1,7 @@
-import { segmentTime } from "../../core/log/archive.ts";
-import type { LogId } from "../../core/log/types.ts";
-import { presentIncarnation } from "../../core/log/view.ts";
-import type { Index } from "../../core/raft/types.ts";
+import { segmentTime } from "../../log/archive.ts";
+import type { LogId } from "../../log/types.ts";
+import { presentIncarnation } from "../../log/view.ts";
+import type { Index } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "options">;

@@ -11,13 +11,13 @@
 // - A hash names its range and index. So it stays true if it is late, doubled, or from another term.
 // - A missing hash is no difference.
 
-import { membersOf } from "../../core/raft/configuration.ts";
-import type { Message } from "../../core/raft/messages.ts";
-import { isCatchingUp, type Progress } from "../../core/raft/progress.ts";
-import type { Leader } from "../../core/raft/state.ts";
-import type { NodeId } from "../../core/raft/types.ts";
+import { membersOf } from "../../raft/configuration.ts";
+import type { Message } from "../../raft/messages.ts";
+import { isCatchingUp, type Progress } from "../../raft/progress.ts";
+import type { Leader } from "../../raft/state.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { Difference, PassProgress } from "../../store/comparison-state.ts";
 import type { NodeDeps } from "../host.ts";
-import type { Difference, PassProgress } from "../store/comparison-state.ts";
 import { type Divergence, differencesIn } from "./divergence.ts";
 import { Participant } from "./participant.ts";
 import { type ComparedRange, isSameRange, type RangeHash } from "./range-hash.ts";

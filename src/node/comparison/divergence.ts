@@ -3,10 +3,10 @@
 // A difference is a fact about two nodes, and is never taken back. So nodes can tell each other in any order
 // and in any term. It ceases to matter when one of the two leaves the shard, because no id is used again.
 
-import { type Configuration, isMember, membersOf } from "../../core/raft/configuration.ts";
-import type { NodeId } from "../../core/raft/types.ts";
+import { type Configuration, isMember, membersOf } from "../../raft/configuration.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { Difference } from "../../store/comparison-state.ts";
 import type { NodeDeps } from "../host.ts";
-import type { Difference } from "../store/comparison-state.ts";
 
 type Deps = Pick<NodeDeps, "raft" | "storage">;
 

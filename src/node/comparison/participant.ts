@@ -1,9 +1,9 @@
 // What every member does for the comparison, the leader too: it hashes a range at the right index, and
 // remembers how far the pass has come.
 
-import { withoutNames } from "../../core/state-machine/schema.ts";
-import type { PassProgress } from "../store/comparison-state.ts";
-import type { RaftStore } from "../store/raft-store.ts";
+import { withoutNames } from "../../log/state-machine/schema.ts";
+import type { PassProgress } from "../../store/comparison-state.ts";
+import type { RaftStore } from "../../store/raft-store.ts";
 import { type ComparedRange, hashRange, isSameRange, type RangeHash } from "./range-hash.ts";
 
 export class Participant {

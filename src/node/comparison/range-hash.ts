@@ -1,9 +1,9 @@
 // The hash of a range of the map. It is part of the wire format: if two builds hashed differently, each
 // deployment would raise the alarm.
 
-import { AFTER_KEYS, type MapView } from "../../core/map/keys.ts";
-import { crc32c } from "../../core/raft/crc32c.ts";
-import type { Index } from "../../core/raft/types.ts";
+import { crc32c } from "../../raft/crc32c.ts";
+import type { Index } from "../../raft/types.ts";
+import { AFTER_KEYS, type MapView } from "../../store/map/keys.ts";
 
 /**
  * The keys from `from` on, as of `index`, until they reach `bytesMax`. It has a size in place of an end. So

@@ -3,8 +3,8 @@
 // A backup may have to read each new record twice: in the log, and again if it lies ahead of the scan. So if
 // clients write half as fast as it reads, it may never end, however much room there is for its pin.
 
-import { type Index, toIndex } from "../../core/raft/types.ts";
 import type { BackupPart } from "../../protocol/transport/backup.ts";
+import { type Index, toIndex } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 
 type Deps = Pick<NodeDeps, "storage" | "options" | "now">;

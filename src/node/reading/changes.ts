@@ -1,8 +1,8 @@
 /** Finds the logs that new entries have changed, so that a commit wakes only their readers. */
 
-import type { LogId } from "../../core/log/types.ts";
-import type { Index } from "../../core/raft/types.ts";
+import type { LogId } from "../../log/types.ts";
 import { MISSING_LOG } from "../../protocol/transport/answers.ts";
+import type { Index } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 
 /** What a reader waits on: its log's incarnation, or the name while there is no log yet. */

@@ -14,14 +14,14 @@
  *   positions, and join again when it wakes.
  */
 
-import { epochBefore } from "../../core/log/epochs.ts";
-import { type LogId, toSeq } from "../../core/log/types.ts";
-import { type Index, toIndex } from "../../core/raft/types.ts";
-import { advanced } from "../../core/soft-invariant.ts";
+import { advanced } from "../../base/soft-invariant.ts";
 import { costMs, type RateLimiter } from "../../isolate/rate-limiter.ts";
+import { epochBefore } from "../../log/epochs.ts";
+import { type LogId, toSeq } from "../../log/types.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
 import { isEnd, isMissing, MISSING_LOG } from "../../protocol/transport/answers.ts";
 import type { PageResult, PageStart, QueryResult } from "../../protocol/transport/requests.ts";
+import { type Index, toIndex } from "../../raft/types.ts";
 import { BlocksMissing } from "../archive/reading.ts";
 import type { Host } from "../host.ts";
 import { type WatchKey, watchKeyOf } from "./changes.ts";

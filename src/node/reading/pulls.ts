@@ -1,18 +1,18 @@
-// What a member of the old shard gives to a node of the new one (decision 25): a copy (`core/raft/copy.ts`)
+// What a member of the old shard gives to a node of the new one (decision 25): a copy (`raft/copy.ts`)
 // whose base is the step `planned`, and then the entries up to the step `split`.
 //
 // A source keeps nothing in memory. Every member holds its log from that base on (`Splits.heldIndex`), so
 // any of them can answer any pull.
 
-import type { Split } from "../../core/log/splits.ts";
-import { decodeConfiguration } from "../../core/raft/configuration.ts";
-import { FIRST_FORMAT } from "../../core/raft/format.ts";
-import { copyChecksum } from "../../core/raft/messages.ts";
-import { type Index, toIndex } from "../../core/raft/types.ts";
-import { isInheritedBy } from "../../core/state-machine/split.ts";
+import type { Split } from "../../log/splits.ts";
+import { isInheritedBy } from "../../log/state-machine/split.ts";
 import type { PulledPart, PullQuery } from "../../protocol/transport/requests.ts";
+import { decodeConfiguration } from "../../raft/configuration.ts";
+import { FIRST_FORMAT } from "../../raft/format.ts";
+import { copyChecksum } from "../../raft/messages.ts";
+import { type Index, toIndex } from "../../raft/types.ts";
+import { scanChunk } from "../../store/chunks.ts";
 import type { NodeDeps } from "../host.ts";
-import { scanChunk } from "../store/chunks.ts";
 
 type Deps = Pick<NodeDeps, "raft" | "storage" | "splits" | "options">;
 

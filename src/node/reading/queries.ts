@@ -8,16 +8,16 @@
  * - A log that a split has moved away is neither listed nor read by name, even if its keys are still here.
  */
 
-import { forgottenEnd } from "../../core/log/forgotten.ts";
-import { appSnapshotOf, storedQuotas } from "../../core/log/metadata.ts";
-import { nextNeeded } from "../../core/log/needed.ts";
-import { allSlots, holds, isWhole, movedTo, type Slots } from "../../core/log/slot.ts";
-import { isIncomplete, plainState } from "../../core/log/state.ts";
-import type { Span } from "../../core/log/sweep.ts";
-import { type LogId, type Seq, type StoredBatch, toSeq } from "../../core/log/types.ts";
-import { firstReadable, type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
-import type { LogHead, NameRange, PageLimits } from "../../core/state-machine/ranges.ts";
-import type { MapReads } from "../../core/state-machine/reads.ts";
+import { forgottenEnd } from "../../log/forgotten.ts";
+import { appSnapshotOf, storedQuotas } from "../../log/metadata.ts";
+import { nextNeeded } from "../../log/needed.ts";
+import { allSlots, holds, isWhole, movedTo, type Slots } from "../../log/slot.ts";
+import { isIncomplete, plainState } from "../../log/state.ts";
+import type { LogHead, NameRange, PageLimits } from "../../log/state-machine/ranges.ts";
+import type { MapReads } from "../../log/state-machine/reads.ts";
+import type { Span } from "../../log/sweep.ts";
+import { type LogId, type Seq, type StoredBatch, toSeq } from "../../log/types.ts";
+import { firstReadable, type Incarnation, isHeld, type LogView } from "../../log/view.ts";
 import { MISSING_LOG } from "../../protocol/transport/answers.ts";
 import type { Archived, ArchivedQuery, BackupQuery } from "../../protocol/transport/backup.ts";
 import type {

@@ -4,20 +4,20 @@
  * to reach the index that it needs.
  */
 
-import { wasUsed } from "../../core/log/forgotten.ts";
-import { hasSlot, holds, type Slots, slotOf } from "../../core/log/slot.ts";
-import type { LogId } from "../../core/log/types.ts";
-import { isMember } from "../../core/raft/configuration.ts";
-import type { Index } from "../../core/raft/types.ts";
 import type { RateLimiter } from "../../isolate/rate-limiter.ts";
+import { wasUsed } from "../../log/forgotten.ts";
+import { hasSlot, holds, type Slots, slotOf } from "../../log/slot.ts";
+import type { LogId } from "../../log/types.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
 import { MISSING_LOG } from "../../protocol/transport/answers.ts";
 import type { PageQuery, PageResult, Query, QueryResult } from "../../protocol/transport/requests.ts";
+import { isMember } from "../../raft/configuration.ts";
+import type { Index } from "../../raft/types.ts";
+import { isFault } from "../../store/errors.ts";
 import type { BlockCache, BlocksReader } from "../archive/block-cache.ts";
 import type { BlocksMissing } from "../archive/reading.ts";
 import { backupPart } from "../backup.ts";
 import type { NodeDeps } from "../host.ts";
-import { isFault } from "../store/errors.ts";
 import { BackupRate } from "./backup-rate.ts";
 import { changedIn, type WatchKey } from "./changes.ts";
 import { answerPull } from "./pulls.ts";

@@ -1,10 +1,10 @@
 // Adds up the counters under a prefix, for tenants' quotas and for reports of their usage.
 
-import type { Usage } from "../../core/log/metadata.ts";
-import { allSlots, hasSlot, type Slots } from "../../core/log/slot.ts";
-import type { MapReads } from "../../core/state-machine/reads.ts";
-import type { NameUsage } from "../../core/state-machine/schema.ts";
-import { chargedBytes } from "../../core/state-machine/usage.ts";
+import type { Usage } from "../../log/metadata.ts";
+import { allSlots, hasSlot, type Slots } from "../../log/slot.ts";
+import type { MapReads } from "../../log/state-machine/reads.ts";
+import type { NameUsage } from "../../log/state-machine/schema.ts";
+import { chargedBytes } from "../../log/state-machine/usage.ts";
 import type { UsagePart, UsageQuery } from "../../protocol/transport/requests.ts";
 
 /** The most counters that one step adds up. A step blocks the node, so it must be short. */

@@ -1,10 +1,10 @@
 // Bounds the work in progress at a node, so that overload leads to quick refusals instead of exhausting its
 // memory. An admitted request holds permits from pools that the tenants share, and returns each exactly once.
 
-import { stepBytes } from "../../core/log/decide-restore.ts";
-import { APP_SNAPSHOT_BYTES_MAX } from "../../core/log/limits.ts";
-import type { Command } from "../../core/log/types.ts";
 import { costMs, type Holders, PermitPool } from "../../isolate/rate-limiter.ts";
+import { stepBytes } from "../../log/decide-restore.ts";
+import { APP_SNAPSHOT_BYTES_MAX } from "../../log/limits.ts";
+import type { Command } from "../../log/types.ts";
 import type { NodeOptions } from "../../protocol/platform/node-options.ts";
 import type { FailureReason, Request } from "../../protocol/transport/requests.ts";
 

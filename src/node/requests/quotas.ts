@@ -3,16 +3,16 @@
 // Each name has a counter (`state-machine/usage.ts`). The leader adds up those under a prefix once, and then
 // follows their changes. A sum is valid for one term, during which only this leader's entries change them.
 
-import { compareUtf8 } from "../../core/log/bytes.ts";
-import { batchOf } from "../../core/log/entry-codec.ts";
-import { ALIASES_LOG, SHARDS_LOG, TENANTS_LOG } from "../../core/log/limits.ts";
-import { ITEM_BYTES, metadataGrowth, type Quota, storedQuotas, type Usage } from "../../core/log/metadata.ts";
-import type { Command, LogEntry } from "../../core/log/types.ts";
-import type { LogView } from "../../core/log/view.ts";
-import type { Term } from "../../core/raft/types.ts";
-import { schema } from "../../core/state-machine/schema.ts";
+import { compareUtf8 } from "../../base/bytes.ts";
 import type { RateLimiter } from "../../isolate/rate-limiter.ts";
+import { batchOf } from "../../log/entry-codec.ts";
+import { ALIASES_LOG, SHARDS_LOG, TENANTS_LOG } from "../../log/limits.ts";
+import { ITEM_BYTES, metadataGrowth, type Quota, storedQuotas, type Usage } from "../../log/metadata.ts";
+import { schema } from "../../log/state-machine/schema.ts";
+import type { Command, LogEntry } from "../../log/types.ts";
+import type { LogView } from "../../log/view.ts";
 import type { FailureReason, RequestHeader } from "../../protocol/transport/requests.ts";
+import type { Term } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import { resultCostMs } from "../reading/result-cost.ts";
 import { usageIn, usageOf } from "../reading/usage.ts";

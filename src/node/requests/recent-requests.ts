@@ -6,9 +6,9 @@
 // only while that window exists, and its id is remembered for at least as long. At most one copy runs,
 // however late the other arrives, and no clock is involved.
 
-import type { Term } from "../../core/raft/types.ts";
 import { mayRunAgain } from "../../protocol/transport/answers.ts";
 import type { Answer } from "../../protocol/transport/requests.ts";
+import type { Term } from "../../raft/types.ts";
 import type { Expected, PendingRequest } from "./waiting.ts";
 
 /**

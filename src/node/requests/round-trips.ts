@@ -5,7 +5,7 @@
 // more, and the next sample would be longer still. So a sample may raise the estimate only if few requests
 // have arrived ahead of its answer. Shedding leads to such a sample, because the isolates then hold back.
 
-import type { Progress } from "../../core/raft/progress.ts";
+import type { Progress } from "../../raft/progress.ts";
 import type { NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
 

@@ -2,12 +2,12 @@
 // The drive loop resumes them after each cycle. A request is answered exactly once, at its deadline if not
 // before. Waits live only in memory, because a restart also breaks the calls that they belong to.
 
-import type { Quota } from "../../core/log/metadata.ts";
-import type { AppendCommand } from "../../core/log/types.ts";
-import type { Message } from "../../core/raft/messages.ts";
-import type { ConfirmedRead } from "../../core/raft/ready.ts";
-import { type Index, type NodeId, type Term, toIndex } from "../../core/raft/types.ts";
+import type { Quota } from "../../log/metadata.ts";
+import type { AppendCommand } from "../../log/types.ts";
 import type { Answer } from "../../protocol/transport/requests.ts";
+import type { Message } from "../../raft/messages.ts";
+import type { ConfirmedRead } from "../../raft/ready.ts";
+import { type Index, type NodeId, type Term, toIndex } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import { changedIn, type WatchKey } from "../reading/changes.ts";
 import type { Load } from "./load.ts";

@@ -5,12 +5,12 @@
 // room over the time that a copy takes. The limit falls with the room, so even a slow copy wins in the end.
 // The tenants that are writing get equal shares of it.
 
-import { BACKUPS_LOG } from "../../core/log/limits.ts";
-import type { Command } from "../../core/log/types.ts";
-import { STALLED_AFTER_TIMEOUTS } from "../../core/raft/copy-sender.ts";
-import type { AppendEntriesAccepted } from "../../core/raft/messages.ts";
-import type { NodeId } from "../../core/raft/types.ts";
+import { BACKUPS_LOG } from "../../log/limits.ts";
+import type { Command } from "../../log/types.ts";
 import type { Request } from "../../protocol/transport/requests.ts";
+import { STALLED_AFTER_TIMEOUTS } from "../../raft/copy-sender.ts";
+import type { AppendEntriesAccepted } from "../../raft/messages.ts";
+import type { NodeId } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import { commandBytesOf } from "./load.ts";
 

@@ -5,8 +5,6 @@
 // take effect, so running out of time must be reported as `outcome-unknown`. A caller that was told that
 // nothing happened might retry, and append its records twice.
 
-import type { Asker } from "../../core/raft/state.ts";
-import type { Index, Term } from "../../core/raft/types.ts";
 import type { SalvageRequest } from "../../protocol/transport/backup.ts";
 import type {
   Answer,
@@ -18,6 +16,8 @@ import type {
   QueryRequest,
   Request,
 } from "../../protocol/transport/requests.ts";
+import type { Asker } from "../../raft/state.ts";
+import type { Index, Term } from "../../raft/types.ts";
 import type { Expected, PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 

@@ -1,10 +1,10 @@
 // Serves the calls of handlers, and reads of their state (decision 44). A call is an append whose answer is
 // held back until the handler's result is committed, so the caller needs only one round trip.
 
+import { readState } from "../../handlers/leader/requests/states.ts";
 import { costMs } from "../../isolate/rate-limiter.ts";
 import type { CallOutcome, CallTerms, StateRequest } from "../../protocol/transport/handlers.ts";
 import type { Answer, RequestHeader } from "../../protocol/transport/requests.ts";
-import { readState } from "../handlers/requests/states.ts";
 import { PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 import { confirmLeadership, failure, type ServeContext } from "./context.ts";

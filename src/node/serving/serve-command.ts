@@ -5,17 +5,18 @@
 // for the previous one. In return, no outcome is reported until the entries that it depends on have
 // committed. Plain appends to the same log within one cycle are coalesced into one entry.
 
-import { decide, isOvertaken } from "../../core/log/decide.ts";
-import { canCoalesce, coalesce, groupsOf, partOf } from "../../core/log/decide-append.ts";
-import { isHandlerStep } from "../../core/log/decide-restore.ts";
-import { type Proposal, refuse } from "../../core/log/decision.ts";
-import { batchOf, encodeLogEntry } from "../../core/log/entry-codec.ts";
-import type { Quota } from "../../core/log/metadata.ts";
-import { isRefused, type Outcome } from "../../core/log/outcome.ts";
-import { autoCreates } from "../../core/log/state.ts";
-import type { Command, LogEntry } from "../../core/log/types.ts";
-import { lowered } from "../../core/soft-invariant.ts";
+import { lowered } from "../../base/soft-invariant.ts";
+import { restoreHandler } from "../../handlers/leader/requests/restore.ts";
 import { costMs } from "../../isolate/rate-limiter.ts";
+import { decide, isOvertaken } from "../../log/decide.ts";
+import { canCoalesce, coalesce, groupsOf, partOf } from "../../log/decide-append.ts";
+import { isHandlerStep } from "../../log/decide-restore.ts";
+import { type Proposal, refuse } from "../../log/decision.ts";
+import { batchOf, encodeLogEntry } from "../../log/entry-codec.ts";
+import type { Quota } from "../../log/metadata.ts";
+import { isRefused, type Outcome } from "../../log/outcome.ts";
+import { autoCreates } from "../../log/state.ts";
+import type { Command, LogEntry } from "../../log/types.ts";
 import { answerTo } from "../../protocol/transport/answers.ts";
 import type {
   Answer,
@@ -26,7 +27,6 @@ import type {
   OutcomeAnswer,
   RequestHeader,
 } from "../../protocol/transport/requests.ts";
-import { restoreHandler } from "../handlers/requests/restore.ts";
 import { type Caller, type Expected, PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 import { awaitEntry, confirmLeadership, failure } from "./context.ts";

@@ -3,8 +3,6 @@
 // local read, it is the client's `minIndex`. A long poll that finds nothing waits for its log to change, and
 // then reads again.
 
-import type { Raft } from "../../core/raft/raft.ts";
-import { type Index, toIndex } from "../../core/raft/types.ts";
 import { costMs } from "../../isolate/rate-limiter.ts";
 import { isEnd, isMissing } from "../../protocol/transport/answers.ts";
 import type {
@@ -14,6 +12,8 @@ import type {
   QueryRequest,
   RequestHeader,
 } from "../../protocol/transport/requests.ts";
+import type { Raft } from "../../raft/raft.ts";
+import { type Index, toIndex } from "../../raft/types.ts";
 import { BlocksMissing } from "../archive/reading.ts";
 import { watchKeyOf } from "../reading/changes.ts";
 import { resultCostMs } from "../reading/result-cost.ts";

@@ -5,10 +5,8 @@
 // leader's term. A refusal has no entry of its own, so a majority must also confirm that this node still
 // leads. Otherwise a deposed leader could report that a log doesn't exist after its successor has created it.
 
-import { isOvertaken } from "../../core/log/decide.ts";
-import type { Command } from "../../core/log/types.ts";
-import type { ConfigurationChange } from "../../core/raft/membership.ts";
-import { type Index, type NodeId, toIndex } from "../../core/raft/types.ts";
+import { isOvertaken } from "../../log/decide.ts";
+import type { Command } from "../../log/types.ts";
 import type { EraseRequest } from "../../protocol/transport/erasure.ts";
 import type { HandlerRequest, IdleRequest, SetStateRequest } from "../../protocol/transport/handlers.ts";
 import type {
@@ -19,6 +17,8 @@ import type {
   RequestHeader,
   SplitRequest,
 } from "../../protocol/transport/requests.ts";
+import type { ConfigurationChange } from "../../raft/membership.ts";
+import { type Index, type NodeId, toIndex } from "../../raft/types.ts";
 import type { Expected, PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 import {

@@ -11,10 +11,10 @@
  */
 
 import crc32c from "crc-32/crc32c.js";
-import { withFingerprint } from "../../core/log/fingerprint.ts";
-import type { AppendOutcome } from "../../core/log/outcome.ts";
-import { appendCommand } from "../../core/log/state.ts";
-import type { AppendCommand } from "../../core/log/types.ts";
+import { withFingerprint } from "../../log/fingerprint.ts";
+import type { AppendOutcome } from "../../log/outcome.ts";
+import { appendCommand } from "../../log/state.ts";
+import type { AppendCommand } from "../../log/types.ts";
 import type { AppendMessage } from "../../protocol/sessions/input.ts";
 import { sessionLimits } from "../../protocol/sessions/protocol.ts";
 import type { AnswerOf } from "../../protocol/transport/answers.ts";

@@ -4,13 +4,13 @@
  * known to have had no effect.
  */
 
-import type { Outcome } from "../../core/log/outcome.ts";
-import type { Slots } from "../../core/log/slot.ts";
-import { toIndex } from "../../core/raft/types.ts";
+import type { Outcome } from "../../log/outcome.ts";
+import type { Slots } from "../../log/slot.ts";
 import type { FollowMessage } from "../../protocol/sessions/input.ts";
 import { positionAt, type ReaderPosition, type SocketContext } from "../../protocol/sessions/protocol.ts";
 import { type AnswerOf, isMissing } from "../../protocol/transport/answers.ts";
 import { type Answer, type Failure, isFailure, type Request } from "../../protocol/transport/requests.ts";
+import { toIndex } from "../../raft/types.ts";
 import { failureProblem } from "../../routing/attempts.ts";
 import { found } from "../../routing/context.ts";
 import { assertContinues, refusalProblem } from "../../routing/refusal.ts";

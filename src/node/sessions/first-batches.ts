@@ -1,4 +1,4 @@
-import type { AppendCommand, ProducerTuple } from "../../core/log/types.ts";
+import type { AppendCommand, ProducerTuple } from "../../log/types.ts";
 
 /**
  * Sets `followsFirstBatch` in a session's appends to one log.

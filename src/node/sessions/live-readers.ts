@@ -7,7 +7,7 @@
  * total credit is positive too. This means that one overdrawn reader can hold up the others.
  */
 
-import { softInvariant } from "../../core/soft-invariant.ts";
+import { softInvariant } from "../../base/soft-invariant.ts";
 import type { PermitPool } from "../../isolate/rate-limiter.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import type { FollowMessage } from "../../protocol/sessions/input.ts";

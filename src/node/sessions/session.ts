@@ -9,7 +9,7 @@
  * - Once the token has expired, no message is accepted and no record or answer is delivered.
  */
 
-import { lowered } from "../../core/soft-invariant.ts";
+import { lowered } from "../../base/soft-invariant.ts";
 import { costMs, type PermitPool } from "../../isolate/rate-limiter.ts";
 import { allows, assertAllowed } from "../../protocol/auth/grant.ts";
 import { internalProblem, ProblemError, problemBody } from "../../protocol/http/problem.ts";

@@ -7,8 +7,8 @@
  * for a tenant that has the node to itself. All tenants together stay below twice that (see `PermitPool`).
  */
 
-import { allSlots, type Slots } from "../../core/log/slot.ts";
 import { costMs, PermitPool } from "../../isolate/rate-limiter.ts";
+import { allSlots, type Slots } from "../../log/slot.ts";
 import { isInUse } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { PING_TEXT, PONG_TEXT } from "../../protocol/sessions/messages.ts";

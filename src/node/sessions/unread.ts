@@ -8,7 +8,7 @@
  * hibernate while a socket has something to send.
  */
 
-import { lowered } from "../../core/soft-invariant.ts";
+import { lowered } from "../../base/soft-invariant.ts";
 import { PermitPool } from "../../isolate/rate-limiter.ts";
 import type { Host } from "../host.ts";
 

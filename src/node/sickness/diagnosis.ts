@@ -4,8 +4,8 @@
 // There is one rule: a voter is sick if a majority of the other voters does much better without it. Only then
 // is there anything to gain by avoiding it. If all nodes are equally slow, none is sick.
 
-import type { NodeId } from "../../core/raft/types.ts";
 import type { Sickness } from "../../protocol/transport/status.ts";
+import type { NodeId } from "../../raft/types.ts";
 import type { LinkSummary, Quartiles } from "./samples.ts";
 
 /** What one node has measured lately. */

@@ -8,15 +8,15 @@
 // - Nothing here sets a timer, writes a row or keeps a shard awake. A healthy shard makes no extra call.
 // - Only timing depends on this folder, not safety. A sick node still votes, and its copies still count.
 
-import { isMember } from "../../core/raft/configuration.ts";
-import type { AppendEntries, Message } from "../../core/raft/messages.ts";
-import { isCatchingUp } from "../../core/raft/progress.ts";
-import { disturbs } from "../../core/raft/sleep.ts";
-import type { NodeId, Term } from "../../core/raft/types.ts";
 import type { RateLimiter } from "../../isolate/rate-limiter.ts";
 import type { SicknessOptions } from "../../protocol/platform/node-options.ts";
 import { roundTripMs } from "../../protocol/platform/round-trips.ts";
 import type { Sickness } from "../../protocol/transport/status.ts";
+import { isMember } from "../../raft/configuration.ts";
+import type { AppendEntries, Message } from "../../raft/messages.ts";
+import { isCatchingUp } from "../../raft/progress.ts";
+import { disturbs } from "../../raft/sleep.ts";
+import type { NodeId, Term } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import { diagnose, type Measurements, seemsFailing, seemsSlow } from "./diagnosis.ts";
 import { LinkSamples, type LinkSummary, quartilesOf, SlidingWindow } from "./samples.ts";

@@ -7,11 +7,7 @@
 // - The result depends only on the old shard's log. Late, lost or duplicated calls can only delay it.
 // - A node that has been abandoned is never initialized.
 
-import { firstSlotsOf } from "../../core/log/slot.ts";
-import { encodeConfiguration, type Identity, type Origin } from "../../core/raft/configuration.ts";
-import { type CopyWrite, SCAN_START } from "../../core/raft/copy.ts";
-import { copyChecksum, createEntry, isIntact } from "../../core/raft/messages.ts";
-import { type Entry, type Index, type NodeId, type Term, toIndex } from "../../core/raft/types.ts";
+import { firstSlotsOf } from "../../log/slot.ts";
 import type { NodeOptions } from "../../protocol/platform/node-options.ts";
 import type {
   Answer,
@@ -20,10 +16,14 @@ import type {
   PulledPart,
   Request,
 } from "../../protocol/transport/requests.ts";
+import { encodeConfiguration, type Identity, type Origin } from "../../raft/configuration.ts";
+import { type CopyWrite, SCAN_START } from "../../raft/copy.ts";
+import { copyChecksum, createEntry, isIntact } from "../../raft/messages.ts";
+import { type Entry, type Index, type NodeId, type Term, toIndex } from "../../raft/types.ts";
+import type { Write } from "../../store/raft-store.ts";
 import type { Host } from "../host.ts";
 import { Load } from "../requests/load.ts";
 import type { Boot } from "../storage/storage.ts";
-import type { Write } from "../store/raft-store.ts";
 
 /**
  * A node that gets no calls still pulls at this interval, in election timeouts. That is how it finds out that

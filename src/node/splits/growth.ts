@@ -4,12 +4,12 @@
 //
 // Load is measured in writes rather than CPU time, because the clock in Workers stands still while code runs.
 
-import { hasSlot, maySplit, middleOf, type Slots, slotOfLog } from "../../core/log/slot.ts";
-import { NEVER } from "../../core/log/splits.ts";
-import type { Incarnation, LogView } from "../../core/log/view.ts";
-import { schema } from "../../core/state-machine/schema.ts";
-import { take } from "../../core/state-machine/typed-keys.ts";
-import { chargedBytes } from "../../core/state-machine/usage.ts";
+import { hasSlot, maySplit, middleOf, type Slots, slotOfLog } from "../../log/slot.ts";
+import { NEVER } from "../../log/splits.ts";
+import { schema } from "../../log/state-machine/schema.ts";
+import { take } from "../../log/state-machine/typed-keys.ts";
+import { chargedBytes } from "../../log/state-machine/usage.ts";
+import type { Incarnation, LogView } from "../../log/view.ts";
 import type { Overload } from "../../protocol/transport/status.ts";
 import type { NodeDeps } from "../host.ts";
 import type { StorageLimit } from "../tasks/storage-limit.ts";

@@ -8,22 +8,22 @@
 // A split can be `cancelled` only before the `split` step. The steps in the log say what is left to do, so a
 // new leader can continue without anything that this one had in memory.
 
-import { decide } from "../../core/log/decide.ts";
-import { deletion } from "../../core/log/decision.ts";
-import { SHARDS_LOG } from "../../core/log/limits.ts";
-import { clusterNameOf, holds, maySplit, middleOf, SHARDS_MAX, shardNameAt } from "../../core/log/slot.ts";
-import { encodePlan, encodeStep, NEVER, type Split, type SplitStep, stepKey } from "../../core/log/splits.ts";
-import { createCommand } from "../../core/log/state.ts";
-import type { Command } from "../../core/log/types.ts";
-import { bootstrapIdentity, isJoint, votersIn } from "../../core/raft/configuration.ts";
-import { STALLED_AFTER_TIMEOUTS } from "../../core/raft/copy-sender.ts";
-import type { Leader } from "../../core/raft/state.ts";
-import type { NodeId } from "../../core/raft/types.ts";
+import { decide } from "../../log/decide.ts";
+import { deletion } from "../../log/decision.ts";
+import { SHARDS_LOG } from "../../log/limits.ts";
+import { clusterNameOf, holds, maySplit, middleOf, SHARDS_MAX, shardNameAt } from "../../log/slot.ts";
+import { encodePlan, encodeStep, NEVER, type Split, type SplitStep, stepKey } from "../../log/splits.ts";
+import { createCommand } from "../../log/state.ts";
+import type { Command } from "../../log/types.ts";
 import type { BootstrapAnswer, BootstrapRequest, SplitRefusal } from "../../protocol/transport/requests.ts";
 import type { SplitStatus } from "../../protocol/transport/status.ts";
+import { bootstrapIdentity, isJoint, votersIn } from "../../raft/configuration.ts";
+import { STALLED_AFTER_TIMEOUTS } from "../../raft/copy-sender.ts";
+import type { Leader } from "../../raft/state.ts";
+import type { NodeId } from "../../raft/types.ts";
+import { ERASURE } from "../../store/deletions.ts";
 import type { NodeDeps } from "../host.ts";
 import { mustProposeAgain } from "../propose.ts";
-import { ERASURE } from "../store/deletions.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
 
 type Deps = Pick<

@@ -1,4 +1,4 @@
-import type { Sql } from "../store/database.ts";
+import type { Sql } from "../../store/database.ts";
 
 /** The maximum size of one row of ballast. */
 const PIECE_BYTES_MAX = 1_048_576;

@@ -6,25 +6,30 @@
  * The values make no sense as data. No two fields of one are equal, so that a swap shows.
  */
 
-import { decodeLogEntry, encodeLogEntry } from "../../core/log/entry-codec.ts";
-import { deleteRange } from "../../core/log/map-change.ts";
-import { type Codec, pack, unpack } from "../../core/log/packed.ts";
-import { decodeRecords, encodeRecords, type RawRecord } from "../../core/log/records.ts";
-import { plainSettings } from "../../core/log/state.ts";
-import { type LogEntry, type LogState, toSeq } from "../../core/log/types.ts";
-import { bootstrapIdentity } from "../../core/raft/configuration.ts";
-import { createEntry } from "../../core/raft/messages.ts";
-import { toIndex } from "../../core/raft/types.ts";
-import { schema } from "../../core/state-machine/schema.ts";
-import type { TypedKey } from "../../core/state-machine/typed-keys.ts";
-import { blobChecksum } from "../store/blobs.ts";
-import { readChecked, withChecksum } from "../store/checksums.ts";
-import { directoryCodec } from "../store/log-directory.ts";
-import { headerCodec } from "../store/log-rows.ts";
-import { indexesCodec } from "../store/ordered-map.ts";
-import { MapPage, type PageItem, pageCodec } from "../store/page.ts";
-import { decodeRowExtras, decodeRowState, encodeRowState, raftMetadataCodec } from "../store/raft-state.ts";
-import { decodeRow, encodeRow } from "../store/row-data.ts";
+import { deleteRange } from "../../base/map-change.ts";
+import { type Codec, pack, unpack } from "../../base/packed.ts";
+import { decodeLogEntry, encodeLogEntry } from "../../log/entry-codec.ts";
+import { decodeRecords, encodeRecords, type RawRecord } from "../../log/records.ts";
+import { plainSettings } from "../../log/state.ts";
+import { schema } from "../../log/state-machine/schema.ts";
+import type { TypedKey } from "../../log/state-machine/typed-keys.ts";
+import { type LogEntry, type LogState, toSeq } from "../../log/types.ts";
+import { bootstrapIdentity } from "../../raft/configuration.ts";
+import { createEntry } from "../../raft/messages.ts";
+import { toIndex } from "../../raft/types.ts";
+import { blobChecksum } from "../../store/blobs.ts";
+import { readChecked, withChecksum } from "../../store/checksums.ts";
+import { directoryCodec } from "../../store/log-directory.ts";
+import { headerCodec } from "../../store/log-rows.ts";
+import { indexesCodec } from "../../store/ordered-map.ts";
+import { MapPage, type PageItem, pageCodec } from "../../store/page.ts";
+import {
+  decodeRowExtras,
+  decodeRowState,
+  encodeRowState,
+  raftMetadataCodec,
+} from "../../store/raft-state.ts";
+import { decodeRow, encodeRow } from "../../store/row-data.ts";
 import { goldenBytes } from "./golden-bytes.ts";
 import { nodeRowCodec } from "./node-row.ts";
 

@@ -3,17 +3,17 @@
  * view, so that one need not wait for the commit of the one before.
  */
 
-import type { MapChange } from "../../core/log/map-change.ts";
-import type { LogId } from "../../core/log/types.ts";
-import type { Incarnation } from "../../core/log/view.ts";
-import type { KeyValue, MapView } from "../../core/map/keys.ts";
-import { Memtable } from "../../core/map/memtable.ts";
-import { type Entry, type Index, toIndex } from "../../core/raft/types.ts";
-import { applyEntry } from "../../core/state-machine/apply.ts";
-import { MapReads } from "../../core/state-machine/reads.ts";
-import { schema } from "../../core/state-machine/schema.ts";
-import type { TypedKey } from "../../core/state-machine/typed-keys.ts";
-import type { Store } from "../store/store.ts";
+import type { MapChange } from "../../base/map-change.ts";
+import { applyEntry } from "../../log/state-machine/apply.ts";
+import { MapReads } from "../../log/state-machine/reads.ts";
+import { schema } from "../../log/state-machine/schema.ts";
+import type { TypedKey } from "../../log/state-machine/typed-keys.ts";
+import type { LogId } from "../../log/types.ts";
+import type { Incarnation } from "../../log/view.ts";
+import { type Entry, type Index, toIndex } from "../../raft/types.ts";
+import type { KeyValue, MapView } from "../../store/map/keys.ts";
+import { Memtable } from "../../store/map/memtable.ts";
+import type { Store } from "../../store/store.ts";
 
 type AppliedLog = Pick<Store, "log" | "appliedIndex">;
 

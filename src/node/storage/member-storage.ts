@@ -5,21 +5,14 @@
  * never written in part, and the leader can send them before it writes them (thesis §10.2.1).
  */
 
-import { ALIASES_LOG } from "../../core/log/limits.ts";
-import type { MapView } from "../../core/map/keys.ts";
-import type { Persist } from "../../core/raft/ready.ts";
-import {
-  type Entry,
-  type Index,
-  invariant,
-  type LogReader,
-  type Term,
-  toIndex,
-} from "../../core/raft/types.ts";
-import { EntryEffects } from "../../core/state-machine/effects.ts";
-import { MapReads } from "../../core/state-machine/reads.ts";
-import { firstEntries } from "../store/chunks.ts";
-import type { RaftStore, Write } from "../store/raft-store.ts";
+import { ALIASES_LOG } from "../../log/limits.ts";
+import { EntryEffects } from "../../log/state-machine/effects.ts";
+import { MapReads } from "../../log/state-machine/reads.ts";
+import type { Persist } from "../../raft/ready.ts";
+import { type Entry, type Index, invariant, type LogReader, type Term, toIndex } from "../../raft/types.ts";
+import { firstEntries } from "../../store/chunks.ts";
+import type { MapView } from "../../store/map/keys.ts";
+import type { RaftStore, Write } from "../../store/raft-store.ts";
 import { following, LatestMap, LatestReads } from "./latest.ts";
 import type { Storage } from "./storage.ts";
 

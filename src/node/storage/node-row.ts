@@ -1,10 +1,10 @@
 /** The row that says who a node is, and the version of the tables. Both change very rarely. */
 
-import { toBoolean, toText, tuple } from "../../core/log/packed.ts";
-import type { Identity } from "../../core/raft/configuration.ts";
-import { damage, readChecked, withChecksum } from "../store/checksums.ts";
-import { firstValue, type Sql } from "../store/database.ts";
-import { StorageError, type SuspectRow } from "../store/errors.ts";
+import { toBoolean, toText, tuple } from "../../base/packed.ts";
+import type { Identity } from "../../raft/configuration.ts";
+import { damage, readChecked, withChecksum } from "../../store/checksums.ts";
+import { firstValue, type Sql } from "../../store/database.ts";
+import { StorageError, type SuspectRow } from "../../store/errors.ts";
 
 /** Read docs/development/formats.md before you change this. Earlier versions were never released. */
 export const SCHEMA_VERSION = 4;

@@ -6,16 +6,16 @@
  * Writes reach the disk in order. If one throws, this object must be discarded.
  */
 
-import type { Identity, Phase } from "../../core/raft/configuration.ts";
-import { noSnapshot, toIndex } from "../../core/raft/types.ts";
-import { stateMachine } from "../../core/state-machine/apply.ts";
-import type { StoreOptions } from "../../core/store-options.ts";
-import type { Database } from "../store/database.ts";
-import { CORRUPT_FILE, ifIntact, StorageError, type SuspectRow } from "../store/errors.ts";
-import type { StoreMemory } from "../store/memory.ts";
-import { RaftStore, type StoredRaft, type Write } from "../store/raft-store.ts";
-import { passesRecheck } from "../store/recheck.ts";
-import { SalvagedStore } from "../store/salvaged-store.ts";
+import type { StoreOptions } from "../../base/store-options.ts";
+import { stateMachine } from "../../log/state-machine/apply.ts";
+import type { Identity, Phase } from "../../raft/configuration.ts";
+import { noSnapshot, toIndex } from "../../raft/types.ts";
+import type { Database } from "../../store/database.ts";
+import { CORRUPT_FILE, ifIntact, StorageError, type SuspectRow } from "../../store/errors.ts";
+import type { StoreMemory } from "../../store/memory.ts";
+import { RaftStore, type StoredRaft, type Write } from "../../store/raft-store.ts";
+import { passesRecheck } from "../../store/recheck.ts";
+import { SalvagedStore } from "../../store/salvaged-store.ts";
 import {
   checkSchema,
   createSchema,

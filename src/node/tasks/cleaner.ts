@@ -4,14 +4,14 @@
 // Its progress is replicated. If each new leader began again, or counted the day from its election, then
 // frequent deployments would keep a pass from ever ending.
 
-import { decide } from "../../core/log/decide.ts";
-import { metadataChange } from "../../core/log/decide-metadata.ts";
-import { CLEANUP_KEY, forgottenValue, nameWrites, timeWrites } from "../../core/log/forgotten.ts";
-import { FORGOTTEN_LOG } from "../../core/log/limits.ts";
-import { nullable, pack, toNatural, toText, tuple, unpack } from "../../core/log/packed.ts";
-import { createCommand } from "../../core/log/state.ts";
-import { invariant, type Term } from "../../core/raft/types.ts";
-import { CleanupStep, firstLog } from "../../core/state-machine/cleanup.ts";
+import { nullable, pack, toNatural, toText, tuple, unpack } from "../../base/packed.ts";
+import { decide } from "../../log/decide.ts";
+import { metadataChange } from "../../log/decide-metadata.ts";
+import { CLEANUP_KEY, forgottenValue, nameWrites, timeWrites } from "../../log/forgotten.ts";
+import { FORGOTTEN_LOG } from "../../log/limits.ts";
+import { createCommand } from "../../log/state.ts";
+import { CleanupStep, firstLog } from "../../log/state-machine/cleanup.ts";
+import { invariant, type Term } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import type { StorageLimit } from "./storage-limit.ts";
 import type { BackgroundTask } from "./task.ts";

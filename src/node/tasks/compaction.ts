@@ -12,10 +12,10 @@
 // An erasure clears the pages at once. The log's rows wait for a member that lacks them, which has the old
 // bytes anyway and would otherwise need a whole copy. They wait at most a day (decision 53).
 
-import type { Index } from "../../core/raft/types.ts";
 import type { Status } from "../../protocol/transport/status.ts";
+import type { Index } from "../../raft/types.ts";
+import type { ErasureWait } from "../../store/store.ts";
 import type { NodeDeps } from "../host.ts";
-import type { ErasureWait } from "../store/store.ts";
 import type { StorageLimit } from "./storage-limit.ts";
 import type { BackgroundTask } from "./task.ts";
 

@@ -4,8 +4,8 @@
 // Ids are not reused, so the configuration shows all former members. Each leader calls them until they report
 // that they are empty, and needs nothing from the leader before it.
 
-import { isMember } from "../../core/raft/configuration.ts";
-import type { NodeId } from "../../core/raft/types.ts";
+import { isMember } from "../../raft/configuration.ts";
+import type { NodeId } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import { identityFor } from "./replacer.ts";
 import type { BackgroundTask } from "./task.ts";

@@ -1,9 +1,9 @@
-import type { KeyRange } from "../../core/log/map-change.ts";
-import type { LogId } from "../../core/log/types.ts";
-import type { MapView } from "../../core/map/keys.ts";
-import { toIndex } from "../../core/raft/types.ts";
-import { schema } from "../../core/state-machine/schema.ts";
-import { take } from "../../core/state-machine/typed-keys.ts";
+import type { KeyRange } from "../../base/map-change.ts";
+import { schema } from "../../log/state-machine/schema.ts";
+import { take } from "../../log/state-machine/typed-keys.ts";
+import type { LogId } from "../../log/types.ts";
+import { toIndex } from "../../raft/types.ts";
+import type { MapView } from "../../store/map/keys.ts";
 
 /** The keys that a pass has yet to read. None of them has a time before `at`. */
 interface DueRange extends KeyRange {

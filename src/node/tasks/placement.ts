@@ -5,11 +5,11 @@
 // A sick leader hands over at once, and no leader hands over to a sick member (decision 52). The same
 // goes for a node that has diverged (decision 57).
 
-import { isMember } from "../../core/raft/configuration.ts";
-import type { Raft } from "../../core/raft/raft.ts";
-import type { Index, NodeId, Options } from "../../core/raft/types.ts";
 import { roundTripMs } from "../../protocol/platform/round-trips.ts";
 import type { LeadershipTransfer } from "../../protocol/transport/status.ts";
+import { isMember } from "../../raft/configuration.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { Index, NodeId, Options } from "../../raft/types.ts";
 import type { Divergence } from "../comparison/divergence.ts";
 import type { Host, NodeDeps } from "../host.ts";
 import type { SicknessMonitor } from "../sickness/monitor.ts";

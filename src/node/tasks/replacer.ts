@@ -2,10 +2,10 @@
 // a node with a new id in the same region, and starts an ordinary membership change. Any later leader
 // completes that change, so this task stores nothing.
 
-import { type Identity, isJoint, isMember } from "../../core/raft/configuration.ts";
-import { type ConfigurationChange, dueReplacement } from "../../core/raft/membership.ts";
-import type { NodeId } from "../../core/raft/types.ts";
 import type { JoinRequest } from "../../protocol/transport/requests.ts";
+import { type Identity, isJoint, isMember } from "../../raft/configuration.ts";
+import { type ConfigurationChange, dueReplacement } from "../../raft/membership.ts";
+import type { NodeId } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "./task.ts";
 

@@ -2,7 +2,7 @@
 // in a row that nobody reads could go unnoticed until the other copies were damaged too. It throws as any
 // read does, and `Node.noteDamage` takes it from there.
 
-import type { Index } from "../../core/raft/types.ts";
+import type { Index } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "./task.ts";
 

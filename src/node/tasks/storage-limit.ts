@@ -5,18 +5,18 @@
 // - The platform may run out of space before that. For this case each node keeps a ballast of filler data,
 //   which it then deletes. Such a node is called exhausted, and reports itself as full.
 
-import { BACKUPS_LOG, TENANTS_LOG } from "../../core/log/limits.ts";
-import { metadataGrowth } from "../../core/log/metadata.ts";
-import type { LogEntry } from "../../core/log/types.ts";
-import type { LogView } from "../../core/log/view.ts";
-import type { Raft } from "../../core/raft/raft.ts";
-import type { Persist } from "../../core/raft/ready.ts";
-import type { NodeId } from "../../core/raft/types.ts";
-import { type SpaceHolder, spaceHolderOf } from "../../core/state-machine/space-holder.ts";
+import { BACKUPS_LOG, TENANTS_LOG } from "../../log/limits.ts";
+import { metadataGrowth } from "../../log/metadata.ts";
+import { type SpaceHolder, spaceHolderOf } from "../../log/state-machine/space-holder.ts";
+import type { LogEntry } from "../../log/types.ts";
+import type { LogView } from "../../log/view.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { Persist } from "../../raft/ready.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { RaftStore } from "../../store/raft-store.ts";
 import type { NodeDeps } from "../host.ts";
 import { BallastKeeper, ballastBytesMax } from "../storage/ballast.ts";
 import type { Storage } from "../storage/storage.ts";
-import type { RaftStore } from "../store/raft-store.ts";
 import type { BackgroundTask } from "./task.ts";
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "options">;

@@ -1,13 +1,13 @@
 // Deletes expired logs, and trims records that are past their retention, while the shard is awake
 // (decision 45). Each entry keeps its log's due key exact, so the leader only reads the keys that are due.
 
-import { expiryTime } from "../../core/log/state.ts";
-import { sweep } from "../../core/log/sweep.ts";
-import type { LogEntry, LogId } from "../../core/log/types.ts";
-import type { Incarnation } from "../../core/log/view.ts";
-import type { Term } from "../../core/raft/types.ts";
-import { schema } from "../../core/state-machine/schema.ts";
-import { take } from "../../core/state-machine/typed-keys.ts";
+import { expiryTime } from "../../log/state.ts";
+import { schema } from "../../log/state-machine/schema.ts";
+import { take } from "../../log/state-machine/typed-keys.ts";
+import { sweep } from "../../log/sweep.ts";
+import type { LogEntry, LogId } from "../../log/types.ts";
+import type { Incarnation } from "../../log/view.ts";
+import type { Term } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import { mustProposeAgain } from "../propose.ts";
 import { DuePasses, type Postponed } from "./due-passes.ts";

@@ -1,5 +1,5 @@
-import type { NodeId } from "../../core/raft/types.ts";
 import type { WriterOptions } from "../../protocol/platform/node-options.ts";
+import type { NodeId } from "../../raft/types.ts";
 
 type Counts = Map<NodeId, number>;
 

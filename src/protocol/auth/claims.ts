@@ -1,4 +1,4 @@
-import type { TenantLimits } from "../../core/log/metadata.ts";
+import type { TenantLimits } from "../../log/metadata.ts";
 import * as z from "../http/zod.ts";
 
 const limit = (min: number, description: string) =>

@@ -1,7 +1,7 @@
 // What a caller may do. Every kind of credential is reduced to a `Grant`. The Worker checks it for each HTTP
 // request, and a node checks it for each request in a session.
 
-import type { TenantLimits } from "../../core/log/metadata.ts";
+import type { TenantLimits } from "../../log/metadata.ts";
 import { ProblemError } from "../http/problem.ts";
 
 /** What a caller may do. Return this from your own `authorize` function. */

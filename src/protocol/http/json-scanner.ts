@@ -4,7 +4,7 @@
 // The input must be valid UTF-8, and a scan takes linear time. Each function named `…End` returns the
 // position just after the part that it scans, or `NONE`.
 
-import { HEADERS_MAX } from "../../core/log/limits.ts";
+import { HEADERS_MAX } from "../../log/limits.ts";
 
 /**
  * The result of a failed scan. The JSON is malformed, is nested too deeply, or contains half of a surrogate

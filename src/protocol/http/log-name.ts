@@ -1,4 +1,4 @@
-import { LOG_NAME_LENGTH_MAX } from "../../core/log/limits.ts";
+import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
 
 /** The pattern of one part of a name, between slashes. */
 export const NAME_PART = "[A-Za-z0-9][A-Za-z0-9._~:-]*";

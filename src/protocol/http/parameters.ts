@@ -6,8 +6,8 @@ import {
   LOG_NAME_LENGTH_MAX,
   PRODUCER_ID_LENGTH_MAX,
   TOKEN_LENGTH_MAX,
-} from "../../core/log/limits.ts";
-import type { ProducerTuple } from "../../core/log/types.ts";
+} from "../../log/limits.ts";
+import type { ProducerTuple } from "../../log/types.ts";
 import { CLUSTER_NAME_RULE, clusterNamePattern } from "./cluster-name.ts";
 import { logNamePattern, NAME_PART } from "./log-name.ts";
 import { isProducerId, producerIdPattern } from "./producer-id.ts";

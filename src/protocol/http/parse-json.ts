@@ -1,4 +1,4 @@
-import { BATCH_BYTES_MAX } from "../../core/log/limits.ts";
+import { BATCH_BYTES_MAX } from "../../log/limits.ts";
 import { BACKSLASH, COLON, COMMA, OPEN_ARRAY, OPEN_OBJECT, QUOTE } from "./json-scanner.ts";
 import { ProblemError } from "./problem.ts";
 

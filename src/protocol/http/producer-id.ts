@@ -1,4 +1,4 @@
-import { PRODUCER_ID_LENGTH_MAX } from "../../core/log/limits.ts";
+import { PRODUCER_ID_LENGTH_MAX } from "../../log/limits.ts";
 
 /** Visible ASCII without a comma. */
 export const producerIdPattern = /^[!-+\--~]+$/;

@@ -1,4 +1,4 @@
-import { epochBefore, type History } from "../../core/log/epochs.ts";
+import { epochBefore, type History } from "../../log/epochs.ts";
 import type { SeqStart } from "../transport/requests.ts";
 
 /** A position in a stream: a record, and a byte within it. */

@@ -1,12 +1,12 @@
 // Turns the Worker's variables into the options of a node. The Worker calls `optionsFrom` too, so that an
 // invalid variable is reported to the caller, and does not just keep the nodes from starting.
 
-import { PRODUCER_MEMORY_MS } from "../../core/log/limits.ts";
-import type { ArchiveRule } from "../../core/log/settings.ts";
-import { SHARDS_MAX } from "../../core/log/slot.ts";
-import type { Options } from "../../core/raft/types.ts";
-import { defaultStoreOptions, type StoreOptions } from "../../core/store-options.ts";
+import { defaultStoreOptions, type StoreOptions } from "../../base/store-options.ts";
 import { ELECTION_TIMEOUT_MS, isDistant } from "../../isolate/time.ts";
+import { PRODUCER_MEMORY_MS } from "../../log/limits.ts";
+import type { ArchiveRule } from "../../log/settings.ts";
+import { SHARDS_MAX } from "../../log/slot.ts";
+import type { Options } from "../../raft/types.ts";
 import { ProblemError } from "../http/problem.ts";
 
 /** The variables that a node reads, with their defaults. docs/reference/variables.md explains them. */

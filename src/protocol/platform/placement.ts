@@ -1,6 +1,6 @@
 // Reads and validates the variables that decide how many nodes a new cluster has, and where they run.
 
-import { shardCounts } from "../../core/log/slot.ts";
+import { shardCounts } from "../../log/slot.ts";
 import { ProblemError } from "../http/problem.ts";
 import { isJurisdiction, isRegion, type Jurisdiction, regionsWithin } from "./regions.ts";
 import type { Vars } from "./vars.ts";

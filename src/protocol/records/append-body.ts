@@ -4,9 +4,9 @@
 // JSON first takes the fast path in `json-batch.ts`. If that gives up, the body is parsed and validated here,
 // which also produces the error message. Both paths must store the same bytes.
 
-import { viewOf } from "../../core/log/bytes.ts";
-import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, RECORD_BYTES_MAX } from "../../core/log/limits.ts";
-import { BatchWriter, encodeRecords, type RawRecord, recordBytes } from "../../core/log/records.ts";
+import { viewOf } from "../../base/bytes.ts";
+import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, RECORD_BYTES_MAX } from "../../log/limits.ts";
+import { BatchWriter, encodeRecords, type RawRecord, recordBytes } from "../../log/records.ts";
 import { plainMessages } from "../http/issue-messages.ts";
 import { mediaTypes, parseMediaType } from "../http/media-type.ts";
 import { decodeText, isUtf8, parseJson } from "../http/parse-json.ts";

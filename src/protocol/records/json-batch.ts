@@ -4,11 +4,11 @@
 // This code only handles the common forms, and never reports an error. For anything invalid or unusual it
 // returns null, and the caller falls back to the schema, which says what is wrong.
 
-import { CALL_HEADER } from "../../core/handlers/app-state.ts";
-import { keepShape, viewOf } from "../../core/log/bytes.ts";
-import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, HEADERS_MAX } from "../../core/log/limits.ts";
-import { BatchWriter, type RecordFormat, type RecordHeaders } from "../../core/log/records.ts";
-import type { AppendCommand } from "../../core/log/types.ts";
+import { keepShape, viewOf } from "../../base/bytes.ts";
+import { CALL_HEADER } from "../../handlers/rules/app-state.ts";
+import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, HEADERS_MAX } from "../../log/limits.ts";
+import { BatchWriter, type RecordFormat, type RecordHeaders } from "../../log/records.ts";
+import type { AppendCommand } from "../../log/types.ts";
 import {
   blanksEnd,
   CLOSE_ARRAY,

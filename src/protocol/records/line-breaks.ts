@@ -1,4 +1,4 @@
-import { ByteWriter } from "../../core/log/bytes.ts";
+import { ByteWriter } from "../../base/bytes.ts";
 
 const encoder = new TextEncoder();
 

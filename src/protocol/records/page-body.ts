@@ -1,9 +1,9 @@
 // Writes stored records in the formats that readers get: JSON, NDJSON and framed bytes. Values are copied as
 // bytes and never parsed, so a JSON value keeps its exact digits and escapes.
 
-import { ByteWriter, keepShape } from "../../core/log/bytes.ts";
-import type { StoredAppSnapshot } from "../../core/log/metadata.ts";
-import { BatchReader, type RawRecord } from "../../core/log/records.ts";
+import { ByteWriter, keepShape } from "../../base/bytes.ts";
+import type { StoredAppSnapshot } from "../../log/metadata.ts";
+import { BatchReader, type RawRecord } from "../../log/records.ts";
 import { CLOSE_OBJECT, COMMA, longPlainEnd, QUOTE } from "../http/json-scanner.ts";
 import type { PageFormat } from "../http/media-type.ts";
 import type { PageResult } from "../transport/requests.ts";

@@ -1,6 +1,6 @@
-import { CALL_HEADER } from "../../core/handlers/app-state.ts";
-import { BATCH_RECORDS_MAX, HEADERS_MAX } from "../../core/log/limits.ts";
-import type { RawRecord } from "../../core/log/records.ts";
+import { CALL_HEADER } from "../../handlers/rules/app-state.ts";
+import { BATCH_RECORDS_MAX, HEADERS_MAX } from "../../log/limits.ts";
+import type { RawRecord } from "../../log/records.ts";
 import {
   blanksEnd,
   CLOSE_ARRAY,

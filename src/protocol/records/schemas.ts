@@ -1,4 +1,4 @@
-import type { AppendOutcome } from "../../core/log/outcome.ts";
+import type { AppendOutcome } from "../../log/outcome.ts";
 import * as z from "../http/zod.ts";
 
 export const appendedExample = {

@@ -1,8 +1,8 @@
 // The messages that a client sends in a WebSocket session, and their parser. If an invalid request has a
 // usable `id` or `reader`, the parser keeps it, so that the node can refuse just that request.
 
-import { BATCH_RECORDS_MAX } from "../../core/log/limits.ts";
-import type { ProducerTuple } from "../../core/log/types.ts";
+import { BATCH_RECORDS_MAX } from "../../log/limits.ts";
+import type { ProducerTuple } from "../../log/types.ts";
 import { plainMessages } from "../http/issue-messages.ts";
 import { isLogName } from "../http/log-name.ts";
 import { fencingToken, logName, producerId } from "../http/parameters.ts";

@@ -1,10 +1,10 @@
 // Formats what a node sends over its sockets. Each kind of socket has a `ReaderFormat`: JSON messages for a
 // client, server-sent events that the Worker relays, or a single word for a watch.
 
-import { ByteWriter } from "../../core/log/bytes.ts";
-import { epochBefore } from "../../core/log/epochs.ts";
-import type { Slots } from "../../core/log/slot.ts";
+import { ByteWriter } from "../../base/bytes.ts";
 import { memoize } from "../../isolate/memoize.ts";
+import { epochBefore } from "../../log/epochs.ts";
+import type { Slots } from "../../log/slot.ts";
 import { formatPosition } from "../http/position.ts";
 import { escapeLineBreaks } from "../records/line-breaks.ts";
 import { eachRecord, pageBytes, RecordJson, snapshotJson, snapshotMember } from "../records/page-body.ts";

@@ -1,9 +1,9 @@
 // What the Worker and the nodes must agree on about WebSockets: limits, close codes, and the state of a
 // socket. That state is plain data, because it is stored with the socket and must survive hibernation.
 
-import { epochBefore } from "../../core/log/epochs.ts";
-import type { LogId, Seq } from "../../core/log/types.ts";
-import { type Index, toIndex } from "../../core/raft/types.ts";
+import { epochBefore } from "../../log/epochs.ts";
+import type { LogId, Seq } from "../../log/types.ts";
+import { type Index, toIndex } from "../../raft/types.ts";
 import type { Grant } from "../auth/grant.ts";
 import type { FoundPage } from "../transport/answers.ts";
 import type { RequestHeader } from "../transport/requests.ts";

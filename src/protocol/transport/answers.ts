@@ -1,10 +1,10 @@
 // Which answers each request to a node can get. The same tables provide the static types and the runtime
 // check of a decoded answer, so the two can't disagree.
 
-import { type OutcomeOf, outcomeKinds } from "../../core/log/outcome.ts";
-import { CodecError } from "../../core/log/packed.ts";
-import type { Command, LogId } from "../../core/log/types.ts";
-import { toIndex } from "../../core/raft/types.ts";
+import { CodecError } from "../../base/packed.ts";
+import { type OutcomeOf, outcomeKinds } from "../../log/outcome.ts";
+import type { Command, LogId } from "../../log/types.ts";
+import { toIndex } from "../../raft/types.ts";
 import type { HandlerAnswer, HandlerRequest } from "./handlers.ts";
 import type {
   Answer,

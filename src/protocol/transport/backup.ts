@@ -1,12 +1,12 @@
 // The queries of a backup, and the requests of a salvage, which reads what is left on a node after its shard
 // has lost its majority.
 
-import type { Changes, CopyPosition } from "../../core/backup/changes.ts";
-import type { Loss } from "../../core/backup/sections.ts";
-import type { Slots } from "../../core/log/slot.ts";
-import type { SplitPoint } from "../../core/log/splits.ts";
-import type { Block, LoggedBatch, LogId, Segment, Seq } from "../../core/log/types.ts";
-import type { Index, Term } from "../../core/raft/types.ts";
+import type { Changes, CopyPosition } from "../../backup/format/changes.ts";
+import type { Loss } from "../../backup/format/sections.ts";
+import type { Slots } from "../../log/slot.ts";
+import type { SplitPoint } from "../../log/splits.ts";
+import type { Block, LoggedBatch, LogId, Segment, Seq } from "../../log/types.ts";
+import type { Index, Term } from "../../raft/types.ts";
 
 export interface PartRange {
   readonly from: CopyPosition;

@@ -6,11 +6,11 @@
 
 /// <reference lib="esnext.typedarrays" />
 
-import { packShared } from "../../core/log/packed.ts";
-import { clusterNameOf } from "../../core/log/slot.ts";
-import type { Identity } from "../../core/raft/configuration.ts";
-import type { Message } from "../../core/raft/messages.ts";
+import { packShared } from "../../base/packed.ts";
 import { type After, Clocks } from "../../isolate/time.ts";
+import { clusterNameOf } from "../../log/slot.ts";
+import type { Identity } from "../../raft/configuration.ts";
+import type { Message } from "../../raft/messages.ts";
 import type { AnswerOf } from "./answers.ts";
 import { originOf } from "./boundary.ts";
 import { askDated } from "./dating.ts";

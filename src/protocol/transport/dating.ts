@@ -4,8 +4,8 @@
 //
 // The caller's clock and the leader's need not agree, so the time is converted to the leader's clock here.
 
-import { isRefused } from "../../core/log/outcome.ts";
 import type { Clocks } from "../../isolate/time.ts";
+import { isRefused } from "../../log/outcome.ts";
 import type { DatedReply } from "./request-codec.ts";
 import type { Answer, Failure, Reply, Request } from "./requests.ts";
 

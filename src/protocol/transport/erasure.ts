@@ -1,4 +1,4 @@
-import type { ShardIndex } from "../../core/log/types.ts";
+import type { ShardIndex } from "../../log/types.ts";
 
 /** One step of an erasure, at the leader of one shard. */
 export interface EraseRequest {
@@ -7,7 +7,7 @@ export interface EraseRequest {
   readonly name: string;
   readonly isPrefix: boolean;
   readonly position: ErasurePosition;
-  /** To be stored before the step: see `core/handlers/fences.ts`. */
+  /** To be stored before the step: see `handlers/rules/fences.ts`. */
   readonly fences?: readonly ShardIndex[];
 }
 

@@ -1,7 +1,7 @@
-import type { StoredState } from "../../core/handlers/app-state.ts";
-import type { Letter } from "../../core/handlers/letters.ts";
-import type { Control, Replay, Timer } from "../../core/handlers/state.ts";
-import type { Refusal } from "../../core/log/outcome.ts";
+import type { StoredState } from "../../handlers/rules/app-state.ts";
+import type { Letter } from "../../handlers/rules/letters.ts";
+import type { Control, Replay, Timer } from "../../handlers/rules/state.ts";
+import type { Refusal } from "../../log/outcome.ts";
 
 /**
  * An operator's request about one handler. It goes to the leader of each shard, which answers for its own
@@ -210,7 +210,7 @@ export interface ShardHandlerStatus {
   readonly pattern: string | null;
   readonly hasState: boolean;
   readonly isPaused: boolean;
-  /** Why the handler gets no records at all, or null: see `core/handlers/admission.ts`. */
+  /** Why the handler gets no records at all, or null: see `handlers/rules/admission.ts`. */
   readonly blockedBy: string | null;
   readonly heldBack: HeldBackStatus | null;
   readonly openLetters: number;

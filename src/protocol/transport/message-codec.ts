@@ -16,10 +16,10 @@ import {
   toText,
   tuple,
   unpackEntry,
-} from "../../core/log/packed.ts";
-import type { Chunk, CopyBase } from "../../core/raft/copy.ts";
-import type { Message } from "../../core/raft/messages.ts";
-import type { Fault } from "../../core/raft/types.ts";
+} from "../../base/packed.ts";
+import type { Chunk, CopyBase } from "../../raft/copy.ts";
+import type { Message } from "../../raft/messages.ts";
+import type { Fault } from "../../raft/types.ts";
 import { packWire, unpackWire } from "./wire-format.ts";
 
 type Layouts = { readonly [M in Message as M["type"]]: Layout<Omit<M, "type" | "from" | "to" | "term">> };

@@ -1,6 +1,6 @@
 /** How a runner's reports reach the leader. Each is a frame in the response body, behind its length. */
 
-import type { Invocation, JobResult, Report } from "../../core/handlers/invocation.ts";
+import type { Invocation, JobResult, Report } from "../../handlers/rules/invocation.ts";
 import { packWire, unpackWire } from "./wire-format.ts";
 
 const LENGTH_BYTES = 4;

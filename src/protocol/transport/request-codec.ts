@@ -1,11 +1,11 @@
 // The wire format of requests to a node, and of their replies. During a deployment the two ends may be one
 // version apart, so unknown fields are ignored, and unknown requests are refused before they have any effect.
 
-import { CodecError, pack, toNatural } from "../../core/log/packed.ts";
-import { clipBatch, countInRange } from "../../core/log/records.ts";
-import type { StoredBatch } from "../../core/log/types.ts";
-import type { Members } from "../../core/raft/configuration.ts";
-import type { Index } from "../../core/raft/types.ts";
+import { CodecError, pack, toNatural } from "../../base/packed.ts";
+import { clipBatch, countInRange } from "../../log/records.ts";
+import type { StoredBatch } from "../../log/types.ts";
+import type { Members } from "../../raft/configuration.ts";
+import type { Index } from "../../raft/types.ts";
 import { type AnswerOf, answerTo, isKnown } from "./answers.ts";
 import {
   type Answer,

@@ -4,17 +4,17 @@
 // These types are the wire format. Two versions run side by side during a deployment, so renaming a field
 // breaks calls between them.
 
-import type { Quota, StoredAppSnapshot, TenantLimits, Usage } from "../../core/log/metadata.ts";
-import type { Outcome } from "../../core/log/outcome.ts";
-import type { SplitPoint } from "../../core/log/splits.ts";
-import type { Command, LogId, LogState, ProducerTuple, Seq, StoredBatch } from "../../core/log/types.ts";
-import type { MetadataEntry } from "../../core/log/view.ts";
-import type { Configuration, Identity, Members, Origin } from "../../core/raft/configuration.ts";
-import type { ChangeRefusal, ConfigurationChange } from "../../core/raft/membership.ts";
-import type { CopyChunk, LeaderDurable } from "../../core/raft/messages.ts";
-import type { Asker } from "../../core/raft/state.ts";
-import type { Entry, Index, NodeId, Term } from "../../core/raft/types.ts";
-import type { SpaceHolder } from "../../core/state-machine/space-holder.ts";
+import type { Quota, StoredAppSnapshot, TenantLimits, Usage } from "../../log/metadata.ts";
+import type { Outcome } from "../../log/outcome.ts";
+import type { SplitPoint } from "../../log/splits.ts";
+import type { SpaceHolder } from "../../log/state-machine/space-holder.ts";
+import type { Command, LogId, LogState, ProducerTuple, Seq, StoredBatch } from "../../log/types.ts";
+import type { MetadataEntry } from "../../log/view.ts";
+import type { Configuration, Identity, Members, Origin } from "../../raft/configuration.ts";
+import type { ChangeRefusal, ConfigurationChange } from "../../raft/membership.ts";
+import type { CopyChunk, LeaderDurable } from "../../raft/messages.ts";
+import type { Asker } from "../../raft/state.ts";
+import type { Entry, Index, NodeId, Term } from "../../raft/types.ts";
 import type { AccountLimitName } from "./account-limit.ts";
 import type {
   Archived,

@@ -10,7 +10,7 @@
 //
 // The client loads this file too, so it imports only types.
 
-import type { Refusal } from "../../core/log/outcome.ts";
+import type { Refusal } from "../../log/outcome.ts";
 
 /** The refusals of a leader, and those that the Worker gives for the body or the result of a request. */
 type Reason = Refusal["reason"] | "invalid-body" | "too-large" | "call-failed";

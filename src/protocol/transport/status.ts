@@ -1,6 +1,6 @@
-import type { SplitPoint } from "../../core/log/splits.ts";
-import type { Configuration, Identity, Phase, Suffrage } from "../../core/raft/configuration.ts";
-import type { Index, NodeId, Term } from "../../core/raft/types.ts";
+import type { SplitPoint } from "../../log/splits.ts";
+import type { Configuration, Identity, Phase, Suffrage } from "../../raft/configuration.ts";
+import type { Index, NodeId, Term } from "../../raft/types.ts";
 import type { ShardHandlerStatus } from "./handlers.ts";
 
 /**

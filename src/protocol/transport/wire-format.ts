@@ -1,7 +1,7 @@
 // The number that begins each message between the Worker, the nodes and the runners. A message with another
 // number is refused before it has any effect.
 
-import { pack, unpack } from "../../core/log/packed.ts";
+import { pack, unpack } from "../../base/packed.ts";
 
 /** Read docs/development/formats.md before you change this. Earlier formats were never released. */
 export const WIRE_FORMAT = 2;

@@ -7,7 +7,7 @@ import { Argument, type Command, InvalidArgumentError, Option } from "commander"
 import type { Region } from "../../client/cluster-status.ts";
 import { parseDuration } from "../../client/options.ts";
 import type { Start } from "../../client/reading.ts";
-import { shardCounts } from "../../core/log/slot.ts";
+import { shardCounts } from "../../log/slot.ts";
 import { instantOf } from "../../protocol/http/instant.ts";
 import { isShardSize, NODES_MAX } from "../../protocol/platform/placement.ts";
 import { elsewhere, regionNames } from "../../wording/settings.ts";

@@ -43,35 +43,35 @@ const modules = [
     listConsumers: `get ${LOG}/consumers`,
     deleteConsumer: `delete ${LOG}/consumers/{consumer}`,
   }),
-  routesIn(() => import("./handlers/status.ts"), "handlers", {
+  routesIn(() => import("../../handlers/api/status.ts"), "handlers", {
     listHandlers: "get /v1/handlers",
     getHandler: `get ${HANDLER}`,
   }),
-  routesIn(() => import("./handlers/calls.ts"), "handlers", {
+  routesIn(() => import("../../handlers/api/calls.ts"), "handlers", {
     callHandler: `post ${HANDLER}/logs/{log}/calls`,
   }),
-  routesIn(() => import("./handlers/states.ts"), "handlers", {
+  routesIn(() => import("../../handlers/api/states.ts"), "handlers", {
     getHandlerState: `get ${HANDLER}/logs/{log}/state`,
     listStates: `get ${HANDLER}/states`,
     setHandlerState: `put ${HANDLER}/logs/{log}/state`,
   }),
-  routesIn(() => import("./handlers/activity.ts"), "handlers", {
+  routesIn(() => import("../../handlers/api/activity.ts"), "handlers", {
     getHandlerActivity: "get /v1/handlers-activity",
   }),
-  routesIn(() => import("./handlers/idle.ts"), "handlers", { handlersIdle: "get /v1/handlers-idle" }),
-  routesIn(() => import("./handlers/control.ts"), "handlers", {
+  routesIn(() => import("../../handlers/api/idle.ts"), "handlers", { handlersIdle: "get /v1/handlers-idle" }),
+  routesIn(() => import("../../handlers/api/control.ts"), "handlers", {
     pauseHandler: `post ${HANDLER}/pause`,
     resumeHandler: `post ${HANDLER}/resume`,
     countReplay: `get ${HANDLER}/replay`,
     replayHandler: `post ${HANDLER}/replay`,
     deleteHandler: `delete ${HANDLER}`,
   }),
-  routesIn(() => import("./handlers/dead-letters.ts"), "handlers", {
+  routesIn(() => import("../../handlers/api/dead-letters.ts"), "handlers", {
     listDeadLetters: `get ${HANDLER}/dead-letters`,
     retryDeadLetters: `post ${HANDLER}/dead-letters/retry`,
     dismissDeadLetters: `post ${HANDLER}/dead-letters/dismiss`,
   }),
-  routesIn(() => import("./handlers/timers.ts"), "handlers", {
+  routesIn(() => import("../../handlers/api/timers.ts"), "handlers", {
     listTimers: `get ${HANDLER}/timers`,
     fireTimers: `post ${HANDLER}/timers/fire`,
   }),
@@ -95,12 +95,14 @@ const modules = [
     getTenant: `get ${CLUSTER}/tenants/{prefix}`,
     limitTenant: `put ${CLUSTER}/tenants/{prefix}/limits`,
   }),
-  routesIn(() => import("./cluster/backup.ts"), "cluster", { backupCluster: `get ${CLUSTER}/backup` }),
-  routesIn(() => import("./cluster/backup-hold.ts"), "cluster", {
+  routesIn(() => import("../../backup/api/backup.ts"), "cluster", { backupCluster: `get ${CLUSTER}/backup` }),
+  routesIn(() => import("../../backup/api/backup-hold.ts"), "cluster", {
     holdOutputs: `post ${CLUSTER}/backup/hold`,
     releaseOutputs: `post ${CLUSTER}/backup/release`,
   }),
-  routesIn(() => import("./cluster/restore.ts"), "cluster", { restoreLogs: `post ${CLUSTER}/restore` }),
+  routesIn(() => import("../../backup/api/restore.ts"), "cluster", {
+    restoreLogs: `post ${CLUSTER}/restore`,
+  }),
   routesIn(() => import("./cluster/purge.ts"), "cluster", { purgeCluster: `post ${CLUSTER}/purge` }),
   routesIn(() => import("./service/metrics.ts"), "health", { metrics: "get /metrics" }),
 ];

@@ -1,10 +1,10 @@
 // The routes for consumers. A consumer is a named position in a log, with an optional lease, and is stored as
 // a metadata entry of that log. Only the leader decides whether a lease has expired, by its own clock.
 
-import { LEASE_MS_MAX } from "../../core/log/limits.ts";
-import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../../core/log/metadata.ts";
-import type { ConsumerOffset } from "../../core/log/outcome.ts";
-import type { MetadataEntry } from "../../core/log/view.ts";
+import { LEASE_MS_MAX } from "../../log/limits.ts";
+import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../../log/metadata.ts";
+import type { ConsumerOffset } from "../../log/outcome.ts";
+import type { MetadataEntry } from "../../log/view.ts";
 import {
   consistencyQuery,
   consumerName,

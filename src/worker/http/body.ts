@@ -1,8 +1,8 @@
 // Reads request bodies within limits on size, time and number of chunks, and charges them to their tenant.
 
-import { concat } from "../../core/log/bytes.ts";
-import { BATCH_BYTES_MAX } from "../../core/log/limits.ts";
+import { concat } from "../../base/bytes.ts";
 import { within } from "../../isolate/time.ts";
+import { BATCH_BYTES_MAX } from "../../log/limits.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { CHUNK_BYTES_MIN } from "../../protocol/http/response-text.ts";
 import { accounts, SMALL_BYTES, workingSets } from "./account.ts";

@@ -1,4 +1,4 @@
-import { viewOf } from "../../core/log/bytes.ts";
+import { viewOf } from "../../base/bytes.ts";
 import { memoize } from "../../isolate/memoize.ts";
 import { PermitPool } from "../../isolate/rate-limiter.ts";
 import { Clock } from "../../isolate/time.ts";

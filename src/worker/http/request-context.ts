@@ -1,7 +1,7 @@
 // Builds the context that `routing/` needs from an HTTP request: its deadline, location, tenant and trace.
 
 import type { Context } from "hono";
-import type { TenantLimits } from "../../core/log/metadata.ts";
+import type { TenantLimits } from "../../log/metadata.ts";
 import type { ProblemError } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import type { GeoLocation } from "../../protocol/platform/regions.ts";

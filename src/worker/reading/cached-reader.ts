@@ -5,7 +5,7 @@
 // is checked against the log's recent state before it is served.
 
 import type { Context } from "hono";
-import { unpack } from "../../core/log/packed.ts";
+import { unpack } from "../../base/packed.ts";
 import { within } from "../../isolate/time.ts";
 import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
 import { ProblemError, problemOfResponse } from "../../protocol/http/problem.ts";

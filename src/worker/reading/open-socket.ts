@@ -1,6 +1,6 @@
 // Opens WebSockets from the Worker to a node, either to hand to a client or to wait for changes itself.
 
-import { clusterNameOf } from "../../core/log/slot.ts";
+import { clusterNameOf } from "../../log/slot.ts";
 import { nullIfProblem } from "../../protocol/http/problem.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
 import { PING_TEXT, PONG_TEXT } from "../../protocol/sessions/messages.ts";

@@ -3,7 +3,7 @@
 // reads the page from the nodes. No token is checked here: the Worker does that before it asks the cache.
 
 import { Context } from "hono";
-import { pack } from "../../core/log/packed.ts";
+import { pack } from "../../base/packed.ts";
 import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
 import { TIMEOUT_MS } from "../../protocol/http/parameters.ts";
 import { internalProblem, ProblemError, problemResponse } from "../../protocol/http/problem.ts";

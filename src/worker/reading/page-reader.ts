@@ -2,10 +2,10 @@
 // from different nodes, but never go back in time: each read carries the commit index of the previous one.
 
 import type { Context } from "hono";
-import { epochBefore } from "../../core/log/epochs.ts";
-import { type NodeId, toIndex } from "../../core/raft/types.ts";
+import { epochBefore } from "../../log/epochs.ts";
 import { type FoundPage, isEnd, isMissing, withoutRecords } from "../../protocol/transport/answers.ts";
 import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
+import { type NodeId, toIndex } from "../../raft/types.ts";
 import {
   type Consistency,
   found,

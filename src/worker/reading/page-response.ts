@@ -2,9 +2,9 @@
 // response.
 
 import { streamOf } from "../../client/stream-of.ts";
-import { epochBefore } from "../../core/log/epochs.ts";
-import { incarnationTag } from "../../core/log/state.ts";
-import { toSeq } from "../../core/log/types.ts";
+import { epochBefore } from "../../log/epochs.ts";
+import { incarnationTag } from "../../log/state.ts";
+import { toSeq } from "../../log/types.ts";
 import { mediaTypes, type PageFormat } from "../../protocol/http/media-type.ts";
 import {
   type ManyFormat,

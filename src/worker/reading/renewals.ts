@@ -1,4 +1,4 @@
-import type { Settings } from "../../core/log/settings.ts";
+import type { Settings } from "../../log/settings.ts";
 
 /**
  * After a renewal, the same request does not renew again for this fraction of the time to live. A page waits

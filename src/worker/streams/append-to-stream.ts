@@ -1,7 +1,7 @@
 // Appends in the Durable Streams API. Section numbers refer to its protocol specification.
 
-import { WRITER_SEQ_LENGTH_MAX } from "../../core/log/limits.ts";
-import { appendCommand } from "../../core/log/state.ts";
+import { WRITER_SEQ_LENGTH_MAX } from "../../log/limits.ts";
+import { appendCommand } from "../../log/state.ts";
 import { problemContent } from "../../protocol/http/openapi.ts";
 import { producerHeaders, producerOf } from "../../protocol/http/parameters.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";

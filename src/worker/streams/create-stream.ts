@@ -1,10 +1,10 @@
 // Creates, forks and deletes streams. Section numbers refer to the Durable Streams protocol.
 
-import { JSON_TYPE } from "../../core/log/decide-append.ts";
-import { EXPIRES_AT_MAX, TTL_SECONDS_MAX } from "../../core/log/limits.ts";
-import type { RawRecord } from "../../core/log/records.ts";
-import { createCommand, plainSettings } from "../../core/log/state.ts";
-import type { CreateCommand, LogState } from "../../core/log/types.ts";
+import { JSON_TYPE } from "../../log/decide-append.ts";
+import { EXPIRES_AT_MAX, TTL_SECONDS_MAX } from "../../log/limits.ts";
+import type { RawRecord } from "../../log/records.ts";
+import { createCommand, plainSettings } from "../../log/state.ts";
+import type { CreateCommand, LogState } from "../../log/types.ts";
 import { assertMayFork } from "../../protocol/auth/grant.ts";
 import { problemContent } from "../../protocol/http/openapi.ts";
 import { naturalParameter, parsedText } from "../../protocol/http/parameters.ts";

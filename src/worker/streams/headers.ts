@@ -1,4 +1,4 @@
-import type { ProducerTuple } from "../../core/log/types.ts";
+import type { ProducerTuple } from "../../log/types.ts";
 import * as z from "../../protocol/http/zod.ts";
 
 /** `Stream-Closed: true`; any other value counts as absent (§4.1). */

@@ -2,7 +2,7 @@
 // time, and the client resumes from the last offset that it received.
 
 import type { Context } from "hono";
-import type { LogId } from "../../core/log/types.ts";
+import type { LogId } from "../../log/types.ts";
 import { nullIfProblem } from "../../protocol/http/problem.ts";
 import { isEmptyPage, isEnd } from "../../protocol/transport/answers.ts";
 import type { PageResult } from "../../protocol/transport/requests.ts";

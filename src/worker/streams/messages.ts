@@ -1,10 +1,10 @@
 // Converts the body of a Durable Streams request into records. A JSON message is stored exactly as it was
 // sent.
 
-import { JSON_TYPE } from "../../core/log/decide-append.ts";
-import { BATCH_BYTES_MAX, RECORD_BYTES_MAX } from "../../core/log/limits.ts";
-import { encodeRecords, type RawRecord } from "../../core/log/records.ts";
-import type { Batch } from "../../core/log/types.ts";
+import { JSON_TYPE } from "../../log/decide-append.ts";
+import { BATCH_BYTES_MAX, RECORD_BYTES_MAX } from "../../log/limits.ts";
+import { encodeRecords, type RawRecord } from "../../log/records.ts";
+import type { Batch } from "../../log/types.ts";
 import {
   blanksEnd,
   CLOSE_ARRAY,

@@ -1,7 +1,7 @@
 // Converts records into the content of a stream: a JSON array, or their concatenated bytes.
 
-import { ByteWriter, concat } from "../../core/log/bytes.ts";
-import type { BatchReader } from "../../core/log/records.ts";
+import { ByteWriter, concat } from "../../base/bytes.ts";
+import type { BatchReader } from "../../log/records.ts";
 import { CLOSE_ARRAY, COMMA, OPEN_ARRAY, QUOTE } from "../../protocol/http/json-scanner.ts";
 import type { StreamPosition } from "../../protocol/http/stream-offset.ts";
 import { eachRecord, recordsOf } from "../../protocol/records/page-body.ts";

@@ -1,4 +1,4 @@
-import { incarnationTag } from "../../core/log/state.ts";
+import { incarnationTag } from "../../log/state.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { offsetIn } from "../../protocol/http/stream-offset.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";

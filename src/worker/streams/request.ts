@@ -1,6 +1,6 @@
 import type { Context } from "hono";
 import { tryDecodeURIComponent } from "hono/utils/url";
-import type { Refusal } from "../../core/log/outcome.ts";
+import type { Refusal } from "../../log/outcome.ts";
 import { logName } from "../../protocol/http/parameters.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { formatOffset } from "../../protocol/http/stream-offset.ts";

@@ -1,4 +1,4 @@
-import { ByteWriter } from "../../core/log/bytes.ts";
+import { ByteWriter } from "../../base/bytes.ts";
 import { offsetIn, type StreamPosition } from "../../protocol/http/stream-offset.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { escapeLineBreaks } from "../../protocol/records/line-breaks.ts";

@@ -1,8 +1,8 @@
 import { readFile } from "node:fs/promises";
 import type { Locator, Page } from "playwright-core";
 import { beforeEach, describe, expect, test } from "vitest";
+import { pack } from "../../../src/base/packed.ts";
 import { type Log, Timberline } from "../../../src/client/index.ts";
-import { pack } from "../../../src/core/log/packed.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import type { OpenPage } from "../chromium.ts";
 import { useChromium } from "../chromium.ts";

@@ -2,7 +2,7 @@ import { setTimeout } from "node:timers/promises";
 import { isProblem, TimberlineError } from "../../../src/client/errors.ts";
 import type { Handler } from "../../../src/client/handler.ts";
 import { Timberline } from "../../../src/client/timberline.ts";
-import { SLOTS } from "../../../src/core/log/slot.ts";
+import { SLOTS } from "../../../src/log/slot.ts";
 import {
   type BankCall,
   type BankHistory,

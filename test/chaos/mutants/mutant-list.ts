@@ -23,7 +23,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a producer's retry is stored again",
-    file: "src/core/log/decide-append.ts",
+    file: "src/log/decide-append.ts",
     original: "return { ...first, duplicate: true };",
     fault: "return null;",
   },
@@ -35,13 +35,13 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a handler's replay emits again",
-    file: "src/runner/job.ts",
+    file: "src/handlers/runner/job.ts",
     original: "if (this.#job.emits) this.#outputs.addAll(scope.emitted);",
     fault: "this.#outputs.addAll(scope.emitted);",
   },
   {
     name: "a handler's outputs have no producer",
-    file: "src/core/handlers/outputs.ts",
+    file: "src/handlers/rules/outputs.ts",
     original: "producer: producer && { ...producer, seq: 0 },",
     fault: "",
   },
@@ -51,9 +51,9 @@ export const mutants: readonly Mutant[] = [
 export const processMutants: readonly Mutant[] = [
   {
     name: "a stored checksum depends on the memory of the process",
-    file: "src/node/store/checksums.ts",
-    original: 'import { crc32c } from "../../core/raft/crc32c.ts";',
-    fault: `import { crc32c as plain } from "../../core/raft/crc32c.ts";
+    file: "src/store/checksums.ts",
+    original: 'import { crc32c } from "../raft/crc32c.ts";',
+    fault: `import { crc32c as plain } from "../raft/crc32c.ts";
       const crc32c = (bytes) => (plain(bytes) ^ (globalThis.salt ??= Math.random() * 2 ** 31)) >>> 0;`,
     // The golden rows would stop this build before any process is killed.
     also: [{ file: "src/node/timberline-node.ts", original: "misread.length > 0", fault: "false" }],

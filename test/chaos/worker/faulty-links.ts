@@ -3,7 +3,7 @@
  * called. Calls can be delayed or lost, and Raft messages can also be duplicated.
  */
 
-import { firstSlotOf, shardNameAt } from "../../../src/core/log/slot.ts";
+import { firstSlotOf, shardNameAt } from "../../../src/log/slot.ts";
 import { readNodeRow } from "../../../src/node/storage/node-row.ts";
 import { paths } from "../../../src/protocol/transport/calls.ts";
 import { type CallFaultCounts, type Network, OTHER_SHARDS } from "./network.ts";

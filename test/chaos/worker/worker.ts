@@ -1,4 +1,4 @@
-import { firstSlotOf, shardNameAt } from "../../../src/core/log/slot.ts";
+import { firstSlotOf, shardNameAt } from "../../../src/log/slot.ts";
 import type { NodeEnv } from "../../../src/node/timberline-node.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { locations, type Region } from "../../../src/protocol/platform/regions.ts";

@@ -1,4 +1,4 @@
-import { SLOTS, slotOf } from "../../../src/core/log/slot.ts";
+import { SLOTS, slotOf } from "../../../src/log/slot.ts";
 import { Random } from "../../simulation/world/random.ts";
 import type { ChaosCluster } from "./chaos-cluster.ts";
 import type { FaultKind, FaultPlan, LogPlan, Plan, SplitPlan } from "./plan.ts";

@@ -1,4 +1,4 @@
-import { slotOf } from "../../../src/core/log/slot.ts";
+import { slotOf } from "../../../src/log/slot.ts";
 import { untilAnswered } from "../clients/until-answered.ts";
 import type { Scene } from "./scene.ts";
 import { shardWith } from "./shards.ts";

@@ -1,5 +1,5 @@
-import { AFTER_KEYS } from "../../../src/core/map/keys.ts";
 import { readNodeRow } from "../../../src/node/storage/node-row.ts";
+import { AFTER_KEYS } from "../../../src/store/map/keys.ts";
 import { diskOf } from "../../node/storage/files.ts";
 import { openStore, storedEntries, storedMap } from "../../node/storage/stored.ts";
 import type { Replica } from "../oracle/judge-replicas.ts";

@@ -6,7 +6,7 @@ import {
   type Slots,
   shardIdAt,
   slotOf,
-} from "../../../src/core/log/slot.ts";
+} from "../../../src/log/slot.ts";
 import { statusOf } from "../../cluster/requests.ts";
 
 /** A shard of `main`, with its present slots. */

@@ -1,5 +1,5 @@
 import { setTimeout } from "node:timers/promises";
-import { hasSlot, slotOf } from "../../../src/core/log/slot.ts";
+import { hasSlot, slotOf } from "../../../src/log/slot.ts";
 import { HttpWriter } from "../clients/http-writer.ts";
 import { ask } from "./ask.ts";
 import { SPLIT_AFTER_MS } from "./chaos-cluster.ts";

@@ -1,4 +1,4 @@
-import { OrderedMap } from "../../../src/node/store/ordered-map.ts";
+import { OrderedMap } from "../../../src/store/ordered-map.ts";
 
 // A build with a bug in its checkpoints.
 OrderedMap.prototype.beginCheckpoint = () => {

@@ -5,7 +5,7 @@ import { paths } from "../../../src/protocol/transport/calls.ts";
 import app from "../../../src/worker.ts";
 import type { Fault } from "./fault.ts";
 
-export { TimberlineRunner } from "../../../src/runner/timberline-runner.ts";
+export { TimberlineRunner } from "../../../src/handlers/runner/timberline-runner.ts";
 
 function fail(): never {
   throw new Error("the service is down");

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { decide } from "../../../src/core/log/decide.ts";
-import { createCommand } from "../../../src/core/log/state.ts";
+import { decide } from "../../../src/log/decide.ts";
+import { createCommand } from "../../../src/log/state.ts";
 import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
+import { HandlerApp } from "../../handlers/leader/handler-app.ts";
 import type { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { hasHadCopy, ids, run, shardWith, storeAt, times } from "../compacting.ts";
-import { HandlerApp } from "../handlers/handler-app.ts";
 import { asking, doing } from "../splitting.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { rowsContaining } from "../storage/stored.ts";

@@ -1,11 +1,11 @@
 /** A shard whose data takes many ranges, and bugs that each change one of its replicas. */
 
 import { vi } from "vitest";
-import type { MapChange } from "../../../src/core/log/map-change.ts";
-import { stateMachine } from "../../../src/core/state-machine/apply.ts";
-import { defaultStoreOptions } from "../../../src/core/store-options.ts";
-import { PageTable } from "../../../src/node/store/page-table.ts";
+import type { MapChange } from "../../../src/base/map-change.ts";
+import { defaultStoreOptions } from "../../../src/base/store-options.ts";
+import { stateMachine } from "../../../src/log/state-machine/apply.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
+import { PageTable } from "../../../src/store/page-table.ts";
 import type { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { ids, run, shardWith, times } from "../compacting.ts";
 import { appendTo } from "../storage/fixture.ts";

@@ -1,11 +1,11 @@
 import { expect, it, vi } from "vitest";
-import { pack } from "../../../src/core/log/packed.ts";
-import { Memtable } from "../../../src/core/map/memtable.ts";
-import { bootstrapIdentity } from "../../../src/core/raft/configuration.ts";
-import { createEntry } from "../../../src/core/raft/messages.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { pack } from "../../../src/base/packed.ts";
 import { differencesIn, divergedAmong } from "../../../src/node/comparison/divergence.ts";
 import { hashRange } from "../../../src/node/comparison/range-hash.ts";
+import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
+import { createEntry } from "../../../src/raft/messages.ts";
+import { toIndex } from "../../../src/raft/types.ts";
+import { Memtable } from "../../../src/store/map/memtable.ts";
 import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 
 function hashOf(items: Readonly<Record<string, string>>): number {

@@ -1,13 +1,15 @@
 /** Says what the golden files mean, line by line. It throws unless each value encodes to its bytes again. */
 
 import { equal, ok } from "node:assert/strict";
-import { decodeChanges, encodeChanges } from "../../../src/core/backup/changes.ts";
-import { holdKey } from "../../../src/core/backup/hold.ts";
-import { encodeSection, sectionsOf } from "../../../src/core/backup/sections.ts";
-import { handlerKeys, sourceKeys } from "../../../src/core/handlers/keys.ts";
-import { encodeValue, type MetadataFamily, MetadataKey } from "../../../src/core/handlers/typed-metadata.ts";
-import { nameOf } from "../../../src/core/log/archive.ts";
-import { concat } from "../../../src/core/log/bytes.ts";
+import { decodeChanges, encodeChanges } from "../../../src/backup/format/changes.ts";
+import { holdKey } from "../../../src/backup/format/hold.ts";
+import { encodeSection, sectionsOf } from "../../../src/backup/format/sections.ts";
+import { concat } from "../../../src/base/bytes.ts";
+import type { MapPut } from "../../../src/base/map-change.ts";
+import { type Codec, pack, unpack } from "../../../src/base/packed.ts";
+import { handlerKeys, sourceKeys } from "../../../src/handlers/rules/keys.ts";
+import { encodeValue, type MetadataFamily, MetadataKey } from "../../../src/handlers/rules/typed-metadata.ts";
+import { nameOf } from "../../../src/log/archive.ts";
 import {
   continues,
   decodeBlock,
@@ -15,40 +17,32 @@ import {
   encodeBlock,
   encodeLogEntry,
   markContinues,
-} from "../../../src/core/log/entry-codec.ts";
-import { fingerprintOf } from "../../../src/core/log/fingerprint.ts";
-import {
-  CLEANUP_KEY,
-  decodeNames,
-  digestOf,
-  encodeNames,
-  NAMES_PREFIX,
-} from "../../../src/core/log/forgotten.ts";
-import type { MapPut } from "../../../src/core/log/map-change.ts";
-import * as metadata from "../../../src/core/log/metadata.ts";
-import { type Codec, pack, unpack } from "../../../src/core/log/packed.ts";
-import { decodeRecords, encodeRecords } from "../../../src/core/log/records.ts";
-import { slotOf } from "../../../src/core/log/slot.ts";
-import { splitsIn } from "../../../src/core/log/splits.ts";
-import { AFTER_KEYS } from "../../../src/core/map/keys.ts";
-import { decodeConfiguration, encodeConfiguration } from "../../../src/core/raft/configuration.ts";
-import { isIntact } from "../../../src/core/raft/messages.ts";
-import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
-import { applyEntry } from "../../../src/core/state-machine/apply.ts";
-import { MapReads } from "../../../src/core/state-machine/reads.ts";
-import { ownerOfKey, schema } from "../../../src/core/state-machine/schema.ts";
-import { type KeyFamily, TypedKey } from "../../../src/core/state-machine/typed-keys.ts";
+} from "../../../src/log/entry-codec.ts";
+import { fingerprintOf } from "../../../src/log/fingerprint.ts";
+import { CLEANUP_KEY, decodeNames, digestOf, encodeNames, NAMES_PREFIX } from "../../../src/log/forgotten.ts";
+import * as metadata from "../../../src/log/metadata.ts";
+import { decodeRecords, encodeRecords } from "../../../src/log/records.ts";
+import { slotOf } from "../../../src/log/slot.ts";
+import { splitsIn } from "../../../src/log/splits.ts";
+import { applyEntry } from "../../../src/log/state-machine/apply.ts";
+import { MapReads } from "../../../src/log/state-machine/reads.ts";
+import { ownerOfKey, schema } from "../../../src/log/state-machine/schema.ts";
+import { type KeyFamily, TypedKey } from "../../../src/log/state-machine/typed-keys.ts";
 import { nodeRowCodec } from "../../../src/node/storage/node-row.ts";
-import { readChecked, withChecksum } from "../../../src/node/store/checksums.ts";
-import { column } from "../../../src/node/store/database.ts";
-import { directoryCodec } from "../../../src/node/store/log-directory.ts";
-import { headerCodec } from "../../../src/node/store/log-rows.ts";
-import { indexesCodec } from "../../../src/node/store/ordered-map.ts";
-import { pageCodec } from "../../../src/node/store/page.ts";
-import { raftMetadataCodec } from "../../../src/node/store/raft-state.ts";
-import { decodeRow, encodeRow } from "../../../src/node/store/row-data.ts";
 import { progressCodec } from "../../../src/node/tasks/cleaner.ts";
-import { inPieces } from "../../core/backup/rounds.ts";
+import { decodeConfiguration, encodeConfiguration } from "../../../src/raft/configuration.ts";
+import { isIntact } from "../../../src/raft/messages.ts";
+import { type Entry, toIndex } from "../../../src/raft/types.ts";
+import { readChecked, withChecksum } from "../../../src/store/checksums.ts";
+import { column } from "../../../src/store/database.ts";
+import { directoryCodec } from "../../../src/store/log-directory.ts";
+import { headerCodec } from "../../../src/store/log-rows.ts";
+import { AFTER_KEYS } from "../../../src/store/map/keys.ts";
+import { indexesCodec } from "../../../src/store/ordered-map.ts";
+import { pageCodec } from "../../../src/store/page.ts";
+import { raftMetadataCodec } from "../../../src/store/raft-state.ts";
+import { decodeRow, encodeRow } from "../../../src/store/row-data.ts";
+import { inPieces } from "../../backup/format/rounds.ts";
 import { storageOn } from "../storage/fixture.ts";
 import { NodeDatabase } from "../storage/node-database.ts";
 import { storedEntries } from "../storage/stored.ts";

@@ -3,10 +3,10 @@
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { BACKUP_VERSION } from "../../../src/core/backup/sections.ts";
-import { NEWEST_FORMAT } from "../../../src/core/raft/format.ts";
+import { BACKUP_VERSION } from "../../../src/backup/format/sections.ts";
 import { SCHEMA_VERSION } from "../../../src/node/storage/node-row.ts";
 import { WIRE_FORMAT } from "../../../src/protocol/transport/wire-format.ts";
+import { NEWEST_FORMAT } from "../../../src/raft/format.ts";
 
 const stored = `${SCHEMA_VERSION}.${NEWEST_FORMAT}`;
 

@@ -3,12 +3,12 @@
  * `npm run golden`: see docs/development/formats.md.
  */
 import { expect, it, vi } from "vitest";
-import { entryKinds } from "../../../src/core/raft/messages.ts";
-import { schema } from "../../../src/core/state-machine/schema.ts";
+import { schema } from "../../../src/log/state-machine/schema.ts";
 import { goldenRows, misreadRows } from "../../../src/node/storage/golden-rows.ts";
-import { headerCodec } from "../../../src/node/store/log-rows.ts";
-import { clusterWith, fileOf, restore } from "../../core/backup/files.ts";
-import { valuesIn } from "../../core/handlers/records.ts";
+import { entryKinds } from "../../../src/raft/messages.ts";
+import { headerCodec } from "../../../src/store/log-rows.ts";
+import { clusterWith, fileOf, restore } from "../../backup/format/files.ts";
+import { valuesIn } from "../../handlers/rules/records.ts";
 import { begun, storageOn } from "../storage/fixture.ts";
 import { NodeDatabase } from "../storage/node-database.ts";
 import { decoders, goldenDatabase, metadataKinds } from "./decode.ts";

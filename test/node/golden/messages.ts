@@ -3,14 +3,11 @@
  * the format. The types make sure that no kind is missing, and that a renamed field is renamed here too.
  */
 
-import type { Invocation, Report } from "../../../src/core/handlers/invocation.ts";
-import { concat } from "../../../src/core/log/bytes.ts";
-import type { Outcome } from "../../../src/core/log/outcome.ts";
-import { appendCommand, createCommand, plainState } from "../../../src/core/log/state.ts";
-import { type Command, toSeq } from "../../../src/core/log/types.ts";
-import { bootstrapIdentity } from "../../../src/core/raft/configuration.ts";
-import { copyChecksum, createEntry, type Message } from "../../../src/core/raft/messages.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { concat } from "../../../src/base/bytes.ts";
+import type { Invocation, Report } from "../../../src/handlers/rules/invocation.ts";
+import type { Outcome } from "../../../src/log/outcome.ts";
+import { appendCommand, createCommand, plainState } from "../../../src/log/state.ts";
+import { type Command, toSeq } from "../../../src/log/types.ts";
 import type { GoldenRow } from "../../../src/node/storage/golden-rows.ts";
 import { decodeMessages, encodeMessages } from "../../../src/protocol/transport/message-codec.ts";
 import { frameOf, reportReader } from "../../../src/protocol/transport/reports.ts";
@@ -22,6 +19,9 @@ import {
 } from "../../../src/protocol/transport/request-codec.ts";
 import type { Answer, Query, QueryResult, Request } from "../../../src/protocol/transport/requests.ts";
 import { packWire, unpackWire } from "../../../src/protocol/transport/wire-format.ts";
+import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
+import { copyChecksum, createEntry, type Message } from "../../../src/raft/messages.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 
 const [index, log, lastIndex, configurationIndex] = [toIndex(11), toIndex(12), toIndex(13), toIndex(14)];
 const [from, next, tail] = [toSeq(21), toSeq(22), toSeq(23)];

@@ -1,18 +1,18 @@
 /** Runs a small cluster until it has stored every kind of entry and key. Only `make.ts` needs this. */
 
-import { holdCommand } from "../../../src/core/backup/hold.ts";
-import { encodeSection } from "../../../src/core/backup/sections.ts";
-import { concat } from "../../../src/core/log/bytes.ts";
-import { ALIASES_LOG, BACKUPS_LOG, TENANTS_LOG } from "../../../src/core/log/limits.ts";
-import { encodeLimits } from "../../../src/core/log/metadata.ts";
-import { aliasCommand } from "../../../src/core/log/slot.ts";
-import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
-import { invariant, toIndex } from "../../../src/core/raft/types.ts";
-import { column, type Sql, type SqlValue } from "../../../src/node/store/database.ts";
-import { NonRetryableError } from "../../../src/runner/errors.ts";
-import { appending, deployed, HandlerApp, nameIn } from "../handlers/handler-app.ts";
-import { calling } from "../handlers/ledger.ts";
-import { fileOf } from "../handlers/restoring.ts";
+import { holdCommand } from "../../../src/backup/format/hold.ts";
+import { encodeSection } from "../../../src/backup/format/sections.ts";
+import { concat } from "../../../src/base/bytes.ts";
+import { NonRetryableError } from "../../../src/handlers/runner/errors.ts";
+import { ALIASES_LOG, BACKUPS_LOG, TENANTS_LOG } from "../../../src/log/limits.ts";
+import { encodeLimits } from "../../../src/log/metadata.ts";
+import { aliasCommand } from "../../../src/log/slot.ts";
+import { createCommand, plainSettings } from "../../../src/log/state.ts";
+import { invariant, toIndex } from "../../../src/raft/types.ts";
+import { column, type Sql, type SqlValue } from "../../../src/store/database.ts";
+import { appending, deployed, HandlerApp, nameIn } from "../../handlers/leader/handler-app.ts";
+import { calling } from "../../handlers/leader/ledger.ts";
+import { fileOf } from "../../handlers/leader/restoring.ts";
 import { MemoryBucket } from "../memory-bucket.ts";
 import { doing, grow, newNodes } from "../splitting.ts";
 import { forkOf, snapshotOf } from "../storage/fixture.ts";

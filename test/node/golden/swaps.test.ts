@@ -1,6 +1,6 @@
 /** Tests the golden files themselves. Two fields that are equal in all of them could be swapped unnoticed. */
 import { expect, it, vi } from "vitest";
-import type * as Packed from "../../../src/core/log/packed.ts";
+import type * as Packed from "../../../src/base/packed.ts";
 import "../../../src/node/node.ts";
 import { misreadRows } from "../../../src/node/storage/golden-rows.ts";
 import { decoders } from "./decode.ts";
@@ -9,7 +9,7 @@ import { goldenMessages } from "./messages.ts";
 /** For each layout in the source, the names of its fields and the lists that it has read. */
 const layouts = vi.hoisted(() => new Map<readonly string[], unknown[][]>());
 
-vi.mock("../../../src/core/log/packed.ts", async (original) => {
+vi.mock("../../../src/base/packed.ts", async (original) => {
   const packed = await original<typeof Packed>();
   const tuple: typeof packed.tuple = (layout) => {
     const { write, read } = packed.tuple(layout);

@@ -1,6 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { toSeq } from "../../../src/core/log/types.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { toSeq } from "../../../src/log/types.ts";
 import { AppendQueue } from "../../../src/node/sessions/appends.ts";
 import type { AskableNode } from "../../../src/node/sessions/ask.ts";
 import { LeaderWaits } from "../../../src/node/sessions/leader-waits.ts";
@@ -14,6 +13,7 @@ import type {
   OutcomeAnswer,
   Request,
 } from "../../../src/protocol/transport/requests.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { settled } from "./session-leader.ts";

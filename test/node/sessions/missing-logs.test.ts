@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { ALIASES_LOG } from "../../../src/core/log/limits.ts";
-import { aliasCommand, slotOf } from "../../../src/core/log/slot.ts";
-import { appendCommand, createCommand, plainSettings } from "../../../src/core/log/state.ts";
-import { type Command, type RestoreStep, toSeq } from "../../../src/core/log/types.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { ALIASES_LOG } from "../../../src/log/limits.ts";
+import { aliasCommand, slotOf } from "../../../src/log/slot.ts";
+import { appendCommand, createCommand, plainSettings } from "../../../src/log/state.ts";
+import { type Command, type RestoreStep, toSeq } from "../../../src/log/types.ts";
 import type { Replica } from "../../../src/node/reading/replica.ts";
 import type { SessionState } from "../../../src/protocol/sessions/protocol.ts";
-import { batchOf } from "../../core/handlers/records.ts";
+import { toIndex } from "../../../src/raft/types.ts";
+import { batchOf } from "../../handlers/rules/records.ts";
 import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { ClientSocket } from "./client-socket.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createCommand } from "../../../src/core/log/state.ts";
+import { createCommand } from "../../../src/log/state.ts";
 import { formats, messageFormat } from "../../../src/protocol/sessions/messages.ts";
 import type { PageResult } from "../../../src/protocol/transport/requests.ts";
 import { json, pageOf as pageWith, text } from "../../worker/streams/pages.ts";

@@ -1,8 +1,8 @@
 import { expect } from "vitest";
-import { allSlots } from "../../../src/core/log/slot.ts";
-import { createCommand } from "../../../src/core/log/state.ts";
-import type { Command } from "../../../src/core/log/types.ts";
 import { PermitPool } from "../../../src/isolate/rate-limiter.ts";
+import { allSlots } from "../../../src/log/slot.ts";
+import { createCommand } from "../../../src/log/state.ts";
+import type { Command } from "../../../src/log/types.ts";
 import { FanOut } from "../../../src/node/reading/fan-out.ts";
 import { fromAttachment, toAttachment } from "../../../src/node/sessions/attachment.ts";
 import { LeaderWaits } from "../../../src/node/sessions/leader-waits.ts";

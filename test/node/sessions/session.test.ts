@@ -1,8 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { APP_SNAPSHOT_KEY } from "../../../src/core/log/metadata.ts";
-import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
-import { toSeq } from "../../../src/core/log/types.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { APP_SNAPSHOT_KEY } from "../../../src/log/metadata.ts";
+import { createCommand, plainSettings } from "../../../src/log/state.ts";
+import { toSeq } from "../../../src/log/types.ts";
 import { toAttachment } from "../../../src/node/sessions/attachment.ts";
 import type { Session } from "../../../src/node/sessions/session.ts";
 import { everything } from "../../../src/protocol/auth/grant.ts";
@@ -13,6 +12,7 @@ import {
   sessionLimits,
 } from "../../../src/protocol/sessions/protocol.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import { problem } from "../../worker/api/harness.ts";
 import { appendTo, snapshotOf } from "../storage/fixture.ts";
 import { type FakeWire, SessionLeader, settled } from "./session-leader.ts";

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { encodeRecords } from "../../../src/core/log/records.ts";
-import { slotOf } from "../../../src/core/log/slot.ts";
-import { createCommand } from "../../../src/core/log/state.ts";
-import { type Command, toSeq } from "../../../src/core/log/types.ts";
+import { encodeRecords } from "../../../src/log/records.ts";
+import { slotOf } from "../../../src/log/slot.ts";
+import { createCommand } from "../../../src/log/state.ts";
+import { type Command, toSeq } from "../../../src/log/types.ts";
 import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { ClientSocket } from "./client-socket.ts";
 

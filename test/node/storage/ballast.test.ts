@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { Ballast, BallastKeeper } from "../../../src/node/storage/ballast.ts";
-import { range } from "../../core/handlers/records.ts";
+import { range } from "../../handlers/rules/records.ts";
 import { begun, storageOn } from "./fixture.ts";
 import { NodeDatabase } from "./node-database.ts";
 

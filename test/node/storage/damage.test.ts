@@ -1,6 +1,6 @@
-/** The rows around the store. Those of the store itself are in `../store/damage.test.ts`. */
+/** The rows around the store. Those of the store itself are in `../../store/damage.test.ts`. */
 import { expect, it } from "vitest";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import { begun, identity, noop, persist, storageOn } from "./fixture.ts";
 import { NodeDatabase } from "./node-database.ts";
 import { atIndex, damageRows, extraByte, storedEntries } from "./stored.ts";

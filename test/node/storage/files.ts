@@ -2,7 +2,7 @@
 
 import type { DatabaseSync, SQLInputValue } from "node:sqlite";
 import { hasSchema } from "../../../src/node/storage/node-row.ts";
-import type { Sql, SqlValue } from "../../../src/node/store/database.ts";
+import type { Sql, SqlValue } from "../../../src/store/database.ts";
 import { Rows } from "./node-database.ts";
 import { type Disk, rowsContaining } from "./stored.ts";
 

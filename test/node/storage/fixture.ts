@@ -1,6 +1,7 @@
-import { encodeLogEntry } from "../../../src/core/log/entry-codec.ts";
-import { encodeRecords } from "../../../src/core/log/records.ts";
-import { appendCommand, createCommand, plainState } from "../../../src/core/log/state.ts";
+import { defaultStoreOptions } from "../../../src/base/store-options.ts";
+import { encodeLogEntry } from "../../../src/log/entry-codec.ts";
+import { encodeRecords } from "../../../src/log/records.ts";
+import { appendCommand, createCommand, plainState } from "../../../src/log/state.ts";
 import {
   type AlterEntry,
   type AppendCommand,
@@ -11,15 +12,14 @@ import {
   type LogEntry,
   type LogId,
   toSeq,
-} from "../../../src/core/log/types.ts";
-import { bootstrapIdentity, encodeConfiguration } from "../../../src/core/raft/configuration.ts";
-import { createEntry } from "../../../src/core/raft/messages.ts";
-import type { Persist } from "../../../src/core/raft/ready.ts";
-import { type Entry, type Index, toIndex } from "../../../src/core/raft/types.ts";
-import { defaultStoreOptions } from "../../../src/core/store-options.ts";
+} from "../../../src/log/types.ts";
 import { Storage } from "../../../src/node/storage/storage.ts";
-import type { Database } from "../../../src/node/store/database.ts";
-import { StoreMemory } from "../../../src/node/store/memory.ts";
+import { bootstrapIdentity, encodeConfiguration } from "../../../src/raft/configuration.ts";
+import { createEntry } from "../../../src/raft/messages.ts";
+import type { Persist } from "../../../src/raft/ready.ts";
+import { type Entry, type Index, toIndex } from "../../../src/raft/types.ts";
+import type { Database } from "../../../src/store/database.ts";
+import { StoreMemory } from "../../../src/store/memory.ts";
 
 export const identity = bootstrapIdentity("main", 2, ["wnam", "enam", "weur"]);
 

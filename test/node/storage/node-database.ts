@@ -1,5 +1,5 @@
 import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
-import type { Database, Sql, SqlValue } from "../../../src/node/store/database.ts";
+import type { Database, Sql, SqlValue } from "../../../src/store/database.ts";
 
 interface Prepared {
   readonly statement: StatementSync;

@@ -1,8 +1,8 @@
-import { crc32c } from "../../../src/core/raft/crc32c.ts";
-import { applyEntry } from "../../../src/core/state-machine/apply.ts";
-import { schema } from "../../../src/core/state-machine/schema.ts";
-import { firstValue } from "../../../src/node/store/database.ts";
-import { ifIntact } from "../../../src/node/store/errors.ts";
+import { applyEntry } from "../../../src/log/state-machine/apply.ts";
+import { schema } from "../../../src/log/state-machine/schema.ts";
+import { crc32c } from "../../../src/raft/crc32c.ts";
+import { firstValue } from "../../../src/store/database.ts";
+import { ifIntact } from "../../../src/store/errors.ts";
 import { Random } from "../../simulation/world/random.ts";
 import { type Cell, flipBit, pickCell } from "./simulated-damage.ts";
 import { type Disk, storedEntries, storedMap, type Which } from "./stored.ts";

@@ -1,9 +1,9 @@
 /** A rollback undoes a misreading, and nothing else (decision 56). */
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { CodecError } from "../../../src/core/log/packed.ts";
+import { CodecError } from "../../../src/base/packed.ts";
 import { Node } from "../../../src/node/node.ts";
-import { headerCodec } from "../../../src/node/store/log-rows.ts";
 import { OTHER_FORMAT } from "../../../src/protocol/transport/classes.ts";
+import { headerCodec } from "../../../src/store/log-rows.ts";
 import type { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { batch, damageAt, described, filled, low, options } from "../splitting.ts";
 import { storedRows } from "./stored.ts";

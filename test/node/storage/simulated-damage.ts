@@ -1,4 +1,4 @@
-import { firstValue, type Sql } from "../../../src/node/store/database.ts";
+import { firstValue, type Sql } from "../../../src/store/database.ts";
 import { withWrongBit } from "../../simulation/world/damage.ts";
 import type { Random } from "../../simulation/world/random.ts";
 import { containing, isPage, storedRows, type Which } from "./stored.ts";

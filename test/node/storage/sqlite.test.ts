@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Storage } from "../../../src/node/storage/storage.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import { begun, identity, lastIndex, noop, persist, storageOn } from "./fixture.ts";
 import { storedEntries } from "./stored.ts";
 import { UnsyncedDatabase } from "./unsynced-database.ts";

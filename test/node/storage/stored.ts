@@ -3,26 +3,26 @@
  * folder use these functions, so that they don't depend on the tables. None of them goes through a cache.
  */
 
-import { deleteRange } from "../../../src/core/log/map-change.ts";
-import type { LogId } from "../../../src/core/log/types.ts";
-import { AFTER_KEYS, type KeyValue, type MapView } from "../../../src/core/map/keys.ts";
-import { Memtable } from "../../../src/core/map/memtable.ts";
-import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
-import { applyEntry, stateMachine } from "../../../src/core/state-machine/apply.ts";
-import { MapReads } from "../../../src/core/state-machine/reads.ts";
-import { ownerOfKey, schema } from "../../../src/core/state-machine/schema.ts";
+import { deleteRange } from "../../../src/base/map-change.ts";
+import { applyEntry, stateMachine } from "../../../src/log/state-machine/apply.ts";
+import { MapReads } from "../../../src/log/state-machine/reads.ts";
+import { ownerOfKey, schema } from "../../../src/log/state-machine/schema.ts";
+import type { LogId } from "../../../src/log/types.ts";
 import { hasSchema } from "../../../src/node/storage/node-row.ts";
-import { Blobs } from "../../../src/node/store/blobs.ts";
-import { readChecked } from "../../../src/node/store/checksums.ts";
-import { column, type Database, type SqlValue } from "../../../src/node/store/database.ts";
-import { ifIntact } from "../../../src/node/store/errors.ts";
-import { headerCodec, LogRows } from "../../../src/node/store/log-rows.ts";
-import { StoreMemory } from "../../../src/node/store/memory.ts";
-import { readCheckpoint } from "../../../src/node/store/ordered-map.ts";
-import { MapPage, pageCodec } from "../../../src/node/store/page.ts";
-import { readRaftMetadata } from "../../../src/node/store/raft-state.ts";
-import { RaftStore } from "../../../src/node/store/raft-store.ts";
-import { decodeRow, LargeEntries } from "../../../src/node/store/row-data.ts";
+import { type Entry, toIndex } from "../../../src/raft/types.ts";
+import { Blobs } from "../../../src/store/blobs.ts";
+import { readChecked } from "../../../src/store/checksums.ts";
+import { column, type Database, type SqlValue } from "../../../src/store/database.ts";
+import { ifIntact } from "../../../src/store/errors.ts";
+import { headerCodec, LogRows } from "../../../src/store/log-rows.ts";
+import { AFTER_KEYS, type KeyValue, type MapView } from "../../../src/store/map/keys.ts";
+import { Memtable } from "../../../src/store/map/memtable.ts";
+import { StoreMemory } from "../../../src/store/memory.ts";
+import { readCheckpoint } from "../../../src/store/ordered-map.ts";
+import { MapPage, pageCodec } from "../../../src/store/page.ts";
+import { readRaftMetadata } from "../../../src/store/raft-state.ts";
+import { RaftStore } from "../../../src/store/raft-store.ts";
+import { decodeRow, LargeEntries } from "../../../src/store/row-data.ts";
 
 export type Disk = Pick<Database, "sql">;
 

@@ -1,4 +1,4 @@
-import { type Database, firstValue } from "../../../src/node/store/database.ts";
+import { type Database, firstValue } from "../../../src/store/database.ts";
 
 /** Whether a map has at least this many pages. It reads none of their data, so it suits a large one. */
 export const hasPages = ({ sql }: Database, count: number): boolean =>

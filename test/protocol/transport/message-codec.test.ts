@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { CodecError, pack } from "../../../src/core/log/packed.ts";
-import { FIRST_FORMAT } from "../../../src/core/raft/format.ts";
-import { createEntry, type Message } from "../../../src/core/raft/messages.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { CodecError, pack } from "../../../src/base/packed.ts";
 import { decodeMessages, encodeMessages } from "../../../src/protocol/transport/message-codec.ts";
 import { packWire, unpackWire, WIRE_FORMAT } from "../../../src/protocol/transport/wire-format.ts";
+import { FIRST_FORMAT } from "../../../src/raft/format.ts";
+import { createEntry, type Message } from "../../../src/raft/messages.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 
 const accepted: Message = {
   type: "AppendEntriesAccepted",

@@ -1,10 +1,9 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { CodecError } from "../../../src/core/log/packed.ts";
-import { decodeRecords, encodeRecords, type RawRecord } from "../../../src/core/log/records.ts";
-import { createCommand, plainState } from "../../../src/core/log/state.ts";
-import { type StoredBatch, toSeq } from "../../../src/core/log/types.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { CodecError } from "../../../src/base/packed.ts";
+import { decodeRecords, encodeRecords, type RawRecord } from "../../../src/log/records.ts";
+import { createCommand, plainState } from "../../../src/log/state.ts";
+import { type StoredBatch, toSeq } from "../../../src/log/types.ts";
 import {
   decodeCall,
   decodeReply,
@@ -13,6 +12,7 @@ import {
 } from "../../../src/protocol/transport/request-codec.ts";
 import type { Answer, PageResult, Request } from "../../../src/protocol/transport/requests.ts";
 import { packWire } from "../../../src/protocol/transport/wire-format.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 
 const request = { kind: "read-index" } as const;
 const answer: Answer = { kind: "read-index", index: toIndex(7) };

@@ -1,4 +1,4 @@
-import { MapReads } from "../../../src/core/state-machine/reads.ts";
+import { MapReads } from "../../../src/log/state-machine/reads.ts";
 import type { Bucket } from "../world/bucket.ts";
 import type { Machine } from "../world/machine.ts";
 import { requireLiveKeys } from "./live-keys.ts";

@@ -1,4 +1,4 @@
-import type { Entry, Term } from "../../../src/core/raft/types.ts";
+import type { Entry, Term } from "../../../src/raft/types.ts";
 
 /** A hash over an entry and all entries before it. Equal hashes stand for equal logs. */
 export type Chain = number;

@@ -1,4 +1,4 @@
-import { nameOf, parseName } from "../../../src/core/log/archive.ts";
+import { nameOf, parseName } from "../../../src/log/archive.ts";
 import type { Bucket } from "../world/bucket.ts";
 import type { Machine } from "../world/machine.ts";
 import { firstNeeded, isNeeded } from "./live-keys.ts";

@@ -1,4 +1,4 @@
-import type { Term } from "../../../src/core/raft/types.ts";
+import type { Term } from "../../../src/raft/types.ts";
 import { type Chain, type ChainedLog, emptyChain } from "./chain.ts";
 import { require } from "./finding.ts";
 

@@ -1,5 +1,5 @@
-import { consumerKey, decodeConsumer } from "../../../src/core/log/metadata.ts";
-import type { ConsumerOffset, Lease } from "../../../src/core/log/outcome.ts";
+import { consumerKey, decodeConsumer } from "../../../src/log/metadata.ts";
+import type { ConsumerOffset, Lease } from "../../../src/log/outcome.ts";
 import { require } from "./finding.ts";
 import type { ReplayedIncarnation } from "./replayed-incarnation.ts";
 

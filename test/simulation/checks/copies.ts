@@ -1,8 +1,8 @@
-import { continues } from "../../../src/core/log/entry-codec.ts";
-import type { CopyWrite, IncomingCopy } from "../../../src/core/raft/copy.ts";
-import type { CopyChunk, CopyProgress } from "../../../src/core/raft/messages.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
-import { itemsOfChunk } from "../../../src/node/store/chunks.ts";
+import { continues } from "../../../src/log/entry-codec.ts";
+import type { CopyWrite, IncomingCopy } from "../../../src/raft/copy.ts";
+import type { CopyChunk, CopyProgress } from "../../../src/raft/messages.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
+import { itemsOfChunk } from "../../../src/store/chunks.ts";
 import type { Image } from "../world/disk.ts";
 import type { Coverage } from "../world/trace.ts";
 import type { CommitRegister } from "./commits.ts";

@@ -1,4 +1,4 @@
-import type { Entry } from "../../../src/core/raft/types.ts";
+import type { Entry } from "../../../src/raft/types.ts";
 import { entryKey } from "./entries.ts";
 
 /** When the leader decided on each entry, by its wall clock. The entry itself does not hold that. */

@@ -5,14 +5,9 @@
  * counted a copy that no longer exists. These checks report the early message even if no crash follows.
  */
 
-import { continues } from "../../../src/core/log/entry-codec.ts";
-import type {
-  AppendEntries,
-  AppendEntriesAccepted,
-  CopyChunk,
-  Message,
-} from "../../../src/core/raft/messages.ts";
-import type { NodeId, Options, Term } from "../../../src/core/raft/types.ts";
+import { continues } from "../../../src/log/entry-codec.ts";
+import type { AppendEntries, AppendEntriesAccepted, CopyChunk, Message } from "../../../src/raft/messages.ts";
+import type { NodeId, Options, Term } from "../../../src/raft/types.ts";
 import type { Coverage } from "../world/trace.ts";
 import { type Chain, chainOf } from "./chain.ts";
 import type { CommitRegister } from "./commits.ts";

@@ -1,4 +1,4 @@
-import type { Entry, Term } from "../../../src/core/raft/types.ts";
+import type { Entry, Term } from "../../../src/raft/types.ts";
 import { type Chain, emptyChain } from "./chain.ts";
 import { require } from "./finding.ts";
 

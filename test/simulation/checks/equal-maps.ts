@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
-import { AFTER_KEYS, type MapView } from "../../../src/core/map/keys.ts";
-import type { RaftStore } from "../../../src/node/store/raft-store.ts";
+import { AFTER_KEYS, type MapView } from "../../../src/store/map/keys.ts";
+import type { RaftStore } from "../../../src/store/raft-store.ts";
 import { require } from "./finding.ts";
 
 /** A scan after each entry would take most of a run. A difference lasts, so a later scan finds it too. */

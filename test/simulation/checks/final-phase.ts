@@ -5,13 +5,13 @@
  * bring every member up to date and finish its background work, each within a time limit.
  */
 
-import { createCommand } from "../../../src/core/log/state.ts";
-import type { Command } from "../../../src/core/log/types.ts";
-import { AFTER_KEYS } from "../../../src/core/map/keys.ts";
-import { type Configuration, isJoint } from "../../../src/core/raft/configuration.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { createCommand } from "../../../src/log/state.ts";
+import type { Command } from "../../../src/log/types.ts";
 import type { QueryRequest, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
+import { type Configuration, isJoint } from "../../../src/raft/configuration.ts";
+import { toIndex } from "../../../src/raft/types.ts";
+import { AFTER_KEYS } from "../../../src/store/map/keys.ts";
 import type { Ground } from "../clients/client.ts";
 import { logName } from "../clients/log-names.ts";
 import type { Machine } from "../world/machine.ts";

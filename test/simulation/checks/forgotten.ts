@@ -1,6 +1,6 @@
-import { CLEANUP_KEY } from "../../../src/core/log/forgotten.ts";
-import type { LogEntry, LogId } from "../../../src/core/log/types.ts";
-import { keyRanges, ownerOfKey } from "../../../src/core/state-machine/schema.ts";
+import { CLEANUP_KEY } from "../../../src/log/forgotten.ts";
+import { keyRanges, ownerOfKey } from "../../../src/log/state-machine/schema.ts";
+import type { LogEntry, LogId } from "../../../src/log/types.ts";
 
 /** The first key of each range that an entry of the cleanup frees in a log. */
 export function cleanedBy(entry: LogEntry): readonly { log: LogId; key: string }[] {

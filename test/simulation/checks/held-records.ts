@@ -1,5 +1,5 @@
-import { appendCommand, createCommand } from "../../../src/core/log/state.ts";
-import type { Command } from "../../../src/core/log/types.ts";
+import { appendCommand, createCommand } from "../../../src/log/state.ts";
+import type { Command } from "../../../src/log/types.ts";
 import type { Ground } from "../clients/client.ts";
 import { logName } from "../clients/log-names.ts";
 import { encodeBatch } from "../clients/payload.ts";

@@ -1,5 +1,5 @@
-import { toIndex } from "../../../src/core/raft/types.ts";
-import { MapReads } from "../../../src/core/state-machine/reads.ts";
+import { MapReads } from "../../../src/log/state-machine/reads.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import type { Histories } from "../clients/history.ts";
 import type { Bucket } from "../world/bucket.ts";
 import type { Machine } from "../world/machine.ts";

@@ -1,6 +1,6 @@
-import type { RecordRange } from "../../../src/core/log/needed.ts";
-import { AFTER_KEYS, type MapView } from "../../../src/core/map/keys.ts";
-import { keyRanges, ownerOfKey, schema } from "../../../src/core/state-machine/schema.ts";
+import type { RecordRange } from "../../../src/log/needed.ts";
+import { keyRanges, ownerOfKey, schema } from "../../../src/log/state-machine/schema.ts";
+import { AFTER_KEYS, type MapView } from "../../../src/store/map/keys.ts";
 import { require } from "./finding.ts";
 import type { Replay } from "./replay.ts";
 import type { ReplayedIncarnation } from "./replayed-incarnation.ts";

@@ -1,6 +1,6 @@
-import type { Configuration } from "../../../src/core/raft/configuration.ts";
-import type { NodeId, SleepState } from "../../../src/core/raft/types.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
+import type { Configuration } from "../../../src/raft/configuration.ts";
+import type { NodeId, SleepState } from "../../../src/raft/types.ts";
 import type { Disk } from "../world/disk.ts";
 import type { Chain } from "./chain.ts";
 import { require } from "./finding.ts";

@@ -5,12 +5,12 @@
  * on disk, for example, would otherwise show only if the right nodes crashed right afterwards.
  */
 
-import { type Configuration, isJoint } from "../../../src/core/raft/configuration.ts";
-import type { Message } from "../../../src/core/raft/messages.ts";
-import type { IndexedConfiguration } from "../../../src/core/raft/state.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
+import { type Configuration, isJoint } from "../../../src/raft/configuration.ts";
+import type { Message } from "../../../src/raft/messages.ts";
+import type { IndexedConfiguration } from "../../../src/raft/state.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import { configurationsIn, type Disk, type DiskObserver, type Image, type Written } from "../world/disk.ts";
 import type { Coverage } from "../world/trace.ts";
 import type { Chain, Link } from "./chain.ts";

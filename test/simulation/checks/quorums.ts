@@ -1,5 +1,5 @@
-import { type Configuration, isJoint } from "../../../src/core/raft/configuration.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
+import { type Configuration, isJoint } from "../../../src/raft/configuration.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 
 /** Quorums, defined independently of the core. */
 

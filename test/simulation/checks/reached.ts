@@ -1,4 +1,4 @@
-import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/core/log/metadata.ts";
+import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/log/metadata.ts";
 import { isDeletable } from "../clients/log-names.ts";
 import type { Coverage } from "../world/trace.ts";
 import { hasPassedOn } from "./consumers.ts";

@@ -1,15 +1,15 @@
-import { logOfKey, SOURCE_PREFIX } from "../../../src/core/handlers/keys.ts";
-import { ALIASES_LOG, HANDLERS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
-import { APP_SNAPSHOT_KEY, ITEM_BYTES, producerBytes } from "../../../src/core/log/metadata.ts";
-import { allSlots, hasSlot, holds, type Slots, slotOf, slotOfLog } from "../../../src/core/log/slot.ts";
-import { sweepTime } from "../../../src/core/log/sweep.ts";
-import type { LogId } from "../../../src/core/log/types.ts";
-import { firstNeeded } from "../../../src/core/log/view.ts";
-import type { MapView } from "../../../src/core/map/keys.ts";
-import type { LogHead } from "../../../src/core/state-machine/ranges.ts";
-import { MapReads } from "../../../src/core/state-machine/reads.ts";
-import { schema } from "../../../src/core/state-machine/schema.ts";
-import { chargedBytes, HANDLER_KEY_BYTES } from "../../../src/core/state-machine/usage.ts";
+import { logOfKey, SOURCE_PREFIX } from "../../../src/handlers/rules/keys.ts";
+import { ALIASES_LOG, HANDLERS_LOG, systemLogs } from "../../../src/log/limits.ts";
+import { APP_SNAPSHOT_KEY, ITEM_BYTES, producerBytes } from "../../../src/log/metadata.ts";
+import { allSlots, hasSlot, holds, type Slots, slotOf, slotOfLog } from "../../../src/log/slot.ts";
+import type { LogHead } from "../../../src/log/state-machine/ranges.ts";
+import { MapReads } from "../../../src/log/state-machine/reads.ts";
+import { schema } from "../../../src/log/state-machine/schema.ts";
+import { chargedBytes, HANDLER_KEY_BYTES } from "../../../src/log/state-machine/usage.ts";
+import { sweepTime } from "../../../src/log/sweep.ts";
+import type { LogId } from "../../../src/log/types.ts";
+import { firstNeeded } from "../../../src/log/view.ts";
+import type { MapView } from "../../../src/store/map/keys.ts";
 import { require } from "./finding.ts";
 
 /** Throws unless the counters and the due keys of a shard's own logs follow from its other keys. */

@@ -4,8 +4,9 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { decodeLogEntry } from "../../../src/core/log/entry-codec.ts";
-import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/core/log/metadata.ts";
+import { decodeLogEntry } from "../../../src/log/entry-codec.ts";
+import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/log/metadata.ts";
+import { keyRanges, schema } from "../../../src/log/state-machine/schema.ts";
 import type {
   AlterEntry,
   ArchiveEntry,
@@ -14,9 +15,8 @@ import type {
   LogEntry,
   ProducerTuple,
   SetMetadataEntry,
-} from "../../../src/core/log/types.ts";
-import type { Entry, Index } from "../../../src/core/raft/types.ts";
-import { keyRanges, schema } from "../../../src/core/state-machine/schema.ts";
+} from "../../../src/log/types.ts";
+import type { Entry, Index } from "../../../src/raft/types.ts";
 import { isDeletable, LATE_LOG } from "../clients/log-names.ts";
 import { decodeBatch } from "../clients/payload.ts";
 import { requireNext } from "./consumers.ts";

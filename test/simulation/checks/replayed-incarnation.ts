@@ -1,7 +1,7 @@
-import { APP_SNAPSHOT_KEY, decodeAppSnapshot } from "../../../src/core/log/metadata.ts";
-import { slotOf } from "../../../src/core/log/slot.ts";
-import type { AppSnapshot, LogState, ProducerTuple, Segment } from "../../../src/core/log/types.ts";
-import type { Index } from "../../../src/core/raft/types.ts";
+import { APP_SNAPSHOT_KEY, decodeAppSnapshot } from "../../../src/log/metadata.ts";
+import { slotOf } from "../../../src/log/slot.ts";
+import type { AppSnapshot, LogState, ProducerTuple, Segment } from "../../../src/log/types.ts";
+import type { Index } from "../../../src/raft/types.ts";
 
 /** An incarnation of a log as one of its entries left it. */
 interface Version {

@@ -1,7 +1,7 @@
-import { type Configuration, membersOf } from "../../../src/core/raft/configuration.ts";
-import type { AppendEntries, AppendEntriesAccepted } from "../../../src/core/raft/messages.ts";
-import type { NodeId, SleepState, Term } from "../../../src/core/raft/types.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
+import { type Configuration, membersOf } from "../../../src/raft/configuration.ts";
+import type { AppendEntries, AppendEntriesAccepted } from "../../../src/raft/messages.ts";
+import type { NodeId, SleepState, Term } from "../../../src/raft/types.ts";
 import { entryKey } from "./entries.ts";
 import { require } from "./finding.ts";
 import { isQuorum } from "./quorums.ts";

@@ -1,9 +1,9 @@
-import { endOfName } from "../../../src/core/log/forgotten.ts";
-import type { Index } from "../../../src/core/raft/types.ts";
-import type { MapReads } from "../../../src/core/state-machine/reads.ts";
+import { endOfName } from "../../../src/log/forgotten.ts";
+import type { MapReads } from "../../../src/log/state-machine/reads.ts";
 import { BlockCache } from "../../../src/node/archive/block-cache.ts";
 import { resultOf } from "../../../src/node/reading/queries.ts";
 import type { PageQuery, QueryResult } from "../../../src/protocol/transport/requests.ts";
+import type { Index } from "../../../src/raft/types.ts";
 import type { Bucket } from "../world/bucket.ts";
 import { require } from "./finding.ts";
 import { checkObservation } from "./observations.ts";

@@ -1,7 +1,7 @@
-import { createCommand } from "../../../src/core/log/state.ts";
-import type { Command } from "../../../src/core/log/types.ts";
-import { STALLED_AFTER_TIMEOUTS } from "../../../src/core/raft/copy-sender.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { createCommand } from "../../../src/log/state.ts";
+import type { Command } from "../../../src/log/types.ts";
+import { STALLED_AFTER_TIMEOUTS } from "../../../src/raft/copy-sender.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import type { Ground } from "../clients/client.ts";
 import { logName } from "../clients/log-names.ts";
 import type { Machine } from "../world/machine.ts";

@@ -1,4 +1,4 @@
-import type { NodeId, Term } from "../../../src/core/raft/types.ts";
+import type { NodeId, Term } from "../../../src/raft/types.ts";
 import { entryKey } from "./entries.ts";
 import { require } from "./finding.ts";
 

@@ -1,5 +1,5 @@
-import { continues } from "../../../src/core/log/entry-codec.ts";
-import type { Entry } from "../../../src/core/raft/types.ts";
+import { continues } from "../../../src/log/entry-codec.ts";
+import type { Entry } from "../../../src/raft/types.ts";
 import { require } from "./finding.ts";
 
 /**

@@ -1,6 +1,6 @@
-import { appendCommand } from "../../../src/core/log/state.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { appendCommand } from "../../../src/log/state.ts";
 import type { Answer, PageStart } from "../../../src/protocol/transport/requests.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import { type Ground, isDefinite, outcomeOf } from "../clients/client.ts";
 import type { LogHistory } from "../clients/history.ts";
 import { encodeBatch, recordsIn } from "../clients/payload.ts";

@@ -1,5 +1,5 @@
-import type { NodeId, SleepState } from "../../../src/core/raft/types.ts";
 import type { LeadershipTransfer, Status } from "../../../src/protocol/transport/status.ts";
+import type { NodeId, SleepState } from "../../../src/raft/types.ts";
 import type { Disk } from "../world/disk.ts";
 import type { World } from "../world/world.ts";
 import { require } from "./finding.ts";

@@ -1,5 +1,5 @@
-import { appendCommand, createCommand } from "../../../src/core/log/state.ts";
-import type { Command } from "../../../src/core/log/types.ts";
+import { appendCommand, createCommand } from "../../../src/log/state.ts";
+import type { Command } from "../../../src/log/types.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { require } from "../checks/finding.ts";
 import { Client, type Ground, isDefinite, outcomeOf, unexpected } from "./client.ts";

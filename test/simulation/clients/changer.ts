@@ -1,12 +1,12 @@
+import type { Status } from "../../../src/protocol/transport/status.ts";
 import {
   bootstrapIdentity,
   type Configuration,
   type Identity,
   isJoint,
-} from "../../../src/core/raft/configuration.ts";
-import type { ConfigurationChange } from "../../../src/core/raft/membership.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
-import type { Status } from "../../../src/protocol/transport/status.ts";
+} from "../../../src/raft/configuration.ts";
+import type { ConfigurationChange } from "../../../src/raft/membership.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import { require } from "../checks/finding.ts";
 import { Client } from "./client.ts";
 

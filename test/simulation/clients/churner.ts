@@ -1,7 +1,7 @@
-import { appendCommand, createCommand } from "../../../src/core/log/state.ts";
-import type { Command } from "../../../src/core/log/types.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { appendCommand, createCommand } from "../../../src/log/state.ts";
+import type { Command } from "../../../src/log/types.ts";
 import type { Answer, QueryAnswer } from "../../../src/protocol/transport/requests.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import { require } from "../checks/finding.ts";
 import { Client, type Ground, isDefinite, outcomeOf } from "./client.ts";
 import type { LogHistory, OpenAppend } from "./history.ts";

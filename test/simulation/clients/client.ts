@@ -3,11 +3,11 @@
  * checks at the end of the run.
  */
 
-import type { Outcome, Refusal } from "../../../src/core/log/outcome.ts";
-import type { Identity } from "../../../src/core/raft/configuration.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
 import { Clocks } from "../../../src/isolate/time.ts";
+import type { Outcome, Refusal } from "../../../src/log/outcome.ts";
 import type { Answer, CommandRequest, Failure, Request } from "../../../src/protocol/transport/requests.ts";
+import type { Identity } from "../../../src/raft/configuration.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import { Finding } from "../checks/finding.ts";
 import type { Bucket } from "../world/bucket.ts";
 import type { Machine } from "../world/machine.ts";

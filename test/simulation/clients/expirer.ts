@@ -1,5 +1,5 @@
-import type { Settings } from "../../../src/core/log/settings.ts";
-import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
+import type { Settings } from "../../../src/log/settings.ts";
+import { createCommand, plainSettings } from "../../../src/log/state.ts";
 import type { LogHistory } from "./history.ts";
 import { logName } from "./log-names.ts";
 import { LogUser } from "./log-user.ts";

@@ -1,5 +1,5 @@
-import { appendCommand, createCommand } from "../../../src/core/log/state.ts";
-import type { Command } from "../../../src/core/log/types.ts";
+import { appendCommand, createCommand } from "../../../src/log/state.ts";
+import type { Command } from "../../../src/log/types.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { type Ground, outcomeOf } from "./client.ts";
 import type { LogHistory } from "./history.ts";

@@ -1,4 +1,4 @@
-import { createCommand } from "../../../src/core/log/state.ts";
+import { createCommand } from "../../../src/log/state.ts";
 import type { LogHistory } from "./history.ts";
 import { logName } from "./log-names.ts";
 import { LogUser } from "./log-user.ts";

@@ -1,5 +1,5 @@
-import type { AppendOutcome } from "../../../src/core/log/outcome.ts";
-import type { Command } from "../../../src/core/log/types.ts";
+import type { AppendOutcome } from "../../../src/log/outcome.ts";
+import type { Command } from "../../../src/log/types.ts";
 import type { ConsumerObservation, ConsumerWrite } from "../checks/consumers.ts";
 import type { AppendOperation, Observation } from "../checks/linearizability.ts";
 import type { LogObservation } from "../checks/observations.ts";

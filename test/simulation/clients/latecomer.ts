@@ -1,5 +1,5 @@
-import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
-import type { Command } from "../../../src/core/log/types.ts";
+import { createCommand, plainSettings } from "../../../src/log/state.ts";
+import type { Command } from "../../../src/log/types.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { Client } from "./client.ts";
 import { LATE_LOG as name } from "./log-names.ts";

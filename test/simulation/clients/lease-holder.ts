@@ -1,8 +1,8 @@
-import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../../../src/core/log/metadata.ts";
-import type { ConsumerOffset } from "../../../src/core/log/outcome.ts";
-import type { ConsumerCommand } from "../../../src/core/log/types.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../../../src/log/metadata.ts";
+import type { ConsumerOffset } from "../../../src/log/outcome.ts";
+import type { ConsumerCommand } from "../../../src/log/types.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import { require } from "../checks/finding.ts";
 import { Client, type Ground, isDefinite, outcomeOf, unexpected } from "./client.ts";
 import type { LogHistory } from "./history.ts";

@@ -1,8 +1,8 @@
-import type { Outcome } from "../../../src/core/log/outcome.ts";
-import { appendCommand } from "../../../src/core/log/state.ts";
-import type { AppendCommand, Command } from "../../../src/core/log/types.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import type { Outcome } from "../../../src/log/outcome.ts";
+import { appendCommand } from "../../../src/log/state.ts";
+import type { AppendCommand, Command } from "../../../src/log/types.ts";
 import type { Answer, Failure, QueryAnswer } from "../../../src/protocol/transport/requests.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import { require } from "../checks/finding.ts";
 import type { LogObservation } from "../checks/observations.ts";
 import { Client, isDefinite, outcomeOf } from "./client.ts";

@@ -1,5 +1,5 @@
-import { decodeRecords, encodeRecords } from "../../../src/core/log/records.ts";
-import type { StoredBatch } from "../../../src/core/log/types.ts";
+import { decodeRecords, encodeRecords } from "../../../src/log/records.ts";
+import type { StoredBatch } from "../../../src/log/types.ts";
 import type { Random } from "../world/random.ts";
 
 const numberBytes = 4;

@@ -1,6 +1,6 @@
-import type { AppendOutcome, Refusal } from "../../../src/core/log/outcome.ts";
-import { appendCommand } from "../../../src/core/log/state.ts";
-import type { AppendCommand } from "../../../src/core/log/types.ts";
+import type { AppendOutcome, Refusal } from "../../../src/log/outcome.ts";
+import { appendCommand } from "../../../src/log/state.ts";
+import type { AppendCommand } from "../../../src/log/types.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { require } from "../checks/finding.ts";
 import { Client, type Ground, isDefinite, outcomeOf, unexpected } from "./client.ts";

@@ -1,4 +1,3 @@
-import { toIndex } from "../../../src/core/raft/types.ts";
 import type {
   Answer,
   PageQuery,
@@ -8,6 +7,7 @@ import type {
   QueryRequest,
   QueryResult,
 } from "../../../src/protocol/transport/requests.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import { require } from "../checks/finding.ts";
 import { Client, type Ground } from "./client.ts";
 import type { LogHistory } from "./history.ts";

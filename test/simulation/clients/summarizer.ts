@@ -1,5 +1,5 @@
-import { APP_SNAPSHOT_KEY } from "../../../src/core/log/metadata.ts";
-import { toSeq } from "../../../src/core/log/types.ts";
+import { APP_SNAPSHOT_KEY } from "../../../src/log/metadata.ts";
+import { toSeq } from "../../../src/log/types.ts";
 import { logName } from "./log-names.ts";
 import { LogUser } from "./log-user.ts";
 

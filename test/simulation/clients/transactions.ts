@@ -3,8 +3,8 @@
  * transaction, so this enters the leader's cycle directly, as the handlers do.
  */
 
-import { decide } from "../../../src/core/log/decide.ts";
-import type { LogEntry } from "../../../src/core/log/types.ts";
+import { decide } from "../../../src/log/decide.ts";
+import type { LogEntry } from "../../../src/log/types.ts";
 import type { MemberDeps } from "../../../src/node/wiring.ts";
 import { require } from "../checks/finding.ts";
 import type { BaseMachine } from "../world/base-machine.ts";

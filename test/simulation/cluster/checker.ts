@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import type { LogRecord } from "../../../src/client/codec.ts";
 import { isProblem, TimberlineError } from "../../../src/client/errors.ts";
-import { APP_SNAPSHOT_KEY, consumerIn, consumerKey } from "../../../src/core/log/metadata.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { APP_SNAPSHOT_KEY, consumerIn, consumerKey } from "../../../src/log/metadata.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import { require } from "../checks/finding.ts";
 import type { Version } from "../splits/ledger.ts";
 import type { Oracle } from "../splits/oracle.ts";

@@ -1,6 +1,5 @@
-import { hasSlot, slotOf } from "../../../src/core/log/slot.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
 import { Clocks } from "../../../src/isolate/time.ts";
+import { hasSlot, slotOf } from "../../../src/log/slot.ts";
 import type { HandlerHost } from "../../../src/node/host.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
@@ -10,6 +9,7 @@ import type { DatedReply } from "../../../src/protocol/transport/request-codec.t
 import type { NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { nullIfUnreachable, TransportError } from "../../../src/protocol/transport/transport-error.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import { noHandlers } from "../../node/no-handlers.ts";
 import type { Machine, Terms } from "../splits/machine.ts";
 import { Network } from "../splits/network.ts";

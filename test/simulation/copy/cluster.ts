@@ -1,10 +1,10 @@
 /** The machines of a run, and the network between them. */
 
-import { initialConfiguration, membersOf } from "../../../src/core/raft/configuration.ts";
-import type { CopyChunk, Message } from "../../../src/core/raft/messages.ts";
-import type { IndexedConfiguration } from "../../../src/core/raft/state.ts";
-import { type NodeId, toIndex } from "../../../src/core/raft/types.ts";
 import { decodeMessages, encodeMessages } from "../../../src/protocol/transport/message-codec.ts";
+import { initialConfiguration, membersOf } from "../../../src/raft/configuration.ts";
+import type { CopyChunk, Message } from "../../../src/raft/messages.ts";
+import type { IndexedConfiguration } from "../../../src/raft/state.ts";
+import { type NodeId, toIndex } from "../../../src/raft/types.ts";
 import { BaseNetwork } from "../world/base-network.ts";
 import { strikes } from "../world/world.ts";
 import { CopyMachine } from "./machine.ts";

@@ -1,11 +1,11 @@
 /** A small state machine. A command is a list of changes, and several commands can form a transaction. */
 
-import type { MapChange } from "../../../src/core/log/map-change.ts";
-import { pack, toBytes, toList, toText, unpack } from "../../../src/core/log/packed.ts";
-import type { KeyValue } from "../../../src/core/map/keys.ts";
-import type { Entry } from "../../../src/core/raft/types.ts";
-import type { StateMachine } from "../../../src/node/store/store.ts";
-import { payloadIn } from "../../node/store/changes.ts";
+import type { MapChange } from "../../../src/base/map-change.ts";
+import { pack, toBytes, toList, toText, unpack } from "../../../src/base/packed.ts";
+import type { Entry } from "../../../src/raft/types.ts";
+import type { KeyValue } from "../../../src/store/map/keys.ts";
+import type { StateMachine } from "../../../src/store/store.ts";
+import { payloadIn } from "../../store/changes.ts";
 import type { CopyWorld } from "./plan.ts";
 
 const encoder = new TextEncoder();

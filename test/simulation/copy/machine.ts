@@ -1,15 +1,15 @@
 /** The smallest host for the real Raft core on the real store: a drive loop, an alarm and a faulty disk. */
 
-import { FIRST_FORMAT } from "../../../src/core/raft/format.ts";
-import type { Message } from "../../../src/core/raft/messages.ts";
-import type { Raft } from "../../../src/core/raft/raft.ts";
-import { mayTrail, type Persist } from "../../../src/core/raft/ready.ts";
-import type { IndexedConfiguration } from "../../../src/core/raft/state.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
 import { faultyAnswers } from "../../../src/node/damaged.ts";
-import type { Binding } from "../../../src/node/store/database.ts";
-import { StoreMemory } from "../../../src/node/store/memory.ts";
-import { RaftStore } from "../../../src/node/store/raft-store.ts";
+import { FIRST_FORMAT } from "../../../src/raft/format.ts";
+import type { Message } from "../../../src/raft/messages.ts";
+import type { Raft } from "../../../src/raft/raft.ts";
+import { mayTrail, type Persist } from "../../../src/raft/ready.ts";
+import type { IndexedConfiguration } from "../../../src/raft/state.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
+import type { Binding } from "../../../src/store/database.ts";
+import { StoreMemory } from "../../../src/store/memory.ts";
+import { RaftStore } from "../../../src/store/raft-store.ts";
 import { isRead, type Rows } from "../../node/storage/node-database.ts";
 import { strayBlobs } from "../../node/storage/stored.ts";
 import { UnsyncedDatabase } from "../../node/storage/unsynced-database.ts";

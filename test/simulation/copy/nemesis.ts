@@ -1,7 +1,7 @@
 /** Faults at random times, and at both ends of a running copy. */
 
-import type { CopyChunk } from "../../../src/core/raft/messages.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
+import type { CopyChunk } from "../../../src/raft/messages.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import { repeat, strikes } from "../world/world.ts";
 import type { CopyCluster } from "./cluster.ts";
 import type { CopyMachine } from "./machine.ts";

@@ -1,8 +1,8 @@
 /** Knows the one true history, and checks what must hold between nodes. Its methods throw `Finding`. */
 
-import { type Configuration, decodeConfiguration, isVoter } from "../../../src/core/raft/configuration.ts";
-import type { State } from "../../../src/core/raft/state.ts";
-import type { Entry, NodeId, Term } from "../../../src/core/raft/types.ts";
+import { type Configuration, decodeConfiguration, isVoter } from "../../../src/raft/configuration.ts";
+import type { State } from "../../../src/raft/state.ts";
+import type { Entry, NodeId, Term } from "../../../src/raft/types.ts";
 import { require } from "../checks/finding.ts";
 import { isQuorum } from "../checks/quorums.ts";
 import { afterEntry, continues, type PlainMap } from "./commands.ts";

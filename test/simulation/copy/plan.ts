@@ -1,7 +1,7 @@
 /** What a seed decides. The network and the disks are those of the simulation of one shard. */
 
-import type { Options } from "../../../src/core/raft/types.ts";
-import { defaultStoreOptions, type StoreOptions } from "../../../src/core/store-options.ts";
+import { defaultStoreOptions, type StoreOptions } from "../../../src/base/store-options.ts";
+import type { Options } from "../../../src/raft/types.ts";
 import { drawPlan } from "../world/draw-plan.ts";
 import type { Plan } from "../world/plan.ts";
 import { Random } from "../world/random.ts";

@@ -5,9 +5,9 @@
  * `watch.ts` and `oracle.ts` check each step. Then the faults stop, and the shard must recover under load.
  */
 
-import { isJoint } from "../../../src/core/raft/configuration.ts";
-import { InvariantError } from "../../../src/core/raft/types.ts";
-import { StorageError } from "../../../src/node/store/errors.ts";
+import { isJoint } from "../../../src/raft/configuration.ts";
+import { InvariantError } from "../../../src/raft/types.ts";
+import { StorageError } from "../../../src/store/errors.ts";
 import { Finding, require } from "../checks/finding.ts";
 import type { Run } from "../summary.ts";
 import { Random } from "../world/random.ts";

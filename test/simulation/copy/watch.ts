@@ -1,13 +1,13 @@
 /** Checks one node from a start to a crash, and counts the cases that it reaches. Throws `Finding`. */
 
-import { AFTER_KEYS } from "../../../src/core/map/keys.ts";
-import { isJoint } from "../../../src/core/raft/configuration.ts";
-import { SCAN_START } from "../../../src/core/raft/copy.ts";
-import { STALLED_AFTER_TIMEOUTS } from "../../../src/core/raft/copy-sender.ts";
-import type { CopyChunk, Message } from "../../../src/core/raft/messages.ts";
-import type { Leader, State } from "../../../src/core/raft/state.ts";
-import { type NodeId, toIndex } from "../../../src/core/raft/types.ts";
-import type { RaftStore } from "../../../src/node/store/raft-store.ts";
+import { isJoint } from "../../../src/raft/configuration.ts";
+import { SCAN_START } from "../../../src/raft/copy.ts";
+import { STALLED_AFTER_TIMEOUTS } from "../../../src/raft/copy-sender.ts";
+import type { CopyChunk, Message } from "../../../src/raft/messages.ts";
+import type { Leader, State } from "../../../src/raft/state.ts";
+import { type NodeId, toIndex } from "../../../src/raft/types.ts";
+import { AFTER_KEYS } from "../../../src/store/map/keys.ts";
+import type { RaftStore } from "../../../src/store/raft-store.ts";
 import { require } from "../checks/finding.ts";
 import { plainMapOf } from "./commands.ts";
 import { type CopyOracle, type LogEnd, reaches } from "./oracle.ts";

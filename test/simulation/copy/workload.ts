@@ -1,9 +1,9 @@
 /** Those who use the shard: writers, an operator, erasures and backups. They go on when the faults end. */
 
-import { copyStart, decodeChanges, isCopyStart } from "../../../src/core/backup/changes.ts";
-import type { Raft } from "../../../src/core/raft/raft.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
+import { copyStart, decodeChanges, isCopyStart } from "../../../src/backup/format/changes.ts";
 import { backupPart } from "../../../src/node/backup.ts";
+import type { Raft } from "../../../src/raft/raft.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import { startQuietPeriods } from "../world/quiet-periods.ts";
 import { repeat, strikes } from "../world/world.ts";
 import type { CopyCluster } from "./cluster.ts";

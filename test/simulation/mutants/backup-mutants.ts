@@ -1,7 +1,7 @@
 import type { TestedMutant } from "./mutant.ts";
 
-const salvaged = "src/node/store/salvaged-store.ts";
-const source = "src/worker/api/cluster/backup-source.ts";
+const salvaged = "src/store/salvaged-store.ts";
+const source = "src/backup/api/backup-source.ts";
 
 /** Faults in backups and salvages. Those of a backup's pin are in `copy-mutants.ts`. */
 export const backupMutants: readonly TestedMutant[] = [
@@ -10,7 +10,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: salvaged,
     original: "yield { from, until }",
     fault: "yield* []",
-    tests: "test/core/backup/salvaged-states.test.ts",
+    tests: "test/backup/format/salvaged-states.test.ts",
     named: "a damaged state",
   },
   {
@@ -18,7 +18,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: salvaged,
     original: " && !machine.continues(entry)",
     fault: "",
-    tests: "test/core/backup/transactions.test.ts",
+    tests: "test/backup/format/transactions.test.ts",
     named: "a salvage",
   },
   {
@@ -26,7 +26,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: "src/node/backup.ts",
     original: "      this.#skipTo(toIndex(entry.index - 1));\n",
     fault: "",
-    tests: "test/core/backup/salvage.test.ts",
+    tests: "test/backup/format/salvage.test.ts",
     named: "a damaged row of the log",
   },
   {
@@ -34,7 +34,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: salvaged,
     original: "incomingCopy === null ? ifIntact",
     fault: "true ? ifIntact",
-    tests: "test/core/backup/salvage.test.ts",
+    tests: "test/backup/format/salvage.test.ts",
     named: "receiving a copy",
   },
   {
@@ -42,7 +42,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: source,
     original: "isCurrent || isOver",
     fault: "isCurrent",
-    tests: "test/core/backup/load.test.ts",
+    tests: "test/backup/format/load.test.ts",
     named: "take turns",
   },
   {
@@ -50,7 +50,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: source,
     original: ".find(continues)",
     fault: ".find(() => false)",
-    tests: "test/core/backup/load.test.ts",
+    tests: "test/backup/format/load.test.ts",
     named: "without the pin",
   },
 ];

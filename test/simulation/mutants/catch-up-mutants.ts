@@ -1,11 +1,11 @@
 import type { TestedMutant } from "./mutant.ts";
 
-const sender = "src/core/raft/copy-sender.ts";
-const pins = "src/node/store/pins.ts";
+const sender = "src/raft/copy-sender.ts";
+const pins = "src/store/pins.ts";
 const throttle = "src/node/requests/write-throttle.ts";
 
-const bursts = "test/core/raft/bursts.test.ts";
-const copies = "test/node/store/copy.test.ts";
+const bursts = "test/raft/bursts.test.ts";
+const copies = "test/store/copy.test.ts";
 const catchingUp = "test/node/catching-up.test.ts";
 const writes = "test/node/writes-during-copies.test.ts";
 
@@ -21,7 +21,7 @@ export const catchUpMutants: readonly TestedMutant[] = [
   },
   {
     name: "catch-up: a chunk that overtakes another is stored",
-    file: "src/core/raft/copy-receiver.ts",
+    file: "src/raft/copy-receiver.ts",
     original: "chunk.start !== copy.next",
     fault: "chunk.start < copy.next",
     tests: "test/explore/copies.test.ts",
@@ -37,7 +37,7 @@ export const catchUpMutants: readonly TestedMutant[] = [
   },
   {
     name: "catch-up: bursts of entries overlap",
-    file: "src/core/raft/replicate.ts",
+    file: "src/raft/replicate.ts",
     original: "inflight.length === 0",
     fault: "inflight.length < state.options.inflightMax",
     tests: bursts,
@@ -45,7 +45,7 @@ export const catchUpMutants: readonly TestedMutant[] = [
   },
   {
     name: "catch-up: an early heartbeat repeats a burst",
-    file: "src/core/raft/answers.ts",
+    file: "src/raft/answers.ts",
     original: "progress.backlog !== null &&",
     fault: "false &&",
     tests: bursts,
@@ -53,15 +53,15 @@ export const catchUpMutants: readonly TestedMutant[] = [
   },
   {
     name: "catch-up: compaction outdates every probe",
-    file: "src/core/raft/answers.ts",
+    file: "src/raft/answers.ts",
     original: " && !isCompactedSince",
     fault: "",
-    tests: "test/core/raft/snapshot.test.ts",
+    tests: "test/raft/snapshot.test.ts",
     named: "during each probe",
   },
   {
     name: "catch-up: only the leader has the pin",
-    file: "src/core/raft/receive.ts",
+    file: "src/raft/receive.ts",
     original: "(message.pinnedIndex ?? null)",
     fault: "null",
     tests: catchingUp,
@@ -69,7 +69,7 @@ export const catchUpMutants: readonly TestedMutant[] = [
   },
   {
     name: "catch-up: a restart forgets the pin",
-    file: "src/node/store/raft-store.ts",
+    file: "src/store/raft-store.ts",
     original: "pinnedIndex: pins.snapshot",
     fault: "pinnedIndex: null",
     tests: catchingUp,
@@ -77,7 +77,7 @@ export const catchUpMutants: readonly TestedMutant[] = [
   },
   {
     name: "catch-up: a new leader drops the pin",
-    file: "src/core/raft/leader.ts",
+    file: "src/raft/leader.ts",
     original: "  inheritPin(state, role, now);\n",
     fault: "",
     tests: catchingUp,
@@ -101,7 +101,7 @@ export const catchUpMutants: readonly TestedMutant[] = [
   },
   {
     name: "catch-up: a late message pins the log of a sleeping node",
-    file: "src/core/raft/receive.ts",
+    file: "src/raft/receive.ts",
     original: "state.pinnedIndex = state.sleepState === null",
     fault: "state.pinnedIndex = true",
     tests: copies,

@@ -43,7 +43,7 @@ export const clusterMutants: readonly Mutant[] = [
   },
   {
     name: "whole path: other records under a used id count as a duplicate",
-    file: "src/core/log/decide-append.ts",
+    file: "src/log/decide-append.ts",
     original: "if (hasOtherRecords(tuple, batch))",
     fault: "if (false)",
   },
@@ -55,7 +55,7 @@ export const clusterMutants: readonly Mutant[] = [
   },
   {
     name: "whole path: a rival may send the next batch, though no duplicate",
-    file: "src/core/log/decide-append.ts",
+    file: "src/log/decide-append.ts",
     original: "last !== null && isOtherInstance(tuple, last)",
     fault: "last !== null && tuple.seq <= last.seq && isOtherInstance(tuple, last)",
   },

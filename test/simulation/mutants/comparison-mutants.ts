@@ -23,7 +23,7 @@ export const comparisonMutants: readonly TestedMutant[] = [
   },
   {
     name: "comparison: a node hashes before it has reached the index",
-    file: "src/node/store/store.ts",
+    file: "src/store/store.ts",
     original: "if (index === this.#appliedIndex) run();",
     fault: "run();",
     tests: rules,
@@ -31,7 +31,7 @@ export const comparisonMutants: readonly TestedMutant[] = [
   },
   {
     name: "comparison: a copy is hashed while it replays",
-    file: "src/node/store/raft-store.ts",
+    file: "src/store/raft-store.ts",
     original: "const exact = this.map;",
     fault: "const exact = this.#store.map;",
     tests: rules,
@@ -95,7 +95,7 @@ export const comparisonMutants: readonly TestedMutant[] = [
   },
   {
     name: "comparison: a diverged leader runs handlers",
-    file: "src/node/handlers/handlers.ts",
+    file: "src/handlers/leader/handlers.ts",
     original: " && !divergence.hasDiverged",
     fault: "",
     tests,

@@ -1,27 +1,27 @@
 import type { Mutant, TestedMutant } from "./mutant.ts";
 
-const receiver = "src/core/raft/copy-receiver.ts";
-const sender = "src/core/raft/copy-sender.ts";
-const pins = "src/node/store/pins.ts";
-const raftStore = "src/node/store/raft-store.ts";
+const receiver = "src/raft/copy-receiver.ts";
+const sender = "src/raft/copy-sender.ts";
+const pins = "src/store/pins.ts";
+const raftStore = "src/store/raft-store.ts";
 
 /** Faults that break rules 1 to 5 of decision 50. The simulation of copies must find them. */
 export const copyMutants: readonly Mutant[] = [
   {
     name: "copy, rule 1: a receiver acknowledges B at its first chunk",
-    file: "src/core/raft/receive.ts",
+    file: "src/raft/receive.ts",
     original: "if (state.incomingCopy === null) accept(",
     fault: "if (true) accept(",
   },
   {
     name: "copy, rule 1: a receiver campaigns during the scan",
-    file: "src/core/raft/state.ts",
+    file: "src/raft/state.ts",
     original: "incomingCopy !== null || lastIndex <",
     fault: "lastIndex <",
   },
   {
     name: "copy, rule 1: a receiver campaigns before E",
-    file: "src/core/raft/state.ts",
+    file: "src/raft/state.ts",
     original: " || lastIndex < snapshot.readableIndex",
     fault: "",
   },
@@ -45,13 +45,13 @@ export const copyMutants: readonly Mutant[] = [
   },
   {
     name: "copy, rule 3: half a map goes on by AppendEntries",
-    file: "src/core/raft/receive.ts",
+    file: "src/raft/receive.ts",
     original: "if (state.incomingCopy === null) onAppendEntries(",
     fault: "if (true) onAppendEntries(",
   },
   {
     name: "copy, rule 3: a restart forgets the copy",
-    file: "src/core/raft/boot.ts",
+    file: "src/raft/boot.ts",
     original: "    ...given,\n",
     fault: "    ...given,\n    incomingCopy: null,\n",
   },
@@ -69,13 +69,13 @@ export const copyMutants: readonly Mutant[] = [
   },
   {
     name: "copy, rule 3: the old map's changes stay in memory",
-    file: "src/node/store/ordered-map.ts",
+    file: "src/store/ordered-map.ts",
     original: "    this.#checkpoint = null;\n    this.#recent = new Memtable(this.#deferred);\n",
     fault: "",
   },
   {
     name: "copy, rule 3: a damaged chunk is stored",
-    file: "src/core/raft/messages.ts",
+    file: "src/raft/messages.ts",
     original: "crc32c(data, crc32c(new TextEncoder().encode(fields)))",
     fault: "crc32c(data)",
   },
@@ -87,7 +87,7 @@ export const copyMutants: readonly Mutant[] = [
   },
   {
     name: "copy, rule 4: the base is not committed",
-    file: "src/core/raft/answers.ts",
+    file: "src/raft/answers.ts",
     original: "beginCopy(state, progress, state.map.baseIndex(),",
     fault: "beginCopy(state, progress, state.lastIndex,",
   },
@@ -147,13 +147,13 @@ export const copyMutants: readonly Mutant[] = [
   },
 ];
 
-const tests = "test/node/store/copy.test.ts";
+const tests = "test/store/copy.test.ts";
 
 /** Those that the simulation seldom reaches, or that only make a copy slower. */
 export const testedCopyMutants: readonly TestedMutant[] = [
   {
     name: "copy, rule 1: a receiver votes as an empty node",
-    file: "src/core/raft/election.ts",
+    file: "src/raft/election.ts",
     original: "return lastTerm > state.lastTerm ||",
     fault: "return state.incomingCopy !== null || lastTerm > state.lastTerm ||",
     tests,
@@ -193,7 +193,7 @@ export const testedCopyMutants: readonly TestedMutant[] = [
   },
   {
     name: "copy, rule 3: the old map is dropped in one step",
-    file: "src/node/store/page-table.ts",
+    file: "src/store/page-table.ts",
     original: "room -= dropped.bytes;",
     fault: "",
     tests,
@@ -273,7 +273,7 @@ export const testedCopyMutants: readonly TestedMutant[] = [
   },
   {
     name: "copy, rule 5: a pin expires while the member catches up",
-    file: "src/core/raft/answers.ts",
+    file: "src/raft/answers.ts",
     original: "progress.copy.advancedAt = now",
     fault: "void now",
     tests,
@@ -281,7 +281,7 @@ export const testedCopyMutants: readonly TestedMutant[] = [
   },
   {
     name: "copy, rule 8: the old log is not erased",
-    file: "src/node/store/store.ts",
+    file: "src/store/store.ts",
     original: "    this.requestErasure();\n",
     fault: "",
     tests,

@@ -2,7 +2,7 @@ import type { TestedMutant } from "./mutant.ts";
 
 export const swappedFields: TestedMutant = {
   name: "deployment: two fields of a row's header are swapped",
-  file: "src/node/store/log-rows.ts",
+  file: "src/store/log-rows.ts",
   original: "  bytes: toNatural,\n  dataChecksum: toNatural,\n",
   fault: "  dataChecksum: toNatural,\n  bytes: toNatural,\n",
   tests: "test/node/golden/golden.test.ts",
@@ -30,7 +30,7 @@ export const deploymentMutants: readonly TestedMutant[] = [
   },
   {
     name: "deployment: a stale row is checked again",
-    file: "src/node/store/log-rows.ts",
+    file: "src/store/log-rows.ts",
     original: "} is stale`);",
     fault: "} is stale`, rowAt(slot));",
     tests: "test/node/storage/rollback.test.ts",

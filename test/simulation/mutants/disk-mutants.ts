@@ -14,7 +14,7 @@ export const diskMutants: readonly TestedMutant[] = [
   // Rule 6.
   {
     name: "disk: the scrubber trusts the cache",
-    file: "src/node/store/page-table.ts",
+    file: "src/store/page-table.ts",
     original: 'this.#readUncached("<", end)',
     fault: 'this.#cached.nextLowerPair(end)?.[1] ?? this.#readUncached("<", end)',
     tests: "test/node/scrubber.test.ts",
@@ -22,7 +22,7 @@ export const diskMutants: readonly TestedMutant[] = [
   },
   {
     name: "disk: the scrubber passes over a lost page",
-    file: "src/node/store/page-table.ts",
+    file: "src/store/page-table.ts",
     original: "until < end",
     fault: "false",
     tests: "test/node/scrubber.test.ts",
@@ -39,7 +39,7 @@ export const diskMutants: readonly TestedMutant[] = [
   // Rule 8.
   {
     name: "disk: an entry can't ask for an erasure",
-    file: "src/node/store/deletions.ts",
+    file: "src/store/deletions.ts",
     original: "change.key === ERASURE.key",
     fault: "false",
     tests: "test/node/erased-rows.test.ts",

@@ -7,35 +7,35 @@ const forgetsSoon = (plan: Plan): boolean => isLively(plan) && plan.options.forg
 export const forgettingMutants: readonly Mutant[] = [
   {
     name: "forgetting: a name loses its end",
-    file: "src/core/state-machine/cleanup.ts",
+    file: "src/log/state-machine/cleanup.ts",
     original: "endOfName(name, this.#view)",
     fault: "state.beyond",
     suits: forgetsSoon,
   },
   {
     name: "forgetting: a log goes although a fork reads it",
-    file: "src/core/state-machine/cleanup.ts",
+    file: "src/log/state-machine/cleanup.ts",
     original: "isHeld(id, this.#view, this.#held) || ",
     fault: "",
     suits: (plan) => forgetsSoon(plan) && hasForks(plan),
   },
   {
     name: "forgetting: the name of a log stays",
-    file: "src/core/state-machine/cleanup.ts",
+    file: "src/log/state-machine/cleanup.ts",
     original: ", schema.names().at(name).range",
     fault: "",
     suits: forgetsSoon,
   },
   {
     name: "bookkeeping: a fork's end frees no bytes of its source",
-    file: "src/core/state-machine/usage.ts",
+    file: "src/log/state-machine/usage.ts",
     original: "[log, ...ancestors(log)]",
     fault: "[log]",
     suits: hasForks,
   },
   {
     name: "bookkeeping: a log keeps its old due key",
-    file: "src/core/state-machine/bookkeeping.ts",
+    file: "src/log/state-machine/bookkeeping.ts",
     original: "if (old !== null) yield schema.sweeps()",
     fault: "if (old === 0) yield schema.sweeps()",
     suits: (plan) => isLively(plan) && plan.clients.expirers > 0,
@@ -46,10 +46,10 @@ export const forgettingMutants: readonly Mutant[] = [
 export const testedCleanupMutants: readonly TestedMutant[] = [
   {
     name: "forgetting: producers go by the leader's clock",
-    file: "src/core/state-machine/cleanup.ts",
+    file: "src/log/state-machine/cleanup.ts",
     original: "isForgotten(batch, byLog)",
     fault: "isForgotten(batch, byClock)",
-    tests: "test/core/state-machine/producers.test.ts",
+    tests: "test/log/state-machine/producers.test.ts",
     named: "a clock that is ahead",
   },
   {

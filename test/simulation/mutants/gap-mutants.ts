@@ -1,13 +1,13 @@
 import type { TestedMutant } from "./mutant.ts";
 
-const tests = "test/core/backup/gaps.test.ts";
+const tests = "test/backup/format/gaps.test.ts";
 const nodeTests = "test/node/trimmed-records.test.ts";
 
 /** Known faults in removing the records that neither a log nor its forks need (decision 8). */
 export const gapMutants: readonly TestedMutant[] = [
   {
     name: "gaps: only a prefix is freed",
-    file: "src/core/state-machine/derived.ts",
+    file: "src/log/state-machine/derived.ts",
     original: "if (end <= kept) return;",
     fault: "if (kept > 0) return;",
     tests: nodeTests,
@@ -15,7 +15,7 @@ export const gapMutants: readonly TestedMutant[] = [
   },
   {
     name: "gaps: the batch in which a fork branches off is freed",
-    file: "src/core/state-machine/derived.ts",
+    file: "src/log/state-machine/derived.ts",
     original: "storedUntil(id, gap.from, view)",
     fault: "gap.from",
     tests,
@@ -23,7 +23,7 @@ export const gapMutants: readonly TestedMutant[] = [
   },
   {
     name: "gaps: a trim redacts nothing",
-    file: "src/core/state-machine/derived.ts",
+    file: "src/log/state-machine/derived.ts",
     original: "yield* changes;",
     fault: "",
     tests: nodeTests,
@@ -31,7 +31,7 @@ export const gapMutants: readonly TestedMutant[] = [
   },
   {
     name: "gaps: no erasure follows a redaction",
-    file: "src/core/state-machine/redaction.ts",
+    file: "src/log/state-machine/redaction.ts",
     original: "deleteRange({ from: batches.after(start).from, until: put.key }), ",
     fault: "",
     tests: nodeTests,
@@ -39,7 +39,7 @@ export const gapMutants: readonly TestedMutant[] = [
   },
   {
     name: "gaps: the cleanup redacts nothing",
-    file: "src/core/state-machine/cleanup.ts",
+    file: "src/log/state-machine/cleanup.ts",
     original: "yield* this.#visitCutBatches(log);",
     fault: "",
     tests,
@@ -47,7 +47,7 @@ export const gapMutants: readonly TestedMutant[] = [
   },
   {
     name: "gaps: a restored source skips a gap before its fork begins",
-    file: "src/core/backup/replay.ts",
+    file: "src/backup/format/replay.ts",
     original: "state.start <= tail",
     fault: "false",
     tests,
@@ -55,7 +55,7 @@ export const gapMutants: readonly TestedMutant[] = [
   },
   {
     name: "gaps: the archive waits at a gap",
-    file: "src/core/log/archive.ts",
+    file: "src/log/archive.ts",
     original: "until === end && end < tail.seq",
     fault: "false",
     tests,

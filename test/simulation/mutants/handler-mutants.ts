@@ -10,20 +10,20 @@ export interface HandlerMutant extends Mutant {
 export const feature = (name: Feature) => (plan: HandlerPlan) => plan.features.includes(name);
 export const ending = (name: HandlerPlan["ending"]) => (plan: HandlerPlan) => plan.ending === name;
 
-const outputs = "src/core/handlers/outputs.ts";
-const results = "src/core/handlers/results.ts";
+const outputs = "src/handlers/rules/outputs.ts";
+const results = "src/handlers/rules/results.ts";
 
 export const handlerMutants: readonly HandlerMutant[] = [
   {
     name: "handlers: retention waits only for handlers with state",
-    file: "src/node/handlers/cursors/retention.ts",
+    file: "src/handlers/leader/cursors/retention.ts",
     original: "const needs = this.#needsBefore(incarnation, before);",
     fault: "const needs = this.#needsBefore(incarnation, before).filter(({ hasState }) => hasState);",
     needs: feature("retention"),
   },
   {
     name: "handlers: outputs go to another shard before their cursor is committed",
-    file: "src/node/handlers/turns/turn-context.ts",
+    file: "src/handlers/leader/turns/turn-context.ts",
     original: "while (this.deps.raft.state.commitIndex < index) yield;",
     fault: "",
   },
@@ -47,31 +47,31 @@ export const handlerMutants: readonly HandlerMutant[] = [
   },
   {
     name: "handlers: a new leader takes an outbox for delivered",
-    file: "src/core/handlers/position.ts",
+    file: "src/handlers/rules/position.ts",
     original: "{ ...stored, log, outbox, redrives }",
     fault: "{ ...stored, log, outbox: null, redrives }",
   },
   {
     name: "handlers: a replay emits again",
-    file: "src/node/handlers/turns/turn.ts",
+    file: "src/handlers/leader/turns/turn.ts",
     original: "emits: replay?.emits ?? true,",
     fault: "emits: true,",
     needs: ending("replay"),
   },
   {
     name: "handlers: each leader makes other ids",
-    file: "src/node/handlers/turns/turn.ts",
+    file: "src/handlers/leader/turns/turn.ts",
     original: "secret: secretOf(source.control, source.incarnation),",
     fault: "secret: secretOf(source.control, source.incarnation) + turn.deps.raft.state.currentTerm,",
   },
   {
     name: "handlers: records are handled before they are committed",
-    file: "src/node/handlers/turns/turn.ts",
+    file: "src/handlers/leader/turns/turn.ts",
     original: "deps.replica.tail(incarnation.id)",
     fault: "deps.logs.tail(incarnation.id).seq",
     also: [
       {
-        file: "src/node/handlers/turns/turn.ts",
+        file: "src/handlers/leader/turns/turn.ts",
         original: 'readPage(turn, { at: "seq", seq }, count)',
         fault: `{ from: seq, next: seq + count, batches: turn.deps.logs.batches({
           log: turn.item.cursor.log, from: seq, until: seq + count, recordsMax: count, bytesMax: JOB_BYTES_MAX }) }`,
@@ -80,13 +80,13 @@ export const handlerMutants: readonly HandlerMutant[] = [
   },
   {
     name: "handlers: a log that waits is not in the index by due time",
-    file: "src/node/handlers/cursors/cursors.ts",
+    file: "src/handlers/leader/cursors/cursors.ts",
     original: "put(key, pending, pending.due)",
     fault: "put(key, pending)",
   },
   {
     name: "handlers: a follower sleeps through work that is due",
-    file: "src/node/handlers/handlers.ts",
+    file: "src/handlers/leader/handlers.ts",
     original: "if (this.#isOverdue) this.#detector.ping();",
     fault: "",
     needs: ending("abandon"),
@@ -100,13 +100,13 @@ export const handlerMutants: readonly HandlerMutant[] = [
   },
   {
     name: "handlers: an attempt that throws keeps its outputs",
-    file: "src/runner/job.ts",
+    file: "src/handlers/runner/job.ts",
     original: "scope.isOver = true;",
     fault: "scope.isOver = true; if (thrown !== null) this.#outputs.addAll(scope.emitted);",
   },
   {
     name: "handlers: a trim moves a log that is behind",
-    file: "src/core/handlers/position.ts",
+    file: "src/handlers/rules/position.ts",
     original: "stored.log === id ? stored :",
     fault:
       "stored.log === id ? { ...stored, position: Math.max(stored.position, source.incarnation.state.earliest) } :",
@@ -114,7 +114,7 @@ export const handlerMutants: readonly HandlerMutant[] = [
   },
   {
     name: "handlers: records that expire get no letter",
-    file: "src/node/handlers/cursors/lifecycle.ts",
+    file: "src/handlers/leader/cursors/lifecycle.ts",
     original: "if (place.seq < source.tail)",
     fault: "if (false)",
     needs: feature("expiry"),
@@ -128,20 +128,20 @@ export const handlerMutants: readonly HandlerMutant[] = [
   },
   {
     name: "handlers: a refused output gets no letter",
-    file: "src/node/handlers/turns/commit.ts",
+    file: "src/handlers/leader/turns/commit.ts",
     original: "of.refused.push([output, verdict.why]);",
     fault: ";",
     needs: feature("refusals"),
   },
   {
     name: "handlers: an append does not list its log as unread",
-    file: "src/node/handlers/cursors/unread.ts",
+    file: "src/handlers/leader/cursors/unread.ts",
     original: "return waits ? []",
     fault: "return true ? []",
   },
   {
     name: "handlers: a replay goes back further than its dry run",
-    file: "src/core/handlers/position.ts",
+    file: "src/handlers/rules/position.ts",
     original: "const start = startOf(from, source);",
     fault: "const start = startOf({ timestamp: 0 }, source);",
     needs: ending("replay"),
@@ -154,62 +154,62 @@ export const handlerMutants: readonly HandlerMutant[] = [
   },
   {
     name: "handlers: the letters of a moved log still count",
-    file: "src/node/handlers/stored/cleanup.ts",
+    file: "src/handlers/leader/stored/cleanup.ts",
     original: "changeLetters(cursors, [[id, null]]);",
     fault: "cursors.store.delete(handlerKeys.letters(cursors.handler).at(id));",
     needs: ({ splitEveryMs }) => splitEveryMs > 0,
   },
   {
     name: "handlers: logs that hang fill the only runner",
-    file: "src/node/handlers/turns/pool.ts",
+    file: "src/handlers/leader/turns/pool.ts",
     original: "number < runnersMax ?",
     fault: "number < 1 ?",
     needs: feature("bad logs"),
   },
   {
     name: "handlers: a backup holds no outputs",
-    file: "src/node/handlers/outputs/hold.ts",
+    file: "src/handlers/leader/outputs/hold.ts",
     original: "return this.#known.delay;",
     fault: "return null;",
     needs: ending("restore"),
   },
   {
     name: "handlers: an erasure leaves the letters of refused outputs",
-    file: "src/node/handlers/requests/erasure.ts",
+    file: "src/handlers/leader/requests/erasure.ts",
     original: "outputs[0]?.log ?? log",
     fault: "log",
     needs: feature("erasures"),
   },
   {
     name: "handlers: a forgotten name begins at 0 again",
-    file: "src/core/log/forgotten.ts",
+    file: "src/log/forgotten.ts",
     original: "forgottenEnd(name, view) ?? toSeq(0)",
     fault: "toSeq(0)",
     needs: feature("forgetting"),
   },
   {
     name: "handlers: old code gets new records",
-    file: "src/runner/rollout.ts",
+    file: "src/handlers/runner/rollout.ts",
     original: "version < expected.version",
     fault: "false",
     needs: feature("deployments"),
   },
   {
     name: "handlers: a late timer is retried with a new producer",
-    file: "src/node/handlers/turns/commit.ts",
+    file: "src/handlers/leader/turns/commit.ts",
     original: "oldId ?? ",
     fault: "",
     needs: feature("clock leaps"),
   },
   {
     name: "state machine: a key that is written again keeps its old due key",
-    file: "src/core/state-machine/derived.ts",
+    file: "src/log/state-machine/derived.ts",
     original: "old !== null && old.due !== null",
     fault: "false",
   },
   {
     name: "handlers: a pass does not wait for the entries before its pattern",
-    file: "src/node/handlers/cursors/discovery.ts",
+    file: "src/handlers/leader/cursors/discovery.ts",
     original: "this.#deps.storage.appliedIndex < this.#adoptedAt &&",
     fault: "false &&",
   },

@@ -15,7 +15,7 @@ const simulated = [
   "test/bank",
   "test/simulation",
   "test/explore",
-  "test/core/raft/harness",
+  "test/raft/harness",
   "test/node/no-handlers.ts",
   "test/node/storage",
 ];

@@ -55,7 +55,7 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "split: a fork's keys are filtered by the slot of its own name",
-    file: "src/core/state-machine/split.ts",
+    file: "src/log/state-machine/split.ts",
     original: "holds(slots, incarnation)",
     fault: "holds(slots, { ...incarnation, state: { ...incarnation.state, fork: null } })",
     seed: 18,
@@ -90,7 +90,7 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "split: a plain log away from its name does not store its slot",
-    file: "src/core/log/decide.ts",
+    file: "src/log/decide.ts",
     original: "slotToStore(command.name, scope)",
     fault: "{}",
     seed: 74,
@@ -111,7 +111,7 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "split: a log of another shard can be forked",
-    file: "src/core/log/decide.ts",
+    file: "src/log/decide.ts",
     original: "source === null || !holds(scope.slots, source)",
     fault: "source === null",
     seed: 64,
@@ -125,14 +125,14 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "decay: the checksum of a row of the log is not checked",
-    file: "src/node/store/log-rows.ts",
+    file: "src/store/log-rows.ts",
     original: " && crc32c(data) === dataChecksum",
     fault: "",
     seed: 123,
   },
   {
     name: "decay: the checksums of pages and headers are not checked",
-    file: "src/node/store/checksums.ts",
+    file: "src/store/checksums.ts",
     original: " || viewOf(bytes).getUint32(0) !== crc32c(body)",
     fault: "",
     seed: 131,
@@ -153,7 +153,7 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "decay: a silent member is replaced",
-    file: "src/core/raft/answers.ts",
+    file: "src/raft/answers.ts",
     original: "  progress.isSilent = true;\n",
     fault: '  progress.isSilent = true;\n  progress.fault ??= "storage-lost";\n',
     seed: 3,
@@ -167,7 +167,7 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "state machine: a new shard knows nothing of the logs that stay",
-    file: "src/core/state-machine/split.ts",
+    file: "src/log/state-machine/split.ts",
     original: "isMoving || describesLog(key, log)",
     fault: "isMoving",
     seed: 2,

@@ -1,7 +1,7 @@
 import { hasForks, hasSegments, isLively, type Mutant } from "./mutant.ts";
 
-const apply = "src/core/state-machine/apply.ts";
-const frees = "src/core/state-machine/derived.ts";
+const apply = "src/log/state-machine/apply.ts";
+const frees = "src/log/state-machine/derived.ts";
 
 /** Faults of the state machine that one shard shows. */
 export const stateMachineMutants: readonly Mutant[] = [
@@ -71,7 +71,7 @@ export const stateMachineMutants: readonly Mutant[] = [
   {
     name: "state machine: only a producer's last batch is found",
     suits: isLively,
-    file: "src/core/state-machine/producers.ts",
+    file: "src/log/state-machine/producers.ts",
     original: "if (newer === null) return older;",
     fault: "return older;",
   },

@@ -97,7 +97,7 @@ export const verdictMutants: readonly VerdictMutant[] = [
   {
     name: "verdicts: only postponed timers are overdue",
     drill: "timers wait for their tenant",
-    file: "src/node/handlers/outputs/overdue-timers.ts",
+    file: "src/handlers/leader/outputs/overdue-timers.ts",
     original: "[...first, this",
     fault: "[this",
   },

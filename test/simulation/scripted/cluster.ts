@@ -1,9 +1,9 @@
-import { bootstrapIdentity } from "../../../src/core/raft/configuration.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { HandlerHost } from "../../../src/node/host.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
+import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import type { MemoryBucket } from "../../node/memory-bucket.ts";
 import { type Change, damageRows, type Which } from "../../node/storage/stored.ts";
 import { epochMs } from "../world/wall-clock.ts";

@@ -1,6 +1,6 @@
-import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { ObjectStore } from "../../../src/node/host.ts";
 import type { Node } from "../../../src/node/node.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import type { UnsyncedDatabase } from "../../node/storage/unsynced-database.ts";
 import { Machine } from "../splits/machine.ts";
 

@@ -1,7 +1,7 @@
-import type { Message } from "../../../src/core/raft/messages.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { DatedReply } from "../../../src/protocol/transport/request-codec.ts";
 import type { NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
+import type { Message } from "../../../src/raft/messages.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import type { Frame } from "../cluster/socket.ts";
 import type { Machine, Terms, Wire } from "../splits/machine.ts";
 import { BaseNetwork } from "../world/base-network.ts";

@@ -1,6 +1,4 @@
 import { setImmediate } from "node:timers/promises";
-import type { Identity } from "../../../src/core/raft/configuration.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
 import { reportingSlow } from "../../../src/isolate/time.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { PING_TEXT } from "../../../src/protocol/sessions/messages.ts";
@@ -10,6 +8,8 @@ import type { BootstrapRecord } from "../../../src/protocol/transport/calls.ts";
 import type { FailureReason, NodeAddress, Reply, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { TransportError } from "../../../src/protocol/transport/transport-error.ts";
+import type { Identity } from "../../../src/raft/configuration.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import type { AskOptions, Nodes, World } from "../../../src/routing/world.ts";
 import { simulateWebSockets } from "../cluster/globals.ts";
 import { type SimulatedSocket, socketIn } from "../cluster/socket.ts";

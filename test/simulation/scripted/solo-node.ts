@@ -1,9 +1,9 @@
-import { bootstrapIdentity } from "../../../src/core/raft/configuration.ts";
-import type { Message } from "../../../src/core/raft/messages.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
+import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
+import type { Message } from "../../../src/raft/messages.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import { ScriptedCluster } from "./cluster.ts";
 import type { ScriptedMachine } from "./machine.ts";
 

@@ -1,5 +1,4 @@
-import { defaultStoreOptions } from "../../../src/core/store-options.ts";
-import { defaultMemoryLimits } from "../../../src/node/store/memory.ts";
+import { defaultStoreOptions } from "../../../src/base/store-options.ts";
 import {
   defaultDiscovery,
   defaultForgetting,
@@ -7,6 +6,7 @@ import {
   type NodeOptions,
   pools,
 } from "../../../src/protocol/platform/node-options.ts";
+import { defaultMemoryLimits } from "../../../src/store/memory.ts";
 import { drawSplitPlan } from "../splits/plan.ts";
 import { SplitWorld } from "../splits/world.ts";
 import { Random } from "../world/random.ts";

@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { hasSlot, slotOf } from "../../../src/core/log/slot.ts";
-import type { Index } from "../../../src/core/raft/types.ts";
+import { hasSlot, slotOf } from "../../../src/log/slot.ts";
 import { BlocksMissing } from "../../../src/node/archive/reading.ts";
 import type { Replica } from "../../../src/node/reading/replica.ts";
 import type {
@@ -11,6 +10,7 @@ import type {
   QueryResult,
   Request,
 } from "../../../src/protocol/transport/requests.ts";
+import type { Index } from "../../../src/raft/types.ts";
 import { require } from "../checks/finding.ts";
 import { decodeBatch, recordsIn } from "../clients/payload.ts";
 import { type Ledger, TRIMMED, type Version } from "./ledger.ts";

@@ -3,9 +3,9 @@
  * map, so their requests also reach shards that no longer own the log.
  */
 
-import type { AppendOutcome } from "../../../src/core/log/outcome.ts";
-import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/core/log/state.ts";
-import type { AppendCommand, Batch, Command } from "../../../src/core/log/types.ts";
+import type { AppendOutcome } from "../../../src/log/outcome.ts";
+import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/log/state.ts";
+import type { AppendCommand, Batch, Command } from "../../../src/log/types.ts";
 import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { newest, notOlderThan } from "../../../src/routing/context.ts";
 import { require } from "../checks/finding.ts";

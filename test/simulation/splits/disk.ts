@@ -1,7 +1,7 @@
-import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
 import { hasSchema } from "../../../src/node/storage/node-row.ts";
-import { ifIntact } from "../../../src/node/store/errors.ts";
-import type { Write } from "../../../src/node/store/raft-store.ts";
+import { type Entry, toIndex } from "../../../src/raft/types.ts";
+import { ifIntact } from "../../../src/store/errors.ts";
+import type { Write } from "../../../src/store/raft-store.ts";
 import { damageRow } from "../../node/storage/simulated-damage.ts";
 import { logsWithBatches } from "../../node/storage/stored.ts";
 import { BaseDisk } from "../world/base-disk.ts";

@@ -1,11 +1,11 @@
-import { hasSlot } from "../../../src/core/log/slot.ts";
-import { createCommand } from "../../../src/core/log/state.ts";
-import { AFTER_KEYS } from "../../../src/core/map/keys.ts";
-import { isMember, membersOf } from "../../../src/core/raft/configuration.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { hasSlot } from "../../../src/log/slot.ts";
+import { createCommand } from "../../../src/log/state.ts";
 import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import type { PageQuery, QueryResult } from "../../../src/protocol/transport/requests.ts";
+import { isMember, membersOf } from "../../../src/raft/configuration.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import type { Found } from "../../../src/routing/shards.ts";
+import { AFTER_KEYS } from "../../../src/store/map/keys.ts";
 import { require } from "../checks/finding.ts";
 import { checkHistory } from "../checks/linearizability.ts";
 import { checkBookkeeping } from "../checks/recount.ts";

@@ -1,6 +1,6 @@
-import type { OutcomeOf } from "../../../src/core/log/outcome.ts";
-import type { Command } from "../../../src/core/log/types.ts";
 import { reportingSlow } from "../../../src/isolate/time.ts";
+import type { OutcomeOf } from "../../../src/log/outcome.ts";
+import type { Command } from "../../../src/log/types.ts";
 import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { locations } from "../../../src/protocol/platform/regions.ts";
 import { answerTo } from "../../../src/protocol/transport/answers.ts";

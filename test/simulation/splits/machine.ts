@@ -1,9 +1,9 @@
-import type { Message } from "../../../src/core/raft/messages.ts";
-import type { Index, NodeId } from "../../../src/core/raft/types.ts";
 import type { Node } from "../../../src/node/node.ts";
-import { isFault } from "../../../src/node/store/errors.ts";
 import type { Answer, NodeAddress, Reply, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
+import type { Message } from "../../../src/raft/messages.ts";
+import type { Index, NodeId } from "../../../src/raft/types.ts";
+import { isFault } from "../../../src/store/errors.ts";
 import { require } from "../checks/finding.ts";
 import { BaseMachine, type Input } from "../world/base-machine.ts";
 import type { Bucket } from "../world/bucket.ts";

@@ -1,4 +1,4 @@
-import { shardNameAt } from "../../../src/core/log/slot.ts";
+import { shardNameAt } from "../../../src/log/slot.ts";
 import { BaseNemesis } from "../world/base-nemesis.ts";
 import type { Machine } from "./machine.ts";
 import type { Barrier, Network } from "./network.ts";

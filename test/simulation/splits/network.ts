@@ -1,9 +1,9 @@
-import type { Message } from "../../../src/core/raft/messages.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { DatedReply } from "../../../src/protocol/transport/request-codec.ts";
 import type { NodeAddress, Reply, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
+import type { Message } from "../../../src/raft/messages.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import { BaseNetwork } from "../world/base-network.ts";
 import { Bucket } from "../world/bucket.ts";
 import { sickCall } from "../world/sickness.ts";

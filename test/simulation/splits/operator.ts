@@ -1,3 +1,5 @@
+import type { Request } from "../../../src/protocol/transport/requests.ts";
+import type { Status } from "../../../src/protocol/transport/status.ts";
 import {
   bootstrapIdentity,
   type Identity,
@@ -6,10 +8,8 @@ import {
   isSameIdentity,
   membersOf,
   votersOf,
-} from "../../../src/core/raft/configuration.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
-import type { Request } from "../../../src/protocol/transport/requests.ts";
-import type { Status } from "../../../src/protocol/transport/status.ts";
+} from "../../../src/raft/configuration.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import { inIdentity } from "../../../src/routing/shard.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";

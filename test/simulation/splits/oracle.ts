@@ -3,18 +3,18 @@
  * independent of the storage under test.
  */
 
-import { continues, toLogEntry } from "../../../src/core/log/entry-codec.ts";
-import { ALIASES_LOG, HANDLERS_LOG, SHARDS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
-import { toList, toText, unpack } from "../../../src/core/log/packed.ts";
-import { firstSlotsOf, hasSlot, SHARDS_MAX, shardNameAt, slotOf } from "../../../src/core/log/slot.ts";
-import { stepKey } from "../../../src/core/log/splits.ts";
-import { isIncomplete } from "../../../src/core/log/state.ts";
-import type { LogEntry } from "../../../src/core/log/types.ts";
-import { type Identity, initialConfiguration, isMember } from "../../../src/core/raft/configuration.ts";
-import { type Entry, type NodeId, toIndex } from "../../../src/core/raft/types.ts";
+import { toList, toText, unpack } from "../../../src/base/packed.ts";
+import { continues, toLogEntry } from "../../../src/log/entry-codec.ts";
+import { ALIASES_LOG, HANDLERS_LOG, SHARDS_LOG, systemLogs } from "../../../src/log/limits.ts";
+import { firstSlotsOf, hasSlot, SHARDS_MAX, shardNameAt, slotOf } from "../../../src/log/slot.ts";
+import { stepKey } from "../../../src/log/splits.ts";
+import { isIncomplete } from "../../../src/log/state.ts";
+import type { LogEntry } from "../../../src/log/types.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
+import { type Identity, initialConfiguration, isMember } from "../../../src/raft/configuration.ts";
+import { type Entry, type NodeId, toIndex } from "../../../src/raft/types.ts";
 import { require } from "../checks/finding.ts";
 import { requireSuccessor } from "../checks/transactions.ts";
 import { checkAnswer, probe } from "./answers.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { appendCommand, createCommand } from "../../../src/core/log/state.ts";
-import type { ProducerTuple } from "../../../src/core/log/types.ts";
+import { appendCommand, createCommand } from "../../../src/log/state.ts";
+import type { ProducerTuple } from "../../../src/log/types.ts";
 import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { encodeBatch } from "../clients/payload.ts";
 import type { Isolate } from "./isolate.ts";

@@ -1,8 +1,8 @@
-import { defaultMemoryLimits } from "../../../src/node/store/memory.ts";
 import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
 import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
 import type { Call } from "../../../src/routing/world.ts";
+import { defaultMemoryLimits } from "../../../src/store/memory.ts";
 import { Isolate } from "./isolate.ts";
 import type { Machine } from "./machine.ts";
 import { Network } from "./network.ts";

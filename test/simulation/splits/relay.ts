@@ -1,6 +1,6 @@
-import { hasSlot, slotOf } from "../../../src/core/log/slot.ts";
-import { appendCommand, createCommand } from "../../../src/core/log/state.ts";
-import { isMember } from "../../../src/core/raft/configuration.ts";
+import { hasSlot, slotOf } from "../../../src/log/slot.ts";
+import { appendCommand, createCommand } from "../../../src/log/state.ts";
+import { isMember } from "../../../src/raft/configuration.ts";
 import type { Histories } from "../clients/history.ts";
 import { encodeBatch } from "../clients/payload.ts";
 import type { Ground } from "./clients.ts";

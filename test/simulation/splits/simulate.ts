@@ -3,7 +3,7 @@
  * docs/development/internals.md.
  */
 
-import { bootstrapIdentity } from "../../../src/core/raft/configuration.ts";
+import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
 import { inIdentity, shardOf, shardsOf } from "../../../src/routing/shard.ts";
 import "../fatal-invariants.ts";
 import { Finding } from "../checks/finding.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { SLOTS, slotOf } from "../../../src/core/log/slot.ts";
-import { appendCommand, createCommand } from "../../../src/core/log/state.ts";
 import { Clocks } from "../../../src/isolate/time.ts";
+import { SLOTS, slotOf } from "../../../src/log/slot.ts";
+import { appendCommand, createCommand } from "../../../src/log/state.ts";
 import type { Region } from "../../../src/protocol/platform/regions.ts";
 import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
 import { askDated } from "../../../src/protocol/transport/dating.ts";

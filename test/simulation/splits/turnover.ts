@@ -1,5 +1,5 @@
-import { isMember, votersOf } from "../../../src/core/raft/configuration.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
+import { isMember, votersOf } from "../../../src/raft/configuration.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 import type { Barrier, Network } from "./network.ts";

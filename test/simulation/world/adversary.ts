@@ -3,8 +3,8 @@
  * asleep, and reacts to them. For faults at random times, see `nemesis.ts`.
  */
 
-import type { Message } from "../../../src/core/raft/messages.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
+import type { Message } from "../../../src/raft/messages.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import type { Machine } from "./machine.ts";
 import type { Nemesis } from "./nemesis.ts";
 import type { Network } from "./network.ts";

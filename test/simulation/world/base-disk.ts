@@ -1,4 +1,4 @@
-import type { Write } from "../../../src/node/store/raft-store.ts";
+import type { Write } from "../../../src/store/raft-store.ts";
 import { UnsyncedDatabase } from "../../node/storage/unsynced-database.ts";
 import { InstanceStorage, type StorageSetup } from "./instance-storage.ts";
 

@@ -3,15 +3,15 @@
  * the simulations.
  */
 
-import type { Identity } from "../../../src/core/raft/configuration.ts";
-import { describeEvent, type RaftTrace } from "../../../src/core/raft/trace.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
 import { Alarm as NodeAlarm } from "../../../src/node/alarm.ts";
 import { NodeHistory } from "../../../src/node/history.ts";
 import type { Host, ObjectStore } from "../../../src/node/host.ts";
 import { Node } from "../../../src/node/node.ts";
 import type { Storage } from "../../../src/node/storage/storage.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
+import type { Identity } from "../../../src/raft/configuration.ts";
+import { describeEvent, type RaftTrace } from "../../../src/raft/trace.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import { noHandlers } from "../../node/no-handlers.ts";
 import { Finding } from "../checks/finding.ts";
 import { Alarm } from "./alarm.ts";

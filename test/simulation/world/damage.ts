@@ -1,5 +1,5 @@
-import type { AppendEntries, Message } from "../../../src/core/raft/messages.ts";
-import type { Entry } from "../../../src/core/raft/types.ts";
+import type { AppendEntries, Message } from "../../../src/raft/messages.ts";
+import type { Entry } from "../../../src/raft/types.ts";
 import type { Random } from "./random.ts";
 
 export const hasEntries = (message: Message): message is AppendEntries =>

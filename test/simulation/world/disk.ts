@@ -6,11 +6,11 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { decodeConfiguration } from "../../../src/core/raft/configuration.ts";
-import type { IncomingCopy } from "../../../src/core/raft/copy.ts";
-import type { Persist } from "../../../src/core/raft/ready.ts";
-import type { IndexedConfiguration } from "../../../src/core/raft/state.ts";
-import type { Entry, HardState, SleepState } from "../../../src/core/raft/types.ts";
+import { decodeConfiguration } from "../../../src/raft/configuration.ts";
+import type { IncomingCopy } from "../../../src/raft/copy.ts";
+import type { Persist } from "../../../src/raft/ready.ts";
+import type { IndexedConfiguration } from "../../../src/raft/state.ts";
+import type { Entry, HardState, SleepState } from "../../../src/raft/types.ts";
 import { type Chain, ChainedLog, chainOf, type Link } from "../checks/chain.ts";
 import { require } from "../checks/finding.ts";
 import { requireWhole } from "../checks/transactions.ts";

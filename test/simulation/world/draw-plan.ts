@@ -5,7 +5,7 @@
  * that tests use may no longer reach the cases they expect. Add new draws at the end.
  */
 
-import { defaultStoreOptions, type StoreOptions } from "../../../src/core/store-options.ts";
+import { defaultStoreOptions, type StoreOptions } from "../../../src/base/store-options.ts";
 import {
   defaultDiscovery,
   defaultForgetting,

@@ -1,11 +1,11 @@
 /** The storage of one instance of an object. Each has its own caches, and its own way to the disk. */
 
-import type { Identity } from "../../../src/core/raft/configuration.ts";
 import { hasSchema } from "../../../src/node/storage/node-row.ts";
 import { Storage } from "../../../src/node/storage/storage.ts";
-import { type Database, firstValue, type Sql } from "../../../src/node/store/database.ts";
-import { StoreMemory } from "../../../src/node/store/memory.ts";
-import type { Write } from "../../../src/node/store/raft-store.ts";
+import type { Identity } from "../../../src/raft/configuration.ts";
+import { type Database, firstValue, type Sql } from "../../../src/store/database.ts";
+import { StoreMemory } from "../../../src/store/memory.ts";
+import type { Write } from "../../../src/store/raft-store.ts";
 import { isRead } from "../../node/storage/node-database.ts";
 import type { Plan } from "./plan.ts";
 

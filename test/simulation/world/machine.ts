@@ -1,9 +1,9 @@
-import type { Message } from "../../../src/core/raft/messages.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
 import { Clocks } from "../../../src/isolate/time.ts";
 import { Decommissioner } from "../../../src/node/tasks/decommissioner.ts";
 import type { Answer, NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
+import type { Message } from "../../../src/raft/messages.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import { Watch } from "../checks/watch.ts";
 import { BaseMachine, type Input } from "./base-machine.ts";
 import type { Bucket } from "./bucket.ts";

@@ -3,8 +3,8 @@
  * protocol, see `adversary.ts`.
  */
 
-import type { Message } from "../../../src/core/raft/messages.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
+import type { Message } from "../../../src/raft/messages.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import { BaseNemesis } from "./base-nemesis.ts";
 import type { Machine } from "./machine.ts";
 import type { Network } from "./network.ts";

@@ -3,9 +3,9 @@
  * failure although the call was delivered. The plan sets the probabilities.
  */
 
-import type { Message } from "../../../src/core/raft/messages.ts";
-import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
+import type { Message } from "../../../src/raft/messages.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import { BaseNetwork } from "./base-network.ts";
 import { damage, hasEntries } from "./damage.ts";
 import type { Machine, Wire } from "./machine.ts";

@@ -1,7 +1,7 @@
-import { NEWEST_FORMAT } from "../../../src/core/raft/format.ts";
-import type { Message } from "../../../src/core/raft/messages.ts";
-import { type NodeId, toIndex } from "../../../src/core/raft/types.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
+import { NEWEST_FORMAT } from "../../../src/raft/format.ts";
+import type { Message } from "../../../src/raft/messages.ts";
+import { type NodeId, toIndex } from "../../../src/raft/types.ts";
 import { require } from "../checks/finding.ts";
 import type { Machine } from "./machine.ts";
 import type { Random } from "./random.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { bootstrapIdentity } from "../../../src/core/raft/configuration.ts";
-import { createEntry } from "../../../src/core/raft/messages.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
+import { createEntry } from "../../../src/raft/messages.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import { Oracle } from "../checks/oracle.ts";
 import { Disk } from "./disk.ts";
 import { drawPlan } from "./draw-plan.ts";

@@ -3,8 +3,8 @@
  * from a seed.
  */
 
-import type { MemoryLimits } from "../../../src/node/store/memory.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
+import type { MemoryLimits } from "../../../src/store/memory.ts";
 
 /** Probabilities apply to one call, one write or one alarm; `…EveryMs` are means, 0 for never. */
 export interface Plan {

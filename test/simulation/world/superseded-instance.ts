@@ -6,9 +6,9 @@
  * put that off. Behind a partition, it may still read a stale copy.
  */
 
-import { InvariantError } from "../../../src/core/raft/types.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { Storage } from "../../../src/node/storage/storage.ts";
+import { InvariantError } from "../../../src/raft/types.ts";
 import { SupersededError } from "./instance-storage.ts";
 import type { Surroundings } from "./world.ts";
 

@@ -6,10 +6,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { pack, unpack } from "../../../src/base/packed.ts";
 import { Timberline } from "../../../src/client/index.ts";
-import { pack, unpack } from "../../../src/core/log/packed.ts";
-import { slotOf } from "../../../src/core/log/slot.ts";
-import type { RestoreCommand } from "../../../src/core/log/types.ts";
+import { slotOf } from "../../../src/log/slot.ts";
+import type { RestoreCommand } from "../../../src/log/types.ts";
 import { startTimberline } from "../../../src/tools/testing.ts";
 import { Program } from "./program.ts";
 

@@ -2,7 +2,7 @@ import { isUtf8 } from "node:buffer";
 import fc from "fast-check";
 import { expect } from "vitest";
 import { framed } from "../../../scripts/bench/framed.ts";
-import { EXPIRES_AT_MAX, LOG_NAME_LENGTH_MAX } from "../../../src/core/log/limits.ts";
+import { EXPIRES_AT_MAX, LOG_NAME_LENGTH_MAX } from "../../../src/log/limits.ts";
 import { Socket } from "../../cluster/sockets.ts";
 
 /** Where a batch goes, and its number among the batches of the producer `p`. */

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
-import type { RestoreStep } from "../../../src/core/log/types.ts";
+import { PRODUCER_MEMORY_MS } from "../../../src/log/limits.ts";
+import type { RestoreStep } from "../../../src/log/types.ts";
 import { importSteps } from "../../../src/tools/cli/backup/import-log.ts";
 import type { ImportFormat } from "../../../src/tools/cli/files/records.ts";
 

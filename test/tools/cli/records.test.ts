@@ -1,6 +1,6 @@
 import { Readable } from "node:stream";
 import { expect, test } from "vitest";
-import { RECORD_BYTES_MAX } from "../../../src/core/log/limits.ts";
+import { RECORD_BYTES_MAX } from "../../../src/log/limits.ts";
 import { type InputFormat, inputRecords } from "../../../src/tools/cli/files/records.ts";
 
 const read = async (text: string, format: InputFormat) =>

@@ -5,9 +5,9 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { copyStart, encodeChanges } from "../../../src/core/backup/changes.ts";
-import { encodeSection, type Section } from "../../../src/core/backup/sections.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { copyStart, encodeChanges } from "../../../src/backup/format/changes.ts";
+import { encodeSection, type Section } from "../../../src/backup/format/sections.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import { Program } from "./program.ts";
 
 const head = (lastTerm: number): Section => ({

@@ -5,11 +5,11 @@ import type { AddressInfo } from "node:net";
 import { fileURLToPath } from "node:url";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
-import { slotOf } from "../../../src/core/log/slot.ts";
+import { slotOf } from "../../../src/log/slot.ts";
 import { limits, plans } from "../../../src/tools/strict/rules.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { Socket } from "../../cluster/sockets.ts";
-import { range } from "../../core/handlers/records.ts";
+import { range } from "../../handlers/rules/records.ts";
 
 // A busy machine must not cause an election, which would repeat a call.
 const vars = {

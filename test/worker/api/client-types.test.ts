@@ -11,8 +11,13 @@ import type { HandlerActivity, HandlerStatus } from "../../../src/client/handler
 import type { LogChanged } from "../../../src/client/log.ts";
 import type { LogCreated, LogDescription } from "../../../src/client/log-description.ts";
 import type { ListedState } from "../../../src/client/states.ts";
-import type { Refusal } from "../../../src/core/log/outcome.ts";
-import { toSeq } from "../../../src/core/log/types.ts";
+import type { activityOutput } from "../../../src/handlers/api/activity.ts";
+import type { letterOutput } from "../../../src/handlers/api/dead-letters.ts";
+import type { listedOutput } from "../../../src/handlers/api/states.ts";
+import type { handlerOutput } from "../../../src/handlers/api/status.ts";
+import type { timerOutput } from "../../../src/handlers/api/timers.ts";
+import type { Refusal } from "../../../src/log/outcome.ts";
+import { toSeq } from "../../../src/log/types.ts";
 import { problemBody } from "../../../src/protocol/http/problem.ts";
 import type { Region as ServedRegion } from "../../../src/protocol/platform/regions.ts";
 import type { appendOutput } from "../../../src/protocol/records/schemas.ts";
@@ -25,11 +30,6 @@ import type { purgeOutput } from "../../../src/worker/api/cluster/purge.ts";
 import type { splitOutput } from "../../../src/worker/api/cluster/splits.ts";
 import type { statusOutput } from "../../../src/worker/api/cluster/status.ts";
 import type { consumerOutput } from "../../../src/worker/api/consumers.ts";
-import type { activityOutput } from "../../../src/worker/api/handlers/activity.ts";
-import type { letterOutput } from "../../../src/worker/api/handlers/dead-letters.ts";
-import type { listedOutput } from "../../../src/worker/api/handlers/states.ts";
-import type { handlerOutput } from "../../../src/worker/api/handlers/status.ts";
-import type { timerOutput } from "../../../src/worker/api/handlers/timers.ts";
 import type { changedOutput } from "../../../src/worker/api/logs/logs.ts";
 import type { createdOutput, logOutput } from "../../../src/worker/api/logs/schemas.ts";
 

@@ -1,9 +1,9 @@
 import { Hono } from "hono";
-import type { Command } from "../../../src/core/log/types.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import type { Command } from "../../../src/log/types.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { type NodeOptions, optionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import type { Answer, Request as NodeRequest } from "../../../src/protocol/transport/requests.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import { bootstrap } from "../../../src/routing/bootstrap.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import { firstShard } from "../../../src/routing/shard.ts";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { viewOf } from "../../../src/core/log/bytes.ts";
-import { decodeRecords } from "../../../src/core/log/records.ts";
+import { viewOf } from "../../../src/base/bytes.ts";
+import { decodeRecords } from "../../../src/log/records.ts";
 import { longPlainEnd, NONE, valueEnd } from "../../../src/protocol/http/json-scanner.ts";
 import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { readBatch } from "../../../src/protocol/records/append-body.ts";

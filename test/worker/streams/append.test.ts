@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { RECORD_BYTES_MAX } from "../../../src/core/log/limits.ts";
+import { RECORD_BYTES_MAX } from "../../../src/log/limits.ts";
 import { MESSAGES_MAX } from "../../../src/worker/streams/messages.ts";
 import { problem } from "../api/harness.ts";
 import { bytes, endOf, json, plain, Streams } from "./streams.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { FORK_DEPTH_MAX } from "../../../src/core/log/limits.ts";
+import { FORK_DEPTH_MAX } from "../../../src/log/limits.ts";
 import { formatOffset } from "../../../src/protocol/http/stream-offset.ts";
 import { problem } from "../api/harness.ts";
 import { bytes, endOf, json, plain, Streams } from "./streams.ts";

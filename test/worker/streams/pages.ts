@@ -1,8 +1,8 @@
-import { encodeRecords, type RawRecord } from "../../../src/core/log/records.ts";
-import { plainState } from "../../../src/core/log/state.ts";
-import { type LogState, toSeq } from "../../../src/core/log/types.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { encodeRecords, type RawRecord } from "../../../src/log/records.ts";
+import { plainState } from "../../../src/log/state.ts";
+import { type LogState, toSeq } from "../../../src/log/types.ts";
 import type { PageResult } from "../../../src/protocol/transport/requests.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 
 const utf8 = new TextEncoder();
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { RawRecord } from "../../../src/core/log/records.ts";
+import type { RawRecord } from "../../../src/log/records.ts";
 import { parseOffset, type StreamPosition } from "../../../src/protocol/http/stream-offset.ts";
 import { sendableLength, TextFlow } from "../../../src/worker/streams/page-content.ts";
 import { PageEvents } from "../../../src/worker/streams/sse-events.ts";

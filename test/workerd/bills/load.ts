@@ -1,13 +1,13 @@
 /** What all billed loads share. */
 import { sortedId } from "../../../src/client/appending.ts";
-import { encodeRecords, type RawRecord } from "../../../src/core/log/records.ts";
-import type { Command } from "../../../src/core/log/types.ts";
 import {
   define,
   type HandlerContext,
   type HandlerOptions,
   type HandlerRecord,
-} from "../../../src/runner/definition.ts";
+} from "../../../src/handlers/runner/definition.ts";
+import { encodeRecords, type RawRecord } from "../../../src/log/records.ts";
+import type { Command } from "../../../src/log/types.ts";
 import type { BilledShard } from "../billed-shard.ts";
 import { options } from "./machine.ts";
 import { type Bill, mapBill } from "./world.ts";

@@ -1,17 +1,18 @@
 /** The Durable Objects of a `BilledShard`, which count what Cloudflare would bill. */
+
+import type { Definition } from "../../../src/handlers/runner/definition.ts";
+import { Runner } from "../../../src/handlers/runner/runner.ts";
 import { byTimer } from "../../../src/isolate/time.ts";
 import { Alarm } from "../../../src/node/alarm.ts";
 import { NodeHistory } from "../../../src/node/history.ts";
 import type { HandlerHost, Host } from "../../../src/node/host.ts";
 import { Node } from "../../../src/node/node.ts";
 import { Storage } from "../../../src/node/storage/storage.ts";
-import type { Database } from "../../../src/node/store/database.ts";
-import { StoreMemory } from "../../../src/node/store/memory.ts";
 import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
 import type { Answer, NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
-import type { Definition } from "../../../src/runner/definition.ts";
-import { Runner } from "../../../src/runner/runner.ts";
+import type { Database } from "../../../src/store/database.ts";
+import { StoreMemory } from "../../../src/store/memory.ts";
 import { Activity, type BilledWorld } from "./world.ts";
 
 export const options = optionsFrom({ TIMBERLINE_PLAN: "paid" });

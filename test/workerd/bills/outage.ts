@@ -1,8 +1,8 @@
 /** The shop while one of its regions is gone for hours. */
 
-import { appendCommand, createCommand } from "../../../src/core/log/state.ts";
-import type { Database } from "../../../src/node/store/database.ts";
+import { appendCommand, createCommand } from "../../../src/log/state.ts";
 import type { ErasurePosition } from "../../../src/protocol/transport/erasure.ts";
+import type { Database } from "../../../src/store/database.ts";
 import { directoryBytes, logRowCount, rowsWithText } from "../../node/storage/tables.ts";
 import type { BilledShard } from "../billed-shard.ts";
 import { checkHandled, recordOf, runAll } from "./load.ts";

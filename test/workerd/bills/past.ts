@@ -2,23 +2,24 @@
  * Gives existing logs a past, by writing keys straight into the pages. Young logs share pages, which flatters
  * every bill, and to decide millions of appends would take hours.
  */
-import { RESULT_MEMORY_MS } from "../../../src/core/handlers/app-state.ts";
-import { dueKey } from "../../../src/core/handlers/due.ts";
-import { sourceKeys } from "../../../src/core/handlers/keys.ts";
-import { encodeValue } from "../../../src/core/handlers/typed-metadata.ts";
-import { fingerprintOf } from "../../../src/core/log/fingerprint.ts";
-import { deleteRange, type MapChange } from "../../../src/core/log/map-change.ts";
-import { producerBytes } from "../../../src/core/log/metadata.ts";
-import { type LoggedBatch, type ProducerTuple, toSeq } from "../../../src/core/log/types.ts";
-import type { Incarnation } from "../../../src/core/log/view.ts";
-import { toProducerBatch, zoneOf } from "../../../src/core/state-machine/producers.ts";
-import { MapReads } from "../../../src/core/state-machine/reads.ts";
-import { dueId, schema } from "../../../src/core/state-machine/schema.ts";
-import { HANDLER_KEY_BYTES, UsageChanges } from "../../../src/core/state-machine/usage.ts";
-import { Blobs } from "../../../src/node/store/blobs.ts";
-import { StoreMemory } from "../../../src/node/store/memory.ts";
-import { OrderedMap } from "../../../src/node/store/ordered-map.ts";
-import { RowCounter } from "../../../src/node/store/row-counter.ts";
+
+import { deleteRange, type MapChange } from "../../../src/base/map-change.ts";
+import { RESULT_MEMORY_MS } from "../../../src/handlers/rules/app-state.ts";
+import { dueKey } from "../../../src/handlers/rules/due.ts";
+import { sourceKeys } from "../../../src/handlers/rules/keys.ts";
+import { encodeValue } from "../../../src/handlers/rules/typed-metadata.ts";
+import { fingerprintOf } from "../../../src/log/fingerprint.ts";
+import { producerBytes } from "../../../src/log/metadata.ts";
+import { toProducerBatch, zoneOf } from "../../../src/log/state-machine/producers.ts";
+import { MapReads } from "../../../src/log/state-machine/reads.ts";
+import { dueId, schema } from "../../../src/log/state-machine/schema.ts";
+import { HANDLER_KEY_BYTES, UsageChanges } from "../../../src/log/state-machine/usage.ts";
+import { type LoggedBatch, type ProducerTuple, toSeq } from "../../../src/log/types.ts";
+import type { Incarnation } from "../../../src/log/view.ts";
+import { Blobs } from "../../../src/store/blobs.ts";
+import { StoreMemory } from "../../../src/store/memory.ts";
+import { OrderedMap } from "../../../src/store/ordered-map.ts";
+import { RowCounter } from "../../../src/store/row-counter.ts";
 import type { BilledShard } from "../billed-shard.ts";
 import { options } from "./machine.ts";
 

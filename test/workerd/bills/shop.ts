@@ -14,10 +14,10 @@ import {
   receiver,
   shareOf,
 } from "../../../scripts/bench/reference/workload.ts";
-import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
-import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/core/log/state.ts";
-import type { Command, ProducerTuple } from "../../../src/core/log/types.ts";
-import { OUTPUT_ID_LENGTH } from "../../../src/runner/ids.ts";
+import { OUTPUT_ID_LENGTH } from "../../../src/handlers/runner/ids.ts";
+import { PRODUCER_MEMORY_MS } from "../../../src/log/limits.ts";
+import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/log/state.ts";
+import type { Command, ProducerTuple } from "../../../src/log/types.ts";
 import { BilledShard } from "../billed-shard.ts";
 import { clientId, DAY_MS, handler, idAt, type Run, recordOf, runAll, steadyBill } from "./load.ts";
 import { loadPast, PAST_RECORDS, type Past, tupleOf } from "./past.ts";

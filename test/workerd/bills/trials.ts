@@ -1,13 +1,13 @@
 /** The billed loads and events besides the shop. Each needs an empty database. */
 
 import { regions } from "../../../scripts/bench/reference/workload.ts";
-import { type CopyPosition, copyStart } from "../../../src/core/backup/changes.ts";
-import { CALL_HEADER } from "../../../src/core/handlers/app-state.ts";
-import { noLimits } from "../../../src/core/log/metadata.ts";
-import { NEVER } from "../../../src/core/log/splits.ts";
-import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/core/log/state.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { type CopyPosition, copyStart } from "../../../src/backup/format/changes.ts";
+import { CALL_HEADER } from "../../../src/handlers/rules/app-state.ts";
+import { noLimits } from "../../../src/log/metadata.ts";
+import { NEVER } from "../../../src/log/splits.ts";
+import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/log/state.ts";
 import { identityFor } from "../../../src/node/tasks/replacer.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import { hasPages } from "../../node/storage/tables.ts";
 import { BilledShard } from "../billed-shard.ts";
 import { checkHandled, clientId, DAY_MS, handler, type Run, recordOf, runAll, steadyBill } from "./load.ts";

@@ -2,7 +2,7 @@
  * Simulated time around workerd's SQLite, which alone counts rows as they are billed. Code can only use the
  * storage of its own object. So all nodes share one database, in which each has its own tables.
  */
-import type { Binding, Database } from "../../../src/node/store/database.ts";
+import type { Binding, Database } from "../../../src/store/database.ts";
 import { Random } from "../../simulation/world/random.ts";
 import { Scheduler } from "../../simulation/world/scheduler.ts";
 

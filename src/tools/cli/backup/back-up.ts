@@ -4,15 +4,15 @@
  */
 import { createReadStream, existsSync } from "node:fs";
 import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
-import { type Destination, download } from "../../../client/download-backup.ts";
-import { TimberlineError } from "../../../client/errors.ts";
-import { BackupError, frame, framesOf } from "../../../core/backup/frames.ts";
+import { BackupError, frame, framesOf } from "../../../backup/format/frames.ts";
 import {
   BackupPosition,
   decodeSection,
   type Section,
   type WholeShard,
-} from "../../../core/backup/sections.ts";
+} from "../../../backup/format/sections.ts";
+import { type Destination, download } from "../../../client/download-backup.ts";
+import { TimberlineError } from "../../../client/errors.ts";
 import { healthOf } from "../../../wording/health.ts";
 import { lacksMajority } from "../../../wording/members.ts";
 import { size } from "../../../wording/text.ts";

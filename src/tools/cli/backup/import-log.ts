@@ -5,21 +5,16 @@
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
-import { JSON_TYPE } from "../../../core/log/decide-append.ts";
-import {
-  BATCH_BYTES_MAX,
-  BATCH_RECORDS_MAX,
-  EXPIRES_AT_MAX,
-  RESTORED_SEQ_MAX,
-} from "../../../core/log/limits.ts";
-import { encodeRecords, recordBytes } from "../../../core/log/records.ts";
+import { JSON_TYPE } from "../../../log/decide-append.ts";
+import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, EXPIRES_AT_MAX, RESTORED_SEQ_MAX } from "../../../log/limits.ts";
+import { encodeRecords, recordBytes } from "../../../log/records.ts";
 import {
   type BatchStep,
   type RestoreCommand,
   type RestoreStep,
   type Seq,
   toSeq,
-} from "../../../core/log/types.ts";
+} from "../../../log/types.ts";
 import { count } from "../../../wording/text.ts";
 import { connect } from "../connect.ts";
 import { CliError } from "../failure.ts";

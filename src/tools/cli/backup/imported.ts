@@ -1,9 +1,9 @@
 /** Parses and validates one line of an import: either an exported record or a Kafka message. */
 
 import * as z from "zod";
-import { FINGERPRINT_PATTERN } from "../../../core/log/fingerprint.ts";
-import { HEADERS_MAX, RECORD_BYTES_MAX } from "../../../core/log/limits.ts";
-import { type RawRecord, recordBytes } from "../../../core/log/records.ts";
+import { FINGERPRINT_PATTERN } from "../../../log/fingerprint.ts";
+import { HEADERS_MAX, RECORD_BYTES_MAX } from "../../../log/limits.ts";
+import { type RawRecord, recordBytes } from "../../../log/records.ts";
 import { plainMessages } from "../../../protocol/http/issue-messages.ts";
 import { type HeadersInput, isHeaders } from "../../../protocol/http/json-scanner.ts";
 import { isStoredProducerId } from "../../../protocol/http/producer-id.ts";

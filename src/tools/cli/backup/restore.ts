@@ -4,12 +4,18 @@
  */
 
 import { randomInt } from "node:crypto";
+import {
+  allLogs,
+  type Contents,
+  contentsOf,
+  oneLog,
+  type Selection,
+} from "../../../backup/format/contents.ts";
+import { stepsOf } from "../../../backup/format/replay.ts";
+import { suspectHandlers } from "../../../backup/format/suspect-states.ts";
 import type { Timberline } from "../../../client/timberline.ts";
-import { allLogs, type Contents, contentsOf, oneLog, type Selection } from "../../../core/backup/contents.ts";
-import { stepsOf } from "../../../core/backup/replay.ts";
-import { suspectHandlers } from "../../../core/backup/suspect-states.ts";
-import { shardIdOf } from "../../../core/log/slot.ts";
-import { isIncomplete } from "../../../core/log/state.ts";
+import { shardIdOf } from "../../../log/slot.ts";
+import { isIncomplete } from "../../../log/state.ts";
 import { count, formatList } from "../../../wording/text.ts";
 import { connect } from "../connect.ts";
 import { CliError, exitCodes, misuse } from "../failure.ts";

@@ -1,9 +1,9 @@
 /** The report that `timberline backup --salvage` prints: where each shard came from, and what may be lost. */
 
-import { type Contents, contentsOf } from "../../../core/backup/contents.ts";
-import type { WholeShard } from "../../../core/backup/sections.ts";
-import type { FoundLoss } from "../../../core/backup/suspect-states.ts";
-import { shardIdAt, shardIdOf } from "../../../core/log/slot.ts";
+import { type Contents, contentsOf } from "../../../backup/format/contents.ts";
+import type { WholeShard } from "../../../backup/format/sections.ts";
+import type { FoundLoss } from "../../../backup/format/suspect-states.ts";
+import { shardIdAt, shardIdOf } from "../../../log/slot.ts";
 import { sectionsIn } from "./sections-in.ts";
 
 /** Describes what a salvaged file contains and what it is missing, both as JSON and as text. */

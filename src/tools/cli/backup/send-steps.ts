@@ -1,15 +1,16 @@
 /** Sends the steps of a restore or an import, and checks the cluster's logs before and afterwards. */
+
+import { pack } from "../../../base/packed.ts";
 import type { ApiCall, Connection } from "../../../client/connection.ts";
 import { isProblem } from "../../../client/errors.ts";
 import type { LogDescription } from "../../../client/log-description.ts";
 import { pause } from "../../../client/pause.ts";
 import type { Timberline } from "../../../client/timberline.ts";
-import { controlAt } from "../../../core/handlers/restore.ts";
-import type { Control } from "../../../core/handlers/state.ts";
-import { isHandlerStep, stepBytes } from "../../../core/log/decide-restore.ts";
-import { RESTORE_STEPS_MAX } from "../../../core/log/limits.ts";
-import { pack } from "../../../core/log/packed.ts";
-import type { RestoreCommand } from "../../../core/log/types.ts";
+import { controlAt } from "../../../handlers/rules/restore.ts";
+import type { Control } from "../../../handlers/rules/state.ts";
+import { isHandlerStep, stepBytes } from "../../../log/decide-restore.ts";
+import { RESTORE_STEPS_MAX } from "../../../log/limits.ts";
+import type { RestoreCommand } from "../../../log/types.ts";
 import { CliError, exitCodes } from "../failure.ts";
 import { type ProgressReporter, say } from "../output.ts";
 

@@ -1,7 +1,7 @@
 /** `timberline logs`. Commands that drop records or make them public ask for confirmation first. */
 import type { LogCreated, LogDescription, LogSettings } from "../../../client/log-description.ts";
-import type { Retention } from "../../../core/log/settings.ts";
-import { fixedKeys, mapSettings, type Setting, settingsTable } from "../../../core/log/settings.ts";
+import type { Retention } from "../../../log/settings.ts";
+import { fixedKeys, mapSettings, type Setting, settingsTable } from "../../../log/settings.ts";
 import { FORCED_TRIM_WARNING } from "../../../wording/handlers.ts";
 import { retentionText, settingRows, signedPermissions } from "../../../wording/settings.ts";
 import { formatTime, relativeTime, size } from "../../../wording/text.ts";

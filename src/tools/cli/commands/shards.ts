@@ -1,7 +1,7 @@
 import { setTimeout } from "node:timers/promises";
 import type { Cluster } from "../../../client/cluster.ts";
 import type { ShardSummary } from "../../../client/cluster-status.ts";
-import { firstSlotOf, SLOTS } from "../../../core/log/slot.ts";
+import { firstSlotOf, SLOTS } from "../../../log/slot.ts";
 import { healthOf } from "../../../wording/health.ts";
 import { shardsIn } from "../../../wording/members.ts";
 import { progressIn, SPLIT_EXPLANATION } from "../../../wording/splits.ts";

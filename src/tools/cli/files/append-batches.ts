@@ -7,7 +7,7 @@ import { type AppendTerms, appendBatch, type BatchNumber } from "../../../client
 import { type Connection, logPath } from "../../../client/connection.ts";
 import { isProblem } from "../../../client/errors.ts";
 import type { LogDescription } from "../../../client/log-description.ts";
-import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX } from "../../../core/log/limits.ts";
+import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX } from "../../../log/limits.ts";
 import { CliError } from "../failure.ts";
 import { say } from "../output.ts";
 import type { Outgoing } from "./records.ts";

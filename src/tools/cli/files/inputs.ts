@@ -2,7 +2,7 @@
 import { createReadStream, type Stats } from "node:fs";
 import { stat } from "node:fs/promises";
 import { PassThrough } from "node:stream";
-import { BATCH_BYTES_MAX } from "../../../core/log/limits.ts";
+import { BATCH_BYTES_MAX } from "../../../log/limits.ts";
 import { CliError } from "../failure.ts";
 import { type InputFormat, inputRecords, type Outgoing } from "./records.ts";
 

@@ -3,7 +3,7 @@
  * given. JSON values are passed on as text, because parsing would round large numbers.
  */
 import { isUtf8 } from "node:buffer";
-import { RECORD_BYTES_MAX } from "../../../core/log/limits.ts";
+import { RECORD_BYTES_MAX } from "../../../log/limits.ts";
 import {
   blanksEnd,
   JSON_DEPTH_MAX,

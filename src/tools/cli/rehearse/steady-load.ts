@@ -2,9 +2,9 @@
  * The rehearsal's steady load, which checks that no record is lost or duplicated, and tests the cost model.
  */
 
+import { defaultStoreOptions } from "../../../base/store-options.ts";
 import type { LogRecord } from "../../../client/codec.ts";
 import { pause } from "../../../client/pause.ts";
-import { defaultStoreOptions } from "../../../core/store-options.ts";
 import { count, rounded, span } from "../../../wording/text.ts";
 import { TRIAL_RECORD_BYTES } from "../../rehearsal/protocol.ts";
 import { fullPriceOf, type Work, workOf } from "../cost.ts";

@@ -1,11 +1,11 @@
 // Collects the status of nodes, for the status route, the metrics and the readiness probe. This must work
 // during an outage, so it asks the members directly, and does not depend on a leader.
 
-import { firstSlotOf, shardIdOf } from "../../../core/log/slot.ts";
-import { isMember } from "../../../core/raft/configuration.ts";
+import { firstSlotOf, shardIdOf } from "../../../log/slot.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
+import { isMember } from "../../../raft/configuration.ts";
 import { askShard, leftMs, newest, type RequestContext } from "../../../routing/context.ts";
 import { hedgeMsOf } from "../../../routing/hedging.ts";
 import { type Shard, shardsOf } from "../../../routing/shard.ts";

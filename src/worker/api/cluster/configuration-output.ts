@@ -1,5 +1,5 @@
-import { type Configuration, type Identity, isJoint, isMember } from "../../../core/raft/configuration.ts";
 import * as z from "../../../protocol/http/zod.ts";
+import { type Configuration, type Identity, isJoint, isMember } from "../../../raft/configuration.ts";
 
 const ids = z.array(z.int());
 

@@ -1,6 +1,5 @@
 // Routes that change the leader: a graceful transfer, and a simulated crash for local clusters.
 
-import type { NodeId, Term } from "../../../core/raft/types.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../isolate/time.ts";
 import { nodeId, shardQuery, TIMEOUT_MS } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
@@ -8,6 +7,7 @@ import { validated } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { isLocal } from "../../../protocol/platform/vars.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
+import type { NodeId, Term } from "../../../raft/types.ts";
 import { askShard, leftMs, newest, type RequestContext } from "../../../routing/context.ts";
 import { nodeNotFound } from "../../../routing/refusal.ts";
 import { fetchNodeStatus, membersFound } from "../../../routing/shard-status.ts";

@@ -1,6 +1,5 @@
 // The public status of one member, from its own report and from its leader's.
 
-import { suffrageOf } from "../../../core/raft/configuration.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import {
@@ -9,6 +8,7 @@ import {
   refusalReasons,
   type Status,
 } from "../../../protocol/transport/status.ts";
+import { suffrageOf } from "../../../raft/configuration.ts";
 import { membersFound, type ShardStatus } from "../../../routing/shard-status.ts";
 import type { ShardReport } from "./cluster-status.ts";
 

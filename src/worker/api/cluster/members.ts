@@ -1,15 +1,15 @@
 // Adds and removes the members of a shard. The Worker only sets up the new nodes and starts the change. The
 // leader then completes it by joint consensus, even if this request has ended.
 
-import { type Configuration, isMember } from "../../../core/raft/configuration.ts";
-import type { ConfigurationChange } from "../../../core/raft/membership.ts";
-import { type NodeId, toIndex } from "../../../core/raft/types.ts";
 import { nodeIds, shardQuery } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { assertInJurisdiction, NODES_MAX } from "../../../protocol/platform/placement.ts";
 import { regions } from "../../../protocol/platform/regions.ts";
 import type { MembersAnswer, MembersRefused, NodeAddress } from "../../../protocol/transport/requests.ts";
+import { type Configuration, isMember } from "../../../raft/configuration.ts";
+import type { ConfigurationChange } from "../../../raft/membership.ts";
+import { type NodeId, toIndex } from "../../../raft/types.ts";
 import { leaveTombstones, reachingAll, startPrepared } from "../../../routing/bootstrap.ts";
 import { leftMs, type RequestContext } from "../../../routing/context.ts";
 import { nodeNotFound } from "../../../routing/refusal.ts";

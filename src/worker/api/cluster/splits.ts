@@ -1,9 +1,9 @@
-import { firstSlotOf, SHARDS_MAX, shardIdAt } from "../../../core/log/slot.ts";
-import { isMember } from "../../../core/raft/configuration.ts";
+import { firstSlotOf, SHARDS_MAX, shardIdAt } from "../../../log/slot.ts";
 import { shardId } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { SplitRefusal, SplitRequest } from "../../../protocol/transport/requests.ts";
+import { isMember } from "../../../raft/configuration.ts";
 import type { RequestContext } from "../../../routing/context.ts";
 import type { ShardStatus } from "../../../routing/shard-status.ts";
 import { json, route } from "../../http/api-route.ts";

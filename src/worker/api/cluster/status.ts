@@ -3,7 +3,8 @@
 
 import type { BackupStatus, ClusterStatus } from "../../../client/cluster-status.ts";
 import { camelCased, snakeCased } from "../../../client/errors.ts";
-import { shardIdOf } from "../../../core/log/slot.ts";
+import { handlerSummary, knownHandlers } from "../../../handlers/api/status.ts";
+import { shardIdOf } from "../../../log/slot.ts";
 import { shardQuery } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -14,7 +15,6 @@ import type { ClusterFacts } from "../../../wording/members.ts";
 import { verdictsOf } from "../../../wording/verdicts/verdicts.ts";
 import { backupStatus } from "../../backup-record.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
-import { handlerSummary, knownHandlers } from "../handlers/status.ts";
 import { reachShard, type ShardReport, statusOfCluster, statusOfShard, withGrace } from "./cluster-status.ts";
 import { comparisonOf, comparisonOutput } from "./comparison.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";

@@ -1,10 +1,10 @@
 // The routes for tenants' usage and limits. A tenant is a prefix of log names. Its limits are a metadata
 // entry of a system log, and every shard keeps its own copy. Usage is counted on demand.
 
-import { TENANTS_LOG } from "../../../core/log/limits.ts";
-import { decodeLimits, encodeLimits, hasLimits, noLimits } from "../../../core/log/metadata.ts";
-import { firstSlotOf, shardIdOf } from "../../../core/log/slot.ts";
-import { createCommand } from "../../../core/log/state.ts";
+import { TENANTS_LOG } from "../../../log/limits.ts";
+import { decodeLimits, encodeLimits, hasLimits, noLimits } from "../../../log/metadata.ts";
+import { firstSlotOf, shardIdOf } from "../../../log/slot.ts";
+import { createCommand } from "../../../log/state.ts";
 import { limitsIn, limitsSchema } from "../../../protocol/auth/claims.ts";
 import { logPrefix } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";

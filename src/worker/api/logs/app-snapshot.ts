@@ -1,10 +1,10 @@
 // The routes for a log's snapshot: an application's state at a position in the log, so that readers need not
 // start from the first record. It has nothing to do with Raft's snapshots.
 
-import { APP_SNAPSHOT_BYTES_MAX } from "../../../core/log/limits.ts";
-import { APP_SNAPSHOT_KEY } from "../../../core/log/metadata.ts";
-import { encodeRecords, type RawRecord } from "../../../core/log/records.ts";
-import { toSeq } from "../../../core/log/types.ts";
+import { APP_SNAPSHOT_BYTES_MAX } from "../../../log/limits.ts";
+import { APP_SNAPSHOT_KEY } from "../../../log/metadata.ts";
+import { encodeRecords, type RawRecord } from "../../../log/records.ts";
+import { toSeq } from "../../../log/types.ts";
 import { blanksEnd, JSON_DEPTH_MAX, NONE, valueEnd } from "../../../protocol/http/json-scanner.ts";
 import { mediaTypes, parseMediaType } from "../../../protocol/http/media-type.ts";
 import { consistencyQuery, logParams, naturalParameter } from "../../../protocol/http/parameters.ts";

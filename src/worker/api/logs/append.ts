@@ -1,6 +1,6 @@
-import { withFingerprint } from "../../../core/log/fingerprint.ts";
-import type { Refusal } from "../../../core/log/outcome.ts";
-import { appendCommand } from "../../../core/log/state.ts";
+import { withFingerprint } from "../../../log/fingerprint.ts";
+import type { Refusal } from "../../../log/outcome.ts";
+import { appendCommand } from "../../../log/state.ts";
 import { allows } from "../../../protocol/auth/grant.ts";
 import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import {

@@ -1,8 +1,15 @@
-// Erases a log or a prefix in all shards. `node/handlers/requests/erasure.ts` has the steps.
+// Erases a log or a prefix in all shards. `handlers/leader/requests/erasure.ts` has the steps.
 //
 // All shards finish a pass before any begins the next. So no backup has a log without its waiting outputs,
 // and the check comes after the last of those is gone. If it finds a new log, another round follows.
 
+import {
+  cursorAt,
+  isFinished,
+  type Positions,
+  positionsCursor,
+  stepInEachShard,
+} from "../../../handlers/api/steps.ts";
 import { logName, logPrefix } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -10,7 +17,6 @@ import { type EraseRequest, type ErasureStep, erasurePasses } from "../../../pro
 import { inEachShard, leftMs, type RequestContext } from "../../../routing/context.ts";
 import { json, route } from "../../http/api-route.ts";
 import { purgeCachedPages } from "../../reading/page-cache.ts";
-import { cursorAt, isFinished, type Positions, positionsCursor, stepInEachShard } from "../handlers/steps.ts";
 
 /** The most steps that one request takes in each shard. */
 const STEPS_MAX = 8;
@@ -106,7 +112,7 @@ async function takeSteps(ctx: RequestContext, selection: Selection, start: Progr
   return { steps, progress };
 }
 
-/** A check begins by telling each shard where all Raft logs end: see `core/handlers/fences.ts`. */
+/** A check begins by telling each shard where all Raft logs end: see `handlers/rules/fences.ts`. */
 async function takeStep(ctx: RequestContext, selection: Selection, progress: Progress, current: Position) {
   const ask = ({ api, call, shard }: RequestContext, step: Pick<EraseRequest, "position" | "fences">) =>
     api.router.toLeader(call, shard, { kind: "erase", ...selection, ...step });

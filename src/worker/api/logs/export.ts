@@ -1,5 +1,5 @@
-import { concat } from "../../../core/log/bytes.ts";
-import { toSeq } from "../../../core/log/types.ts";
+import { concat } from "../../../base/bytes.ts";
+import { toSeq } from "../../../log/types.ts";
 import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import { logParams, naturalParameter } from "../../../protocol/http/parameters.ts";
 import * as z from "../../../protocol/http/zod.ts";

@@ -5,10 +5,10 @@
 // reconnects with `Last-Event-ID` neither skips nor repeats a record.
 
 import type { Context } from "hono";
+import { concat } from "../../../base/bytes.ts";
 import { streamOf } from "../../../client/stream-of.ts";
-import { concat } from "../../../core/log/bytes.ts";
-import { epochBefore } from "../../../core/log/epochs.ts";
-import type { Settings } from "../../../core/log/settings.ts";
+import { epochBefore } from "../../../log/epochs.ts";
+import type { Settings } from "../../../log/settings.ts";
 import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import { parsePosition } from "../../../protocol/http/position.ts";
 import { nullIfProblem, ProblemError } from "../../../protocol/http/problem.ts";

@@ -3,12 +3,12 @@
 
 import type { Context } from "hono";
 import { camelCased } from "../../../client/errors.ts";
-import { withFingerprint } from "../../../core/log/fingerprint.ts";
-import { LOG_NAME_LENGTH_MAX, systemLogs } from "../../../core/log/limits.ts";
-import type { Created } from "../../../core/log/outcome.ts";
-import { type Settings, settingKeys, settingsTable } from "../../../core/log/settings.ts";
-import { createCommand, incarnationTag, plainSettings } from "../../../core/log/state.ts";
-import type { CloseCommand, FenceCommand, TrimCommand } from "../../../core/log/types.ts";
+import { withFingerprint } from "../../../log/fingerprint.ts";
+import { LOG_NAME_LENGTH_MAX, systemLogs } from "../../../log/limits.ts";
+import type { Created } from "../../../log/outcome.ts";
+import { type Settings, settingKeys, settingsTable } from "../../../log/settings.ts";
+import { createCommand, incarnationTag, plainSettings } from "../../../log/state.ts";
+import type { CloseCommand, FenceCommand, TrimCommand } from "../../../log/types.ts";
 import { allows, assertAllowed, assertMayFork, type Grant } from "../../../protocol/auth/grant.ts";
 import {
   consistencyQuery,

@@ -1,5 +1,5 @@
 import type { Context } from "hono";
-import { LOG_NAME_LENGTH_MAX } from "../../../core/log/limits.ts";
+import { LOG_NAME_LENGTH_MAX } from "../../../log/limits.ts";
 import { assertAllowed, type Grant } from "../../../protocol/auth/grant.ts";
 import { logName } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";

@@ -5,7 +5,7 @@
 // of public logs, and gets that refusal for everything else.
 
 import type { Context } from "hono";
-import { incarnationTag } from "../../../core/log/state.ts";
+import { incarnationTag } from "../../../log/state.ts";
 import { mediaTypes, type ReadFormat } from "../../../protocol/http/media-type.ts";
 import { logParams } from "../../../protocol/http/parameters.ts";
 import { invalidParameter, invalidRequest } from "../../../protocol/http/validation.ts";

@@ -1,14 +1,14 @@
 import { snakeCase, snakeCased } from "../../../client/errors.ts";
-import { EXPIRES_AT_MAX, TTL_SECONDS_MAX } from "../../../core/log/limits.ts";
+import { EXPIRES_AT_MAX, TTL_SECONDS_MAX } from "../../../log/limits.ts";
 import {
   mapSettings,
   type Setting,
   type Settings,
   settingKeys,
   settingsTable,
-} from "../../../core/log/settings.ts";
-import { keepAll, plainState } from "../../../core/log/state.ts";
-import { toSeq } from "../../../core/log/types.ts";
+} from "../../../log/settings.ts";
+import { keepAll, plainState } from "../../../log/state.ts";
+import { toSeq } from "../../../log/types.ts";
 import { MEDIA_TYPE_LENGTH_MAX, mediaTypePattern } from "../../../protocol/http/media-type.ts";
 import { logName } from "../../../protocol/http/parameters.ts";
 import * as z from "../../../protocol/http/zod.ts";

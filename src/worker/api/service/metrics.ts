@@ -1,8 +1,10 @@
 // `GET /metrics`. A scrape must not wake a sleeping cluster, or monitoring alone would keep it billed. It
 // must also succeed during an outage, so values that can't be fetched are left out.
 
-import { CONSUMER_PREFIX, consumerIn } from "../../../core/log/metadata.ts";
-import { shardIdOf } from "../../../core/log/slot.ts";
+import { handlerMetrics } from "../../../handlers/api/metrics.ts";
+import { knownHandlers } from "../../../handlers/api/status.ts";
+import { CONSUMER_PREFIX, consumerIn } from "../../../log/metadata.ts";
+import { shardIdOf } from "../../../log/slot.ts";
 import { logName, logPrefix, naturalParameter } from "../../../protocol/http/parameters.ts";
 import { nullIfProblem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -14,8 +16,6 @@ import { memberStates } from "../cluster/member-status.ts";
 import { growthOf } from "../cluster/splits.ts";
 import { assertBootstrapped, backupOf, publicStatus } from "../cluster/status.ts";
 import { fetchUsage, type TenantUsage } from "../cluster/tenants.ts";
-import { handlerMetrics } from "../handlers/metrics.ts";
-import { knownHandlers } from "../handlers/status.ts";
 import { EXPOSITION_TYPE, exposition, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
 import { verdictMetrics } from "./verdict-metrics.ts";
 

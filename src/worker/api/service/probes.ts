@@ -2,10 +2,10 @@
 // results. Like the status, they don't wake a healthy cluster.
 
 import type { VerdictKind } from "../../../client/verdict.ts";
-import { reachedByMajority } from "../../../core/raft/progress.ts";
-import type { NodeId } from "../../../core/raft/types.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
+import { reachedByMajority } from "../../../raft/progress.ts";
+import type { NodeId } from "../../../raft/types.ts";
 import type { Api, RequestContext } from "../../../routing/context.ts";
 import type { ShardStatus } from "../../../routing/shard-status.ts";
 import { json, route } from "../../http/api-route.ts";

@@ -1,5 +1,5 @@
-import type { Letter } from "../../../../src/core/handlers/letters.ts";
-import { CRASHED } from "../../../../src/core/handlers/results.ts";
+import type { Letter } from "../../../../src/handlers/rules/letters.ts";
+import { CRASHED } from "../../../../src/handlers/rules/results.ts";
 import { require } from "../../checks/finding.ts";
 import type { Version } from "../../splits/ledger.ts";
 import type { Oracle } from "../../splits/oracle.ts";

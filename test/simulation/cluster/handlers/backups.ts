@@ -1,10 +1,11 @@
 /** Backs up and restores a cluster with the code of the command line, but without files. */
+
+import { allLogs, contentsOf } from "../../../../src/backup/format/contents.ts";
+import { BackupError, frame } from "../../../../src/backup/format/frames.ts";
+import { stepsOf } from "../../../../src/backup/format/replay.ts";
+import { BackupPosition, sectionsOf } from "../../../../src/backup/format/sections.ts";
 import { Connection } from "../../../../src/client/connection.ts";
 import { download } from "../../../../src/client/download-backup.ts";
-import { allLogs, contentsOf } from "../../../../src/core/backup/contents.ts";
-import { BackupError, frame } from "../../../../src/core/backup/frames.ts";
-import { stepsOf } from "../../../../src/core/backup/replay.ts";
-import { BackupPosition, sectionsOf } from "../../../../src/core/backup/sections.ts";
 import { sendControls, sendSteps } from "../../../../src/tools/cli/backup/send-steps.ts";
 import type { SplitWorld } from "../../splits/world.ts";
 import { asProblem } from "../checker.ts";

@@ -1,6 +1,6 @@
 import { isProblem } from "../../../../src/client/errors.ts";
 import type { Timberline } from "../../../../src/client/timberline.ts";
-import { SLOTS, slotOf } from "../../../../src/core/log/slot.ts";
+import { SLOTS, slotOf } from "../../../../src/log/slot.ts";
 import { historyBefore } from "../../../bank/checker.ts";
 import { drawCommand, drawSimpleCommand } from "../../../bank/commands.ts";
 import { bankOptions } from "../../../bank/handler.ts";

@@ -1,6 +1,6 @@
 import type { Timberline } from "../../../../src/client/timberline.ts";
-import { handlerKeys } from "../../../../src/core/handlers/keys.ts";
-import type { Letter } from "../../../../src/core/handlers/letters.ts";
+import { handlerKeys } from "../../../../src/handlers/rules/keys.ts";
+import type { Letter } from "../../../../src/handlers/rules/letters.ts";
 import type { Machine } from "../../splits/machine.ts";
 import type { Oracle } from "../../splits/oracle.ts";
 import type { SplitWorld } from "../../splits/world.ts";

@@ -1,7 +1,7 @@
-import { encodeRecords } from "../../../../src/core/log/records.ts";
-import { SHARDS_MAX, SLOTS, slotOf } from "../../../../src/core/log/slot.ts";
-import { appendCommand, createCommand } from "../../../../src/core/log/state.ts";
-import type { Batch, Command } from "../../../../src/core/log/types.ts";
+import { encodeRecords } from "../../../../src/log/records.ts";
+import { SHARDS_MAX, SLOTS, slotOf } from "../../../../src/log/slot.ts";
+import { appendCommand, createCommand } from "../../../../src/log/state.ts";
+import type { Batch, Command } from "../../../../src/log/types.ts";
 import { require } from "../../checks/finding.ts";
 import type { Machine } from "../../splits/machine.ts";
 import type { SplitWorld } from "../../splits/world.ts";

@@ -1,4 +1,4 @@
-import type { Definition } from "../../../../src/runner/definition.ts";
+import type { Definition } from "../../../../src/handlers/runner/definition.ts";
 import type { Machine } from "../../splits/machine.ts";
 import type { SplitWorld } from "../../splits/world.ts";
 import type { Random } from "../../world/random.ts";

@@ -1,15 +1,15 @@
 /** Checks the counts and indexes of handlers against the keys that they describe. */
 
 import { isDeepStrictEqual } from "node:util";
-import { handlerKeys } from "../../../../src/core/handlers/keys.ts";
-import { handles } from "../../../../src/core/handlers/plan.ts";
-import type { HandlerProgress, KeyCounts, Output, Pending } from "../../../../src/core/handlers/state.ts";
-import type { MetadataFamily } from "../../../../src/core/handlers/typed-metadata.ts";
-import { continues } from "../../../../src/core/log/entry-codec.ts";
-import { HANDLERS_LOG } from "../../../../src/core/log/limits.ts";
-import { isIncomplete } from "../../../../src/core/log/state.ts";
-import type { MapView } from "../../../../src/core/map/keys.ts";
-import { schema } from "../../../../src/core/state-machine/schema.ts";
+import { handlerKeys } from "../../../../src/handlers/rules/keys.ts";
+import { handles } from "../../../../src/handlers/rules/plan.ts";
+import type { HandlerProgress, KeyCounts, Output, Pending } from "../../../../src/handlers/rules/state.ts";
+import type { MetadataFamily } from "../../../../src/handlers/rules/typed-metadata.ts";
+import { continues } from "../../../../src/log/entry-codec.ts";
+import { HANDLERS_LOG } from "../../../../src/log/limits.ts";
+import { isIncomplete } from "../../../../src/log/state.ts";
+import { schema } from "../../../../src/log/state-machine/schema.ts";
+import type { MapView } from "../../../../src/store/map/keys.ts";
 import { require } from "../../checks/finding.ts";
 import type { Ledger, Version } from "../../splits/ledger.ts";
 import { cursorIn, itemsOf, ReplayedMap } from "./stored.ts";

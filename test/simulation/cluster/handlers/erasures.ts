@@ -1,7 +1,7 @@
 import { TimberlineError } from "../../../../src/client/errors.ts";
 import type { Timberline } from "../../../../src/client/timberline.ts";
-import { handlerKeys } from "../../../../src/core/handlers/keys.ts";
-import type { Letter } from "../../../../src/core/handlers/letters.ts";
+import { handlerKeys } from "../../../../src/handlers/rules/keys.ts";
+import type { Letter } from "../../../../src/handlers/rules/letters.ts";
 import { require } from "../../checks/finding.ts";
 import { decodeBatch } from "../../clients/payload.ts";
 import type { Oracle } from "../../splits/oracle.ts";

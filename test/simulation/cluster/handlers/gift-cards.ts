@@ -1,7 +1,7 @@
 import { isProblem } from "../../../../src/client/errors.ts";
 import type { Timberline } from "../../../../src/client/timberline.ts";
-import { sourceKeys } from "../../../../src/core/handlers/keys.ts";
-import { createCommand } from "../../../../src/core/log/state.ts";
+import { sourceKeys } from "../../../../src/handlers/rules/keys.ts";
+import { createCommand } from "../../../../src/log/state.ts";
 import { drawSimpleCommand } from "../../../bank/commands.ts";
 import { type Account, bankOptions } from "../../../bank/handler.ts";
 import { require } from "../../checks/finding.ts";

@@ -1,6 +1,6 @@
 import type { EraseOptions } from "../../../../src/client/erasure.ts";
-import type { Letter } from "../../../../src/core/handlers/letters.ts";
-import type { HandlerRecord } from "../../../../src/runner/definition.ts";
+import type { Letter } from "../../../../src/handlers/rules/letters.ts";
+import type { HandlerRecord } from "../../../../src/handlers/runner/definition.ts";
 import { require } from "../../checks/finding.ts";
 import type { Oracle } from "../../splits/oracle.ts";
 import { holds } from "../checker.ts";

@@ -1,5 +1,5 @@
-import { handlerKeys } from "../../../../src/core/handlers/keys.ts";
-import { schema } from "../../../../src/core/state-machine/schema.ts";
+import { handlerKeys } from "../../../../src/handlers/rules/keys.ts";
+import { schema } from "../../../../src/log/state-machine/schema.ts";
 import type { Status } from "../../../../src/protocol/transport/status.ts";
 import { decodeBatch } from "../../clients/payload.ts";
 import type { Ledger } from "../../splits/ledger.ts";

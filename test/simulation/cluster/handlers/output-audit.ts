@@ -1,4 +1,4 @@
-import type { Letter } from "../../../../src/core/handlers/letters.ts";
+import type { Letter } from "../../../../src/handlers/rules/letters.ts";
 import { require } from "../../checks/finding.ts";
 import { decodeBatch } from "../../clients/payload.ts";
 import { isLateTimer } from "./clock-leap.ts";

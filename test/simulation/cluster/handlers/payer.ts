@@ -1,4 +1,4 @@
-import type { HandlerRecord } from "../../../../src/runner/definition.ts";
+import type { HandlerRecord } from "../../../../src/handlers/runner/definition.ts";
 import type { Command } from "../../../bank/handler.ts";
 import { require } from "../../checks/finding.ts";
 import type { SplitWorld } from "../../splits/world.ts";

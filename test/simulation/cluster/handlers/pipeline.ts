@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Timberline } from "../../../../src/client/timberline.ts";
-import { handlerKeys } from "../../../../src/core/handlers/keys.ts";
-import type { Letter } from "../../../../src/core/handlers/letters.ts";
-import { CRASHED } from "../../../../src/core/handlers/results.ts";
-import type { Definition } from "../../../../src/runner/definition.ts";
+import { handlerKeys } from "../../../../src/handlers/rules/keys.ts";
+import type { Letter } from "../../../../src/handlers/rules/letters.ts";
+import { CRASHED } from "../../../../src/handlers/rules/results.ts";
+import type { Definition } from "../../../../src/handlers/runner/definition.ts";
 import { require } from "../../checks/finding.ts";
 import type { Ledger } from "../../splits/ledger.ts";
 import type { Machine } from "../../splits/machine.ts";

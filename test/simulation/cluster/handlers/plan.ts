@@ -1,6 +1,6 @@
-import { defaultStoreOptions } from "../../../../src/core/store-options.ts";
-import { defaultMemoryLimits } from "../../../../src/node/store/memory.ts";
+import { defaultStoreOptions } from "../../../../src/base/store-options.ts";
 import { defaultDiscovery, pools } from "../../../../src/protocol/platform/node-options.ts";
+import { defaultMemoryLimits } from "../../../../src/store/memory.ts";
 import type { SplitPlan } from "../../splits/plan.ts";
 import { Random } from "../../world/random.ts";
 import { drawClusterPlan, regions } from "../plan.ts";

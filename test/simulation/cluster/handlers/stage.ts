@@ -3,8 +3,8 @@ import {
   define,
   type HandlerContext,
   type HandlerRecord,
-} from "../../../../src/runner/definition.ts";
-import { NonRetryableError, RetryAfterError } from "../../../../src/runner/errors.ts";
+} from "../../../../src/handlers/runner/definition.ts";
+import { NonRetryableError, RetryAfterError } from "../../../../src/handlers/runner/errors.ts";
 import type { Oracle } from "../../splits/oracle.ts";
 import type { SplitWorld } from "../../splits/world.ts";
 import { bytesOf } from "../checker.ts";

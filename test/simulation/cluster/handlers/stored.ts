@@ -1,16 +1,16 @@
 /** Reads the committed state of handlers from the ledgers. */
 
-import { handlerKeys } from "../../../../src/core/handlers/keys.ts";
-import type { Letter } from "../../../../src/core/handlers/letters.ts";
-import type { HandlerProgress, LogCursor, Outbox } from "../../../../src/core/handlers/state.ts";
-import type { MetadataFamily, MetadataKey } from "../../../../src/core/handlers/typed-metadata.ts";
-import { HANDLERS_LOG } from "../../../../src/core/log/limits.ts";
-import { hasSlot } from "../../../../src/core/log/slot.ts";
-import type { MapView } from "../../../../src/core/map/keys.ts";
-import { Memtable } from "../../../../src/core/map/memtable.ts";
-import type { Entry } from "../../../../src/core/raft/types.ts";
-import { applyEntry } from "../../../../src/core/state-machine/apply.ts";
-import { schema } from "../../../../src/core/state-machine/schema.ts";
+import { handlerKeys } from "../../../../src/handlers/rules/keys.ts";
+import type { Letter } from "../../../../src/handlers/rules/letters.ts";
+import type { HandlerProgress, LogCursor, Outbox } from "../../../../src/handlers/rules/state.ts";
+import type { MetadataFamily, MetadataKey } from "../../../../src/handlers/rules/typed-metadata.ts";
+import { HANDLERS_LOG } from "../../../../src/log/limits.ts";
+import { hasSlot } from "../../../../src/log/slot.ts";
+import { applyEntry } from "../../../../src/log/state-machine/apply.ts";
+import { schema } from "../../../../src/log/state-machine/schema.ts";
+import type { Entry } from "../../../../src/raft/types.ts";
+import type { MapView } from "../../../../src/store/map/keys.ts";
+import { Memtable } from "../../../../src/store/map/memtable.ts";
 import type { Ledger, Version } from "../../splits/ledger.ts";
 import type { Oracle } from "../../splits/oracle.ts";
 

@@ -1,5 +1,5 @@
-import type { Job, Report } from "../../../../src/core/handlers/invocation.ts";
-import { decodeRecords } from "../../../../src/core/log/records.ts";
+import type { Job, Report } from "../../../../src/handlers/rules/invocation.ts";
+import { decodeRecords } from "../../../../src/log/records.ts";
 import { require } from "../../checks/finding.ts";
 
 const keysOf = (log: string, batch: Uint8Array): readonly string[] =>

@@ -1,7 +1,7 @@
-import type { NodeId } from "../../../../src/core/raft/types.ts";
 import type { Node } from "../../../../src/node/node.ts";
 import { roundTripMs } from "../../../../src/protocol/platform/round-trips.ts";
 import type { Status } from "../../../../src/protocol/transport/status.ts";
+import type { NodeId } from "../../../../src/raft/types.ts";
 import type { Machine } from "../../splits/machine.ts";
 import type { SplitWorld } from "../../splits/world.ts";
 import { Thread } from "../../world/thread.ts";

@@ -1,8 +1,8 @@
 /** Runs the whole path under open load. See "How load is simulated" in docs/development/internals.md. */
 
 import { ordersLog, producers, regions } from "../../../../scripts/bench/reference/workload.ts";
-import { defaultMemoryLimits } from "../../../../src/node/store/memory.ts";
 import { type NodeVars, optionsFrom } from "../../../../src/protocol/platform/node-options.ts";
+import { defaultMemoryLimits } from "../../../../src/store/memory.ts";
 import { require } from "../../checks/finding.ts";
 import { Histories } from "../../clients/history.ts";
 import { endFaults, FinalPhase } from "../../splits/final-phase.ts";

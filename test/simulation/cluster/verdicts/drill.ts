@@ -6,9 +6,9 @@
  * under traffic, and must be named. A minute after its end, all must be well again.
  */
 
+import { defaultStoreOptions } from "../../../../src/base/store-options.ts";
 import { Timberline } from "../../../../src/client/timberline.ts";
-import { shardIdOf } from "../../../../src/core/log/slot.ts";
-import { defaultStoreOptions } from "../../../../src/core/store-options.ts";
+import { shardIdOf } from "../../../../src/log/slot.ts";
 import { require } from "../../checks/finding.ts";
 import { Isolate } from "../../splits/isolate.ts";
 import { bytesOf } from "../checker.ts";

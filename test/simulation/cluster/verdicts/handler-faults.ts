@@ -1,7 +1,7 @@
 /** The long faults of handlers. Each deploys a handler of its own for the drill's log. */
 
-import { shardIdOf } from "../../../../src/core/log/slot.ts";
-import { define, type HandlerContext } from "../../../../src/runner/definition.ts";
+import { define, type HandlerContext } from "../../../../src/handlers/runner/definition.ts";
+import { shardIdOf } from "../../../../src/log/slot.ts";
 import { Isolate } from "../../splits/isolate.ts";
 import { allIsWell } from "./oracle.ts";
 import { type BeginFault, type DrillSite, logIn, stopMachines } from "./site.ts";

@@ -1,7 +1,7 @@
 /** The long faults of nodes, each with the truth that the status must tell. */
 
 import type { VerdictKind } from "../../../../src/client/verdict.ts";
-import { createCommand } from "../../../../src/core/log/state.ts";
+import { createCommand } from "../../../../src/log/state.ts";
 import { require } from "../../checks/finding.ts";
 import type { Machine } from "../../splits/machine.ts";
 import type { Barrier } from "../../splits/network.ts";

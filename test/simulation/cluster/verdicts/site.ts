@@ -1,7 +1,7 @@
 /** What the faults of a drill work with. */
 
 import type { Timberline } from "../../../../src/client/timberline.ts";
-import { hasSlot, slotOf } from "../../../../src/core/log/slot.ts";
+import { hasSlot, slotOf } from "../../../../src/log/slot.ts";
 import { NodeHistory } from "../../../../src/node/history.ts";
 import type { Ledger } from "../../splits/ledger.ts";
 import type { Machine } from "../../splits/machine.ts";

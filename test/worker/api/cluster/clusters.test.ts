@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { NEWEST_FORMAT } from "../../../../src/core/raft/format.ts";
-import { toIndex } from "../../../../src/core/raft/types.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../../src/isolate/time.ts";
 import { regionsWithin } from "../../../../src/protocol/platform/regions.ts";
 import { TransportError } from "../../../../src/protocol/transport/transport-error.ts";
+import { NEWEST_FORMAT } from "../../../../src/raft/format.ts";
+import { toIndex } from "../../../../src/raft/types.ts";
 import { namesIn } from "../../../routing/running-nodes.ts";
 import { Harness, newNodes, problem } from "../harness.ts";
 import { report } from "./four-shards.ts";

@@ -1,4 +1,4 @@
-import { SLOTS, shardIdAt, slotOf } from "../../../../src/core/log/slot.ts";
+import { SLOTS, shardIdAt, slotOf } from "../../../../src/log/slot.ts";
 import type { Status } from "../../../../src/protocol/transport/status.ts";
 import { Harness } from "../harness.ts";
 

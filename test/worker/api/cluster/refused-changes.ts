@@ -1,5 +1,5 @@
-import type { ChangeRefusal } from "../../../../src/core/raft/membership.ts";
 import { answerTo } from "../../../../src/protocol/transport/answers.ts";
+import type { ChangeRefusal } from "../../../../src/raft/membership.ts";
 import type { Harness } from "../harness.ts";
 
 /**

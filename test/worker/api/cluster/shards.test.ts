@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from "vitest";
-import { ITEM_BYTES } from "../../../../src/core/log/metadata.ts";
+import { ITEM_BYTES } from "../../../../src/log/metadata.ts";
 import { Harness, oneRegion, problem } from "../harness.ts";
 import { fourShards, logIn, statusAsked, stop } from "./four-shards.ts";
 

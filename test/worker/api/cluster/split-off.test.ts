@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { shardNameAt } from "../../../../src/core/log/slot.ts";
+import { shardNameAt } from "../../../../src/log/slot.ts";
 import { bootstrap } from "../../../../src/routing/bootstrap.ts";
 import { shardOf } from "../../../../src/routing/shard.ts";
 import { Harness, problem } from "../harness.ts";

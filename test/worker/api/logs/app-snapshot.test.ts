@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { APP_SNAPSHOT_BYTES_MAX } from "../../../../src/core/log/limits.ts";
+import { APP_SNAPSHOT_BYTES_MAX } from "../../../../src/log/limits.ts";
 import { fourShards, logIn } from "../cluster/four-shards.ts";
 import { type Harness, problem, withLog } from "../harness.ts";
 

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { BATCH_BYTES_MAX, HEADERS_MAX, RECORD_BYTES_MAX } from "../../../../src/core/log/limits.ts";
+import { BATCH_BYTES_MAX, HEADERS_MAX, RECORD_BYTES_MAX } from "../../../../src/log/limits.ts";
 import { JSON_BODY_BYTES_MAX } from "../../../../src/protocol/records/append-body.ts";
 import { type Harness, problem, withLog } from "../harness.ts";
 

@@ -1,6 +1,6 @@
 import { sign } from "hono/jwt";
 import { beforeEach, describe, expect, test } from "vitest";
-import { FORK_DEPTH_MAX } from "../../../../src/core/log/limits.ts";
+import { FORK_DEPTH_MAX } from "../../../../src/log/limits.ts";
 import { Harness, problem } from "../harness.ts";
 
 let api: Harness;

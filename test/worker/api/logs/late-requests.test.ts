@@ -1,7 +1,7 @@
 // A request that is held up before the Worker looks new to the leader, just as it does after a clock jump.
 import { describe, expect, test } from "vitest";
 import { type Log, Timberline } from "../../../../src/client/index.ts";
-import { setUp } from "../handlers/call-fixture.ts";
+import { setUp } from "../../../handlers/api/call-fixture.ts";
 import type { Harness } from "../harness.ts";
 
 const url = "http://timberline.localhost";

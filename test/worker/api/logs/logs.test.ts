@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { TENANTS_LOG } from "../../../../src/core/log/limits.ts";
-import { createCommand } from "../../../../src/core/log/state.ts";
+import { TENANTS_LOG } from "../../../../src/log/limits.ts";
+import { createCommand } from "../../../../src/log/state.ts";
 import { Harness, problem } from "../harness.ts";
 
 let api: Harness;

@@ -1,0 +1,192 @@
+// Calls a handler (decision 44).
+//
+// A caller only ever finds a result through its call's id and record, never by its position.
+
+import { sortedId } from "../../client/appending.ts";
+import { declarations, type WorkerDeclaration } from "../../isolate/declarations.ts";
+import { whyNotCall } from "../../isolate/running-handler.ts";
+import type { AppendOutcome } from "../../log/outcome.ts";
+import { appendCommand } from "../../log/state.ts";
+import { allows, type Grant } from "../../protocol/auth/grant.ts";
+import { mediaTypes } from "../../protocol/http/media-type.ts";
+import { idempotencyKey, logName, naturalParameter } from "../../protocol/http/parameters.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
+import * as z from "../../protocol/http/zod.ts";
+import { recordInput } from "../../protocol/records/record-input.ts";
+import type { CallOutcome } from "../../protocol/transport/handlers.ts";
+import { UNREACHABLE_SEQ } from "../../protocol/transport/settling.ts";
+import { refusalProblem } from "../../routing/refusal.ts";
+import { refusalWithoutAdmin } from "../../worker/api/logs/append.ts";
+import { json, noWrite, queryWith, route } from "../../worker/http/api-route.ts";
+import { endingWithRequest } from "../../worker/http/request-context.ts";
+import { handles } from "../rules/plan.ts";
+import { callBatch } from "./call-record.ts";
+import { handlerNotFound, handlerParams } from "./operations.ts";
+
+const DEFAULT_WAIT_MS = 10_000;
+
+export const handlerLogParams = handlerParams.extend({ log: logName });
+
+const callOutput = z
+  .object({
+    seq: z.int().describe("The sequence number of the call's record."),
+    duplicate: z.boolean().describe("Whether an earlier attempt had already stored the record."),
+    result: z.unknown().optional().describe("What the function returned. Missing if it returned nothing."),
+  })
+  .meta({ ...z.named("CallResult"), example: { seq: 7, duplicate: false, result: { paid: true } } });
+
+export const exposure = (use: string): string =>
+  `Unless the handler's option \`expose\` has \`"${use}"\`, the token must also allow \`read\` on all logs.`;
+
+/** `POST /v1/handlers/{handler}/logs/{log}/calls`. */
+export const callHandler = route({
+  summary: "Append a record, and wait for the handler's result",
+  description:
+    "Responds once the result is committed. A repeat with the same `Idempotency-Key` and record gets the " +
+    "same result for at least a day, and is not applied again. To start a deleted or expired log again, " +
+    `create it first. ${exposure("call")}`,
+  allows: "call",
+  problems: [
+    ...noWrite,
+    "not-found",
+    "call-failed",
+    "call-pending",
+    "nested-call",
+    "result-gone",
+    "invalid-value",
+    "log-closed",
+    "content-type-mismatch",
+    "stale-producer-epoch",
+    "batch-mismatch",
+    "batch-trimmed",
+    "too-large",
+    "storage-full",
+    "quota-exceeded",
+    "handler-behind",
+    "handler-blocked",
+  ],
+  params: handlerLogParams,
+  query: queryWith({
+    wait: naturalParameter(0, 60_000)
+      .default(DEFAULT_WAIT_MS)
+      .meta({ description: "The longest wait for the result, in ms.", default: DEFAULT_WAIT_MS }),
+    create: z
+      .enum(["true", "false"])
+      .default("true")
+      .meta({ description: "Whether the call may create the log, which needs `admin`.", default: "true" }),
+  }),
+  headers: z.object({
+    "idempotency-key": idempotencyKey.meta({
+      type: "string",
+      description:
+        "The call's id. The default is a random one, which you never learn if the response is lost.",
+    }),
+  }),
+  content: { required: true, content: { [mediaTypes.json]: { schema: recordInput } } },
+  responses: { 200: json("The handler has applied the record.", callOutput) },
+  async handle({ c, params, query, headers, grant, context }) {
+    const { handler, log } = params;
+    const declaration = findDeclaration("call", params, grant);
+    const isHandled = !(declaration instanceof ProblemError);
+    const nesting = whyNotCall();
+    if (nesting !== null) throw new ProblemError("nested-call", nesting);
+    const id = headers["idempotency-key"] ?? sortedId();
+    const batch = await callBatch(c.req.raw, handler, isHandled ? declaration.schema : undefined);
+    // Suppose that a deposit is applied, its answer is lost, and a stricter schema is deployed. If the repeat
+    // were refused, its caller would deposit again. So the log is asked whether it has the record already.
+    const rejection = isHandled ? batch.rejection : declaration;
+    if (rejection !== null && headers["idempotency-key"] === undefined) throw rejection;
+    const isAdmin = allows(grant, "admin", log);
+    const command = appendCommand(log, batch, {
+      ...(isAdmin && query.create === "true" && { creates: "typed" }),
+      expectedSeq: rejection === null ? null : UNREACHABLE_SEQ,
+      contentType: batch.contentType,
+      producer: { id, epoch: 0, seq: 0, fingerprint: batch.fingerprint },
+    });
+    const { api, call, shard } = endingWithRequest(c, await context(query.wait + query.timeout_ms));
+    const terms = isHandled && { call: { handler, waitMs: query.wait } };
+    const request = { kind: "command", command, ...terms } as const;
+    const answer = await api.shards.toLeader(call, shard, log, request).catch((error) => withId(error, id));
+    const { outcome, call: result = { status: "pending", obstacle: null } } = answer;
+    if (outcome.kind === "refused") {
+      // A log that is being restored can't tell yet whether it has the record.
+      if (rejection !== null && outcome.refusal.reason !== "log-incomplete") throw rejection;
+      throw (isAdmin ? refusalProblem : refusalWithoutAdmin)(outcome.refusal, log);
+    }
+    const stored = { id, seq: outcome.start };
+    if (!isHandled) throw callProblem({ status: "gone" }, stored, grant);
+    if (result.status !== "returned") throw callProblem(result, stored, grant);
+    return resultResponse(outcome, result);
+  },
+});
+
+/** Such a token can already see each handler's errors and dead letters. */
+export const seesHandlers = (grant: Grant): boolean => allows(grant, "read", "");
+
+/** Throws `forbidden` and `not-found`. */
+export function declarationFor(...request: Parameters<typeof findDeclaration>): WorkerDeclaration {
+  const found = findDeclaration(...request);
+  if (found instanceof ProblemError) throw found;
+  return found;
+}
+
+/**
+ * Returns the problem `not-found` if no such handler has the log. Throws `forbidden`.
+ *
+ * Suppose that a handler is `(order) => payments.charge(order)`, and customers append to its logs. Its author
+ * never meant to return anything. So a customer may only call a handler that says so.
+ */
+function findDeclaration(
+  use: "call" | "state",
+  { handler, log }: z.output<typeof handlerLogParams>,
+  grant: Grant,
+): WorkerDeclaration | ProblemError {
+  const declaration = declarations.find(({ name }) => name === handler);
+  if (!seesHandlers(grant) && !declaration?.expose.includes(use))
+    throw new ProblemError("forbidden", exposure(use));
+  if (declaration === undefined) return handlerNotFound(handler);
+  if (handles(declaration, log)) return declaration;
+  return new ProblemError("not-found", `${handler} handles ${declaration.pattern}, and not ${log}.`);
+}
+
+const howToAsk = (id: string): string => `To get the outcome, repeat the call with the id ${id}.`;
+
+function withId(error: unknown, id: string): never {
+  if (!(error instanceof ProblemError) || error.kind !== "outcome-unknown") throw error;
+  const members = { ...error.options.members, id };
+  throw new ProblemError(error.kind, `${error.message} ${howToAsk(id)}`, { members });
+}
+
+function resultResponse(
+  { start, duplicate }: AppendOutcome,
+  { json, index }: Extract<CallOutcome, { status: "returned" }>,
+): Response {
+  const body = `{"seq":${start},"duplicate":${duplicate}${json === null ? "" : `,"result":${json}`}}`;
+  return new Response(body, { headers: { "Content-Type": mediaTypes.json, "Timberline-Index": `${index}` } });
+}
+
+/** Only operators see errors, which may quote a secret, or the record of another caller. */
+function callProblem(
+  outcome: Exclude<CallOutcome, { status: "returned" }>,
+  members: { readonly id: string; readonly seq: number },
+  grant: Grant,
+): ProblemError {
+  const shown = (label: string, error: string | null): string =>
+    error !== null && seesHandlers(grant) ? ` ${label}: ${error.split("\n", 1)[0]}` : "";
+  switch (outcome.status) {
+    case "failed": {
+      const detail =
+        "The handler gave up on the call. It changed no state and emitted nothing, but its requests to " +
+        `other services may have taken effect.${shown("Cause", outcome.error)}`;
+      return new ProblemError("call-failed", detail, { members });
+    }
+    case "pending": {
+      const detail = `The call is stored, but has no result yet. ${howToAsk(members.id)}`;
+      return new ProblemError("call-pending", detail + shown("Its log waits", outcome.obstacle), { members });
+    }
+    case "gone": {
+      const detail = "The call was stored, and may have been applied. Its result is no longer known.";
+      return new ProblemError("result-gone", detail, { members });
+    }
+  }
+}

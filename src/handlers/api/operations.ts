@@ -1,0 +1,160 @@
+// Sends an operator's request about a handler to the leaders of all shards. Each leader answers for its own
+// logs. There is no transaction across shards, so a change may reach only some of them.
+
+import { firstSlotOf } from "../../log/slot.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
+import * as z from "../../protocol/http/zod.ts";
+import type { HandlerAnswer, HandlerOperation, HandlerResults } from "../../protocol/transport/handlers.ts";
+import { inEachShard, type RequestContext } from "../../routing/context.ts";
+import type { Replay } from "../rules/state.ts";
+
+export const handlerParams = z.object({
+  handler: z
+    .string()
+    .regex(
+      /^[A-Za-z0-9][\w.-]{0,63}$/,
+      "must be up to 64 letters, digits and ._-, beginning with a letter or digit",
+    )
+    .meta({ description: "The name in the handler's declaration.", example: "invoicing" }),
+});
+
+export const handlerNotFound = (handler: string): ProblemError =>
+  new ProblemError("not-found", `The Worker declares no handler ${handler}.`);
+
+export const handlerInUse = (handler: string): ProblemError =>
+  new ProblemError("conflict", `The Worker still declares ${handler}. Deploy it without the handler first.`);
+
+export const replayInProgress = (handler: string): ProblemError =>
+  new ProblemError("conflict", `An earlier replay of ${handler} has not finished. Wait until it has.`);
+
+export const replayWithState = (handler: string): ProblemError =>
+  new ProblemError(
+    "conflict",
+    `${handler} has state, which can't be computed again from its logs. A replay can only skip the record ` +
+      "at which one log fails: name that log, and begin just after the record. To change states, migrate " +
+      "or set them, or deploy a second handler. See docs/guides/maintaining-state.md.",
+  );
+
+/** Asks the leader of the context's shard. Throws its refusal, and the problems of `Router.toLeader`. */
+export async function send<O extends HandlerOperation>(
+  { api, call, shard }: RequestContext,
+  handler: string,
+  operation: O,
+): Promise<HandlerResults[O["kind"]]> {
+  const answer: HandlerAnswer = await api.router.toLeader(call, shard, {
+    kind: "handler",
+    handler,
+    operation,
+  });
+  if (answer.kind === "handler") return answer.result as HandlerResults[O["kind"]];
+  if (answer.reason === "handler-not-found") throw handlerNotFound(handler);
+  if (answer.reason === "handler-in-use") throw handlerInUse(handler);
+  if (answer.reason === "too-many-redrives")
+    throw new ProblemError(
+      "too-many-requests",
+      `Too many retries are waiting in one log. Is ${handler} paused?`,
+    );
+  if (answer.reason === "replay-in-progress") throw replayInProgress(handler);
+  if (answer.reason === "handler-blocked")
+    throw new ProblemError("handler-blocked", `${handler} waits for a removed handler. Its status says why.`);
+  if (answer.reason === "replay-with-state") throw replayWithState(handler);
+  throw new ProblemError("overtaken", `Another request has changed ${handler} meanwhile.`);
+}
+
+/** Like `send`, for a read-only operation, which never fails with `outcome-unknown`. */
+export function inquire<
+  O extends HandlerOperation & { kind: "describe" | "count" | "letters" | "calls" | "timers" | "states" },
+>(ctx: RequestContext, handler: string, operation: O): Promise<HandlerResults[O["kind"]]> {
+  return withoutDoubt(ctx, send(ctx, handler, operation));
+}
+
+/** Turns `outcome-unknown` into `no-leader`, for a request to the leader that changes nothing. */
+export async function withoutDoubt<T>(ctx: RequestContext, asking: Promise<T>): Promise<T> {
+  try {
+    return await asking;
+  } catch (error) {
+    if (!(error instanceof ProblemError) || error.kind !== "outcome-unknown") throw error;
+    throw new ProblemError("no-leader", `The leader of ${ctx.shard.name} did not answer.`);
+  }
+}
+
+/**
+ * A `catch` callback that returns null if a shard does not know the handler, as after an interrupted
+ * deletion.
+ */
+export function nullIfUnknown(error: unknown): null {
+  if (error instanceof ProblemError && error.kind === "not-found") return null;
+  throw error;
+}
+
+interface Described {
+  /** The timestamp for the next change, which is later than all earlier changes. */
+  readonly at: number;
+  /** False if the handler is no longer in the code. */
+  readonly isDeclared: boolean;
+  /** What each shard that knows the handler has answered, with the shard's first slot. */
+  readonly shards: readonly (HandlerResults["describe"] & { readonly slot: number })[];
+}
+
+/**
+ * Asks all leaders before a change. If a shard has no leader, the request fails here, before any shard has
+ * changed. Throws `not-found`, and `unavailable` while a deployment adds or removes the handler.
+ */
+export async function describeHandler(ctx: RequestContext, handler: string): Promise<Described> {
+  const answers = await inEachShard(ctx, async (there) => {
+    const answer = await inquire(there, handler, { kind: "describe" }).catch(nullIfUnknown);
+    return answer && { ...answer, slot: firstSlotOf(there.shard.name) };
+  });
+  const shards = answers.filter((answer) => answer !== null);
+  const stamps = shards.map(({ changedAt }) => changedAt);
+  if (stamps.length === 0) throw handlerNotFound(handler);
+  const isDeclared = answers.some((answer) => answer?.isDeclared);
+  if (isDeclared && !answers.every((answer) => answer?.isDeclared))
+    throw new ProblemError("unavailable", `Only some shards know ${handler}: a deployment is in progress.`);
+  return { at: Math.max(ctx.api.world.now(), Math.max(...stamps) + 1), isDeclared, shards };
+}
+
+/**
+ * Makes a change in each shard. `change` returns null for a shard that needs none. Once any shard may have
+ * applied the change, each failure is `outcome-unknown`: another problem would say that nothing was written.
+ */
+export async function changeEachShard<T>(
+  ctx: RequestContext,
+  change: (shard: RequestContext) => Promise<T> | null,
+): Promise<readonly T[]> {
+  const results: T[] = [];
+  const problems: ProblemError[] = [];
+  await inEachShard(ctx, async (shard) => {
+    try {
+      const changing = change(shard);
+      if (changing !== null) results.push(await changing);
+    } catch (error) {
+      if (!(error instanceof ProblemError)) throw error;
+      problems.push(error);
+    }
+  });
+  const problem = problems.find(({ kind }) => kind === "outcome-unknown") ?? problems[0];
+  if (problem === undefined) return results;
+  if (results.length === 0) throw problem;
+  const detail = `Some shards have applied the change, but not all have confirmed it (${problem.kind}).`;
+  throw new ProblemError("outcome-unknown", detail, { cause: problem });
+}
+
+/**
+ * Counts what a replay of one log would repeat. Throws `log-not-found` unless the handler has the log.
+ * Without `from`, it only checks that.
+ */
+export async function countInLog(
+  ctx: RequestContext,
+  handler: string,
+  log: string,
+  from: Replay["from"] | null,
+): Promise<number> {
+  const counts = await inEachShard(ctx, (shard) =>
+    inquire(shard, handler, { kind: "count", log, from, after: null }),
+  );
+  // A log that a split has just moved may be in two answers. The later shard has its newer state.
+  const count = counts.findLast(({ logs }) => logs > 0);
+  if (count !== undefined) return count.records;
+  throw new ProblemError("log-not-found", `There is no log ${log} that matches the pattern of ${handler}.`);
+}

@@ -1,0 +1,234 @@
+// The routes that read, list and set a handler's states (decision 49). A leader knows nothing of their shape,
+// so the Worker migrates what it reads.
+
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
+import { declarations, type StateShape, type WorkerDeclaration } from "../../isolate/declarations.ts";
+import { assertAllowed } from "../../protocol/auth/grant.ts";
+import { logName } from "../../protocol/http/parameters.ts";
+import { ProblemError, shortened } from "../../protocol/http/problem.ts";
+import * as z from "../../protocol/http/zod.ts";
+import type { StateOfLog } from "../../protocol/transport/handlers.ts";
+import { inEachShard } from "../../routing/context.ts";
+import { refusalProblem } from "../../routing/refusal.ts";
+import { json, queryWith, route } from "../../worker/http/api-route.ts";
+import { cursorOutput, listQuery } from "../../worker/http/query-and-headers.ts";
+import { STATE_BYTES_MAX, type StoredState } from "../rules/app-state.ts";
+import { declarationFor, exposure, handlerLogParams, seesHandlers } from "./calls.ts";
+import { describeHandler, handlerParams, inquire, nullIfUnknown, withoutDoubt } from "./operations.ts";
+import { limitParameter, limitPerShard, mergedPage } from "./pages.ts";
+
+const stateOutput = z
+  .object({
+    state: z
+      .record(z.string(), z.unknown())
+      .describe("The state, migrated to the version of the deployed code."),
+    position: z.int().describe("The state reflects the records before this sequence number."),
+  })
+  .meta({ ...z.named("StateAtPosition"), example: { state: { balance: 20 }, position: 8 } });
+
+/** `GET /v1/handlers/{handler}/logs/{log}/state`. */
+export const getHandlerState = route({
+  summary: "Read a handler's state in one log",
+  description:
+    "The state includes every call that was answered before this request. A name that was never used has " +
+    "the initial state, at position 0. A deleted or expired log is refused, as it is for a call. " +
+    exposure("state"),
+  allows: "read",
+  problems: ["not-found", "log-not-found", "log-gone", "log-incomplete", "handler-blocked"],
+  params: handlerLogParams,
+  responses: { 200: json("The committed state.", stateOutput) },
+  async handle({ c, api, params, grant, context }) {
+    const { handler, log: name } = params;
+    const shape = shapeOf(declarationFor("state", params, grant));
+    const ctx = await context();
+    const request = { kind: "state", handler, name } as const;
+    const answer = await withoutDoubt(ctx, api.shards.toLeader(ctx.call, ctx.shard, name, request));
+    if (answer.kind === "state-refused") throw refusalProblem(answer.refusal, name);
+    const { state, unmigrated } = migrated(answer.state, shape);
+    if (unmigrated === null) return c.json({ state, position: answer.position });
+    const cause = seesHandlers(grant) ? ` ${unmigrated.error}` : "";
+    throw new ProblemError("handler-blocked", `The deployed code can't use the state of ${name}.${cause}`);
+  },
+});
+
+const revision = z.string().max(100).describe("Names this state, as the deployed code sees it.");
+
+const example = {
+  log: "accounts/anna",
+  position: 8,
+  revision: "5f0c1a2b3d4e.12.7-9b1c44e0a7d2",
+  state: { balance: 20 },
+  unmigrated: null,
+};
+
+export const listedOutput = z
+  .object({
+    log: z.string().describe("The log's name."),
+    position: stateOutput.shape.position,
+    revision,
+    state: stateOutput.shape.state.nullable().describe("The migrated state, or null if `unmigrated` is set."),
+    unmigrated: z
+      .object({
+        state: stateOutput.shape.state.describe("The state as it is stored."),
+        version: z.int().describe("Its version."),
+        error: z.string().describe("Why the deployed code can't use it."),
+      })
+      .meta(z.named("UnmigratedState"))
+      .or(z.null())
+      .describe("Set if the state's migration fails, its version is too new, or its handler was removed."),
+  })
+  .meta({ ...z.named("ListedState"), example });
+
+type Listed = z.infer<typeof listedOutput>;
+
+const statesOutput = z
+  .object({ states: z.array(listedOutput), cursor: cursorOutput })
+  .meta({ ...z.named("States"), example: { states: [example], cursor: null } });
+
+/** `GET /v1/handlers/{handler}/states`. */
+export const listStates = route({
+  summary: "List a handler's states",
+  description:
+    "A page may be short or empty, and still have a `cursor`. Each state is current when it is read, but " +
+    "the list is no snapshot of one moment.",
+  allows: "read",
+  problems: ["not-found", "log-not-found", "handler-blocked"],
+  params: handlerParams,
+  query: queryWith({
+    log: logName.optional().meta({ description: "Select only this log's state." }),
+    // A page can end at a system log, whose name no client may use.
+    cursor: listQuery("states", z.string().regex(/^\S{1,255}$/)).cursor,
+    limit: limitParameter("states"),
+  }),
+  responses: { 200: json("States, by the names of their logs.", statesOutput) },
+  async handle({ c, params: { handler }, query: { log, cursor, limit }, context }) {
+    const ctx = await context();
+    const { shards } = await describeHandler(ctx, handler);
+    if (!shards.some(({ hasState }) => hasState)) throw noState(handler);
+    const selection = { log: log ?? null, after: cursor ?? null, limit: limitPerShard(ctx, log, limit) };
+    const lists = await inEachShard(ctx, async (shard) => {
+      const list = await inquire(shard, handler, { kind: "states", ...selection }).catch(nullIfUnknown);
+      return { items: list?.states ?? [], next: list?.next ?? null };
+    });
+    const page = mergedPage(lists, (state) => state.log, limit);
+    if (log !== undefined && page.items.length === 0)
+      throw new ProblemError("log-not-found", `There is no log ${log} that ${handler} handles.`);
+    const shape = declarations.find(({ name }) => name === handler)?.stateShape;
+    const states = shape ? listed(page.items, shape) : listedWithoutCode(page.items);
+    return c.json({ states, cursor: page.cursor });
+  },
+});
+
+function listed(items: readonly StateOfLog[], shape: StateShape): readonly Listed[] {
+  const suffix = suffixOf(shape);
+  return items.map(({ log, position, revision, state }) => {
+    return { log, position, revision: revision + suffix, ...migrated(state, shape) };
+  });
+}
+
+function listedWithoutCode(items: readonly StateOfLog[]): readonly Listed[] {
+  const error = "The deployed code does not declare this state.";
+  return items.flatMap(({ state, ...item }) => (state ? { ...item, ...unmigrated(state, error) } : []));
+}
+
+const settingInput = z
+  .strictObject({
+    // `z.record` would drop a field that is named `__proto__`.
+    state: z.unknown().meta({ type: "object", description: "The whole new state, in the current shape." }),
+    revision: revision.describe("The `revision` from the list of states."),
+  })
+  .meta({ ...z.named("NewState"), example: { state: { balance: 25 }, revision: example.revision } });
+
+const setOutput = z
+  .object({ position: stateOutput.shape.position, revision })
+  .meta({ ...z.named("StateSet"), example: { position: 8, revision: "5f0c1a2b3d4e.12.8-9b1c44e0a7d2" } });
+
+/** `PUT /v1/handlers/{handler}/logs/{log}/state`. */
+export const setHandlerState = route({
+  summary: "Replace a handler's state in one log, if it is unchanged",
+  description:
+    "The position, the results of calls and the timers stay. The token needs `admin` and `read` on all " +
+    "logs. The Worker's log gets a line of the kind `set-state`.",
+  allows: "admin",
+  problems: [
+    "not-found",
+    "log-not-found",
+    "log-gone",
+    "log-incomplete",
+    "handler-blocked",
+    "state-changed",
+    "storage-full",
+  ],
+  params: handlerLogParams,
+  body: settingInput,
+  // This leaves room for indentation and escapes.
+  bodyBytesMax: 4 * STATE_BYTES_MAX,
+  responses: { 200: json("The new state is committed.", setOutput) },
+  async handle({ c, api, params, body, grant, context }) {
+    // A tenant may have `admin` on its own logs, and must not set its own balance.
+    assertAllowed(grant, "admin", "");
+    assertAllowed(grant, "read", "");
+    const { handler, log: name } = params;
+    const shape = shapeOf(declarationFor("state", params, grant));
+    const state = { ...shape.initial, json: checkedJson(body.state, shape) };
+    const suffix = suffixOf(shape);
+    if (!body.revision.endsWith(suffix)) throw stateChanged(name);
+    const revision = body.revision.slice(0, -suffix.length);
+    const { call, shard } = await context();
+    // The first line comes before the change, because this isolate may not live to see the answer. Neither
+    // has the state, because an erasure could not remove it there.
+    const line = {
+      kind: "set-state",
+      handler,
+      log: name,
+      revision: body.revision,
+      ray: c.req.header("cf-ray"),
+    };
+    console.log(JSON.stringify({ ...line, outcome: "requested" }));
+    const request = { kind: "set-state", handler, name, state, revision } as const;
+    const answer = await api.shards.toLeader(call, shard, name, request);
+    console.log(JSON.stringify({ ...line, outcome: answer.kind }));
+    if (answer.kind === "state-refused") throw refusalProblem(answer.refusal, name);
+    if (answer.kind === "state-changed") throw stateChanged(name);
+    return c.json({ position: answer.position, revision: answer.revision + suffix });
+  },
+});
+
+/**
+ * The part of a revision that stands for the code. Suppose that an operator lists a state in euros, and a
+ * deployment then migrates to cents. The stored state is unchanged, but the repaired one has the old shape.
+ */
+const suffixOf = ({ initial: { version, json } }: StateShape): string =>
+  `-${bytesToHex(sha256(utf8ToBytes(`${version} ${json}`))).slice(0, 12)}`;
+
+const noState = (handler: string) => new ProblemError("not-found", `The handler ${handler} has no state.`);
+
+const stateChanged = (log: string) =>
+  new ProblemError("state-changed", `The state of ${log} does not have this revision. List it again.`);
+
+function shapeOf({ name, stateShape }: WorkerDeclaration): StateShape {
+  if (stateShape === null) throw noState(name);
+  return stateShape;
+}
+
+function checkedJson(state: unknown, shape: StateShape): string {
+  try {
+    return shape.toJson(state);
+  } catch (error) {
+    throw new ProblemError("invalid-body", shortened((error as Error).message));
+  }
+}
+
+function migrated(stored: StoredState | null, shape: StateShape): Pick<Listed, "state" | "unmigrated"> {
+  try {
+    return { state: JSON.parse(shape.migrated(stored).json), unmigrated: null };
+  } catch (error) {
+    return unmigrated(stored ?? shape.initial, (error as Error).message);
+  }
+}
+
+const unmigrated = ({ json, version }: StoredState, error: string) => ({
+  state: null,
+  unmigrated: { state: JSON.parse(json), version, error },
+});

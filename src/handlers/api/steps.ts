@@ -1,0 +1,59 @@
+// A change that is too large for one request. Each request takes bounded steps in every shard, and its
+// cursor says where each shard continues.
+
+import { firstSlotOf, SHARDS_MAX } from "../../log/slot.ts";
+import { parsedText } from "../../protocol/http/parameters.ts";
+import * as z from "../../protocol/http/zod.ts";
+import type { RequestContext } from "../../routing/context.ts";
+import { shardsKnown, statusOfCluster, withGrace } from "../../worker/api/cluster/cluster-status.ts";
+import { cursorOf, nameIn } from "../../worker/http/query-and-headers.ts";
+import { changeEachShard } from "./operations.ts";
+
+/** Each position applies from its slot up to the next one. Null means that those slots are done. */
+export type Positions<Position> = readonly (readonly [slot: number, position: Position | null])[];
+
+/** The `cursor` in the body of such a request. */
+export function positionsCursor<Position>(position: z.ZodType<Position>) {
+  const positions = z
+    .array(z.tuple([z.int(), position.nullable()]))
+    .min(1)
+    .max(SHARDS_MAX);
+  const parse = (cursor: string): Positions<Position> | null => {
+    try {
+      return positions.parse(JSON.parse(nameIn(cursor))) as Positions<Position>;
+    } catch {
+      return null;
+    }
+  };
+  return parsedText(parse, "is not a cursor from this server")
+    .optional()
+    .describe("The `cursor` from the previous response.");
+}
+
+/** A shard that has split off since the last step continues where its parent was then. */
+export async function stepInEachShard<Position, Result extends { readonly next: Position | null }>(
+  ctx: RequestContext,
+  positions: Positions<Position>,
+  step: (shard: RequestContext, position: Position) => Promise<Result>,
+): Promise<{ results: readonly Result[]; positions: Positions<Position> }> {
+  // The cursor may know of a shard that this isolate does not, and the others may be done already.
+  const known = shardsKnown(ctx).map(({ name }) => firstSlotOf(name));
+  if (positions.some(([slot]) => !known.includes(slot))) await statusOfCluster(withGrace(ctx));
+  const reached = new Map(positions);
+  const results = await changeEachShard(ctx, (there) => {
+    const slot = firstSlotOf(there.shard.name);
+    const position = positions.findLast(([from]) => from <= slot)?.[1] ?? null;
+    if (position === null) return null;
+    return step(there, position).then((result) => {
+      reached.set(slot, result.next);
+      return result;
+    });
+  });
+  return { results, positions: [...reached].sort(([a], [b]) => a - b) };
+}
+
+export const isFinished = (positions: Positions<unknown>): boolean =>
+  positions.every(([, position]) => position === null);
+
+export const cursorAt = (positions: Positions<unknown>): string | null =>
+  isFinished(positions) ? null : cursorOf(JSON.stringify(positions));

@@ -1,0 +1,99 @@
+/** Tells the handlers when a log is trimmed or ends, in the transaction of that entry (decision 43). */
+
+import { formatOf } from "../../../log/format-of.ts";
+import { isExpired, isIncomplete } from "../../../log/state.ts";
+import type { LogEntry } from "../../../log/types.ts";
+import type { Incarnation } from "../../../log/view.ts";
+import type { NewEntry, ProposeResult } from "../../../node/propose.ts";
+import { gapLetter, type LetterChange, opening } from "../../rules/letters.ts";
+import { type HandlerSource, isReadable, reachedBy, withoutLog } from "../../rules/position.ts";
+import { placeOf, skipGap } from "../../rules/results.ts";
+import { expiredTimers } from "../requests/timer-operations.ts";
+import { changeLetters } from "../stored/letters.ts";
+import type { HandlerStore } from "../stored/store.ts";
+import type { Cursors } from "./cursors.ts";
+import { waitsFor } from "./retention.ts";
+
+/** Changes a handler's cursor in memory. Returns the letters to open, or null if nothing has to be stored. */
+type Rule = (cursors: Cursors, source: HandlerSource) => readonly LetterChange[] | null;
+
+/** Proposes an entry together with what it means for each handler, even one that is no longer in the code. */
+export function proposeWithHandlers(store: HandlerStore, proposal: NewEntry): ProposeResult {
+  const { logs, propose, raft } = store.deps;
+  const { name, entry } = proposal;
+  const before = "state" in entry && store.handlers.length > 0 ? logs.incarnation(name) : null;
+  const rule = before && !before.deleted && store.owns(name) ? ruleFor(entry, before) : null;
+  if (rule === null) return propose(proposal);
+  const { role } = raft.state;
+  if (!raft.admitsTransaction)
+    return role.name === "leader" && role.transfer === null ? "busy" : "not-leader";
+  if (store.deps.storage.store.isBacklogged) return "waits-for-checkpoint";
+  let result: ProposeResult = "upgrade-in-progress";
+  store.transaction(() => {
+    const changed = new Map<Cursors, readonly LetterChange[]>();
+    for (const handler of store.handlers) {
+      const source = store.source(handler, name);
+      const letters = source && rule(store.cursorsOf(handler), source);
+      if (letters !== null) changed.set(store.cursorsOf(handler), letters);
+    }
+    result = propose({ ...proposal, continues: changed.size > 0 });
+    for (const [cursors, letters] of changed) changeLetters(cursors, letters);
+    return changed.keys();
+  }, formatOf(entry));
+  return result;
+}
+
+function ruleFor(entry: LogEntry, before: Incarnation): Rule | null {
+  if (!("state" in entry)) return null;
+  // A new log can replace one that has expired without an entry.
+  if (entry.kind === "delete" || entry.kind === "create") return endLog;
+  const { earliest } = entry.state;
+  if (isIncomplete(before) || earliest === before.state.earliest) return null;
+  return (cursors, source) =>
+    skipTrimmed(cursors, source, earliest) ?? keepPosition(cursors, source, earliest);
+}
+
+/** Only a forced trim passes a handler with state (`retention.ts`). So its operator has accepted the gap. */
+function skipTrimmed(cursors: Cursors, source: HandlerSource, earliest: number): ReturnType<Rule> {
+  const { store, handler } = cursors;
+  const { control, incarnation } = source;
+  if (!control.hasState || !waitsFor(store, handler, incarnation.name)) return null;
+  if (cursors.peek(source).position >= earliest) return null;
+  const item = cursors.load(incarnation.name, source);
+  const { cursor, letters } = skipGap(item.cursor, incarnation, earliest, store.deps.host.now());
+  cursors.move(item, cursor);
+  return letters;
+}
+
+/**
+ * Stores a position that the next leader could not work out after the trim. Suppose that it is only in
+ * memory. That leader would report handled records as missed. Or suppose that the first pass has not reached
+ * the log. The handler would then begin after the trim, and report nothing.
+ */
+function keepPosition(cursors: Cursors, source: HandlerSource, earliest: number): ReturnType<Rule> {
+  const { id, name } = source.incarnation;
+  const { isChanged, saved } = cursors.find(name, source);
+  if (saved.log === id) return isChanged && saved.position < earliest ? [] : null;
+  if (!isChanged && !cursors.reads(name)) return null;
+  cursors.wake(cursors.load(name, source));
+  return [];
+}
+
+/** Records and timers that expire get a dead letter. Those of a log that is deleted on purpose don't. */
+const endLog: Rule = (cursors, source) => {
+  const { logs, host } = cursors.store.deps;
+  const { incarnation } = source;
+  const { id, name, state } = incarnation;
+  const now = host.now();
+  const letters: LetterChange[] = [];
+  if (cursors.reads(name) && isReadable(incarnation) && isExpired(state, logs.tail(id), now)) {
+    const place = placeOf(incarnation, reachedBy(cursors.peek(source)), now);
+    if (place.seq < source.tail) letters.push(opening(gapLetter(place, source.tail, "expired")));
+    letters.push(...expiredTimers(cursors, incarnation));
+  }
+  if (!cursors.loaded.has(name) && cursors.find(name, source).pending === null)
+    return letters.length > 0 ? letters : null;
+  const item = cursors.load(name, source);
+  cursors.move(item, withoutLog(item.cursor));
+  return letters;
+};

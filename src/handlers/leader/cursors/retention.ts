@@ -1,0 +1,165 @@
+/**
+ * Keeps the records that handlers still need (decision 49), as a replication slot does in PostgreSQL.
+ *
+ * Retention waits for handlers, and a trim by hand must be forced past one with state. A stuck handler could
+ * then let one log fill its shard. So a log refuses appends once it keeps too much beyond its retention.
+ */
+
+import { trimmed } from "../../../log/decision.ts";
+import type { Refusal } from "../../../log/outcome.ts";
+import { firstRetained } from "../../../log/sweep.ts";
+import type { LogId, TrimCommand } from "../../../log/types.ts";
+import { type Incarnation, presentIncarnation } from "../../../log/view.ts";
+import { type HeldBackStatus, worstHeldFirst } from "../../../protocol/transport/handlers.ts";
+import { handles } from "../../rules/plan.ts";
+import { isReadable } from "../../rules/position.ts";
+import type { HandlerMetadata } from "../stored/metadata.ts";
+import type { Cursors } from "./cursors.ts";
+
+type Store = HandlerMetadata & { cursorsOf(handler: string): Cursors };
+
+/** For how long a log that has room takes appends without another check. */
+const CHECK_MS = 1_000;
+
+/** The share of `heldBackMax` that applies when storage is short. */
+const SHORT_SHARE = 0.01;
+
+/** How many logs are remembered for each handler's status. */
+const SAMPLES_MAX = 5;
+
+/** Some of the logs that each handler was seen to hold back. */
+export type RetentionHints = readonly (readonly [handler: string, logs: readonly LogId[]])[];
+
+/** A handler that still needs a log's records from `position` on. */
+interface Need {
+  readonly handler: string;
+  readonly hasState: boolean;
+  readonly position: number;
+  readonly hasOutbox: boolean;
+}
+
+export class RetentionGuard {
+  readonly #store: Store;
+  #samples = new Map<string, readonly LogId[]>();
+  #checked = { at: 0, logs: new Set<LogId>() };
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  get hints(): RetentionHints {
+    return [...this.#samples];
+  }
+
+  set hints(hints: RetentionHints) {
+    this.#samples = new Map(hints);
+  }
+
+  /** How far retention may trim a log that it wants to trim up to `before`. */
+  permitted(incarnation: Incarnation, before: number): number {
+    const needs = this.#needsBefore(incarnation, before);
+    for (const { handler } of needs) this.#remember(handler, incarnation.id);
+    return Math.min(before, ...needs.map(({ position }) => position));
+  }
+
+  refusalOfTrim({ name, before, force }: TrimCommand): Refusal | null {
+    const incarnation = force ? null : this.#store.deps.logs.incarnation(name);
+    const need = incarnation && this.#needsBefore(incarnation, before).find(({ hasState }) => hasState);
+    return need ? { reason: "unhandled-records", handler: need.handler, position: need.position } : null;
+  }
+
+  /**
+   * A refused output waits in an outbox, and its source gets no job meanwhile. One tenant's stuck log would
+   * stop a source that serves all tenants. So outputs are only refused once storage is short.
+   *
+   * Suppose that two logs then emit to each other, and both keep too much. They would wait for ever. So a
+   * handler that has an outbox in this log holds up no outputs to it.
+   */
+  refusalOfAppend(name: string, by: "client" | "handler"): Refusal | null {
+    const { logs, now, storageLimit } = this.#store.deps;
+    if (by === "handler" && !storageLimit.isShort) return null;
+    const incarnation = logs.incarnation(name);
+    if (incarnation === null || !hasRetention(incarnation)) return null;
+    if (now() - this.#checked.at >= CHECK_MS) this.#checked = { at: now(), logs: new Set() };
+    if (this.#checked.logs.has(incarnation.id)) return null;
+    const excesses = this.#heldIn(incarnation).filter(({ refusesAppends }) => refusesAppends);
+    if (excesses.length === 0) this.#checked.logs.add(incarnation.id);
+    const handler = excesses.find(({ hasOutbox }) => by === "client" || !hasOutbox)?.handler;
+    if (handler === undefined) return null;
+    this.#remember(handler, incarnation.id);
+    return { reason: "handler-behind", handler };
+  }
+
+  /** Whether a handler keeps records in a log beyond its retention. */
+  holdsBack(handler: string, name: string): boolean {
+    const incarnation = this.#store.deps.logs.incarnation(name);
+    return incarnation !== null && this.#heldIn(incarnation).some((one) => one.handler === handler);
+  }
+
+  /** The worst of the logs that a handler was last seen to hold back, if it still does. */
+  heldBackBy(handler: string): HeldBackStatus | null {
+    const held = (this.#samples.get(handler) ?? []).flatMap((id) => {
+      const incarnation = presentIncarnation(id, this.#store.deps.logs);
+      const own = incarnation && this.#heldIn(incarnation).find((one) => one.handler === handler);
+      return own ? { log: incarnation.name, records: own.records, refusesAppends: own.refusesAppends } : [];
+    });
+    return held.sort(worstHeldFirst)[0] ?? null;
+  }
+
+  #remember(handler: string, log: LogId): void {
+    const others = this.#samples.get(handler)?.filter((id) => id !== log) ?? [];
+    this.#samples.set(handler, [log, ...others].slice(0, SAMPLES_MAX));
+  }
+
+  /** What each handler keeps in a log beyond its retention. */
+  #heldIn(incarnation: Incarnation) {
+    const { logs: view, host, options, storageLimit } = this.#store.deps;
+    if (this.#handlersOf(incarnation).length === 0) return [];
+    const subject = { incarnation, tail: view.tail(incarnation.id), view, now: host.now() };
+    const wanted = firstRetained(subject);
+    const bytesBefore = (seq: number): number => trimmed(subject, seq).trimmedBytes;
+    return this.#needsBefore(incarnation, wanted).map((need) => {
+      const records = wanted - need.position;
+      const bytes = bytesBefore(wanted) - bytesBefore(need.position);
+      const share = Math.max(records / options.heldBackMax.records, bytes / options.heldBackMax.bytes);
+      return { ...need, records, refusesAppends: share > (storageLimit.isShort ? SHORT_SHARE : 1) };
+    });
+  }
+
+  #handlersOf(incarnation: Incarnation): readonly string[] {
+    const store = this.#store;
+    if (!isReadable(incarnation) || !store.owns(incarnation.name)) return [];
+    const declared = store.deps.host.handlers.declarations.map(({ name }) => name);
+    const all = new Set([...declared, ...store.handlers]);
+    return [...all].filter((handler) => waitsFor(store, handler, incarnation.name));
+  }
+
+  /** The handlers that would lose records if a log were trimmed up to `before`. */
+  #needsBefore(incarnation: Incarnation, before: number): readonly Need[] {
+    const store = this.#store;
+    const { start, earliest } = incarnation.state;
+    if (before <= earliest) return [];
+    const needs = this.#handlersOf(incarnation).map((handler) => {
+      // A handler that was just deployed has no position yet, and may need everything.
+      const source = store.livingControl(handler) && store.source(handler, incarnation.name);
+      const cursor = source && store.cursorsOf(handler).peek(source);
+      const hasState = Boolean(source?.control.hasState || store.declaration(handler)?.hasState);
+      const position = Math.max(cursor?.position ?? start, earliest);
+      return { handler, hasState, position, hasOutbox: Boolean(cursor?.outbox) };
+    });
+    return needs.filter(({ position }) => position < before);
+  }
+}
+
+/**
+ * Whether a log's retention waits for a handler. One that was removed from the code counts if it has state,
+ * because a rollback can bring it back. Without state, a dead letter for the gap is enough.
+ */
+export function waitsFor(store: HandlerMetadata, handler: string, log: string): boolean {
+  const control = store.livingControl(handler)?.value;
+  const pattern = store.declaration(handler)?.pattern ?? (control?.hasState ? control.pattern : null);
+  return pattern !== null && handles({ pattern }, log);
+}
+
+const hasRetention = ({ state: { retention } }: Incarnation): boolean =>
+  (retention.ageMs ?? retention.bytes ?? retention.records) !== null;

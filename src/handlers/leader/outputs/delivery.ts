@@ -1,0 +1,84 @@
+/**
+ * Delivers a cursor's outbox.
+ *
+ * A leader can fail at any point, and the next one then delivers the whole outbox again. That is safe because
+ * its outputs have a producer's numbers, so a target recognizes those that it already has.
+ */
+
+import { DELIVERY_MS } from "../../../node/host.ts";
+import { appendOf, mayBeForgotten, type Verdict, verdictOn } from "../../rules/outputs.ts";
+import { unlessResumed } from "../../rules/plan.ts";
+import type { HandlerSource } from "../../rules/position.ts";
+import { onlyCursor, unreachedAgain } from "../../rules/results.ts";
+import type { Outbox } from "../../rules/state.ts";
+import { refusalLetters } from "../turns/commit.ts";
+import type { Coroutine, TurnContext } from "../turns/turn-context.ts";
+import { appendHere, rangeOf } from "./relay.ts";
+
+type Numbered = Outbox["outputs"][number];
+
+/** How long an output waits for the relay. After that its turn ends, so that it can leave memory. */
+const ROOM_WAIT_MS = 2_000;
+
+const TOO_OLD =
+  "Outputs have waited for six days, so their log may no longer recognize a repeat. Resume to send them.";
+
+/**
+ * Sends the first output for each target. The next one only follows once this one has left the outbox, which
+ * keeps them in order.
+ */
+export function* deliver(turn: TurnContext, source: HandlerSource, outbox: Outbox): Coroutine<void> {
+  const { cursors, item } = turn;
+  const now = turn.deps.host.now();
+  const retry = unlessResumed(outbox.retry, source.control);
+  // An operator who resumes after `TOO_OLD` accepts the risk of duplicates, so the six days start again.
+  const decidedAt = outbox.retry?.error === TOO_OLD && retry === null ? now : outbox.decidedAt;
+  // An old outbox is retried instead of stopped, because it may only look old on this leader's clock.
+  const isTooOld = mayBeForgotten(decidedAt, now);
+  const verdicts = isTooOld ? new Map<Numbered, Verdict>() : yield* sendFirsts(turn, outbox);
+
+  const having = (kind: "refused" | "delayed") =>
+    [...verdicts].flatMap(([output, verdict]) =>
+      verdict.kind === kind ? [[output, verdict.why] as const] : [],
+    );
+  const [error] = isTooOld
+    ? [TOO_OLD]
+    : having("delayed").map(([{ log }, why]) => `Earlier outputs are waiting for ${log}: ${why}`);
+  const failed = error === undefined ? null : unreachedAgain(retry, error, turn.resultContext(source));
+  const outputs = outbox.outputs.filter((output) => (verdicts.get(output)?.kind ?? "delayed") === "delayed");
+  const rest = outputs.length === 0 ? null : { ...outbox, decidedAt, outputs, retry: failed };
+  yield* turn.apply((latest) => {
+    if (latest.outbox !== outbox || !turn.term.hold.mayClear) return null;
+    return {
+      ...onlyCursor({ ...latest, outbox: rest }),
+      letters: refusalLetters(cursors, item.log, having("refused")),
+    };
+  });
+}
+
+function* sendFirsts(turn: TurnContext, outbox: Outbox): Coroutine<Map<Numbered, Verdict>> {
+  const { deps, store, relay } = turn.term;
+  const { producer: id, outputs } = outbox;
+  // An erasure can remove outputs whenever this turn waits. The next turn then sends the remaining ones.
+  const isStale = (): boolean => turn.item.cursor.outbox !== outbox;
+  const firsts = [...new Map(outputs.toReversed().map((output) => [output.log, output])).values()].reverse();
+  const verdicts = new Map<Numbered, Verdict>();
+  const giveUpAt = deps.now() + ROOM_WAIT_MS;
+  let localIndex = 0;
+  if (isStale()) return verdicts;
+  for (const output of firsts) {
+    const command = appendOf(output, { id, epoch: output.epoch });
+    const range = rangeOf(output.log);
+    const verdict = appendHere(store, command);
+    if (verdict?.kind === "stored") localIndex = deps.raft.state.lastIndex;
+    while (verdict === null && !relay.hasRoom(range) && deps.now() < giveUpAt) yield;
+    if (isStale()) return verdicts;
+    if (verdict === null && relay.hasRoom(range)) relay.send(command, (one) => verdicts.set(output, one));
+    else verdicts.set(output, verdict ?? verdictOn("too many outputs are in flight"));
+  }
+  yield* turn.until(() => verdicts.size === firsts.length, DELIVERY_MS);
+  // Suppose that a split now moves a local target, so the relay sends its next output. If an election undid
+  // the first one, that would then have a stale epoch, and count as stored.
+  yield* turn.committed(localIndex);
+  return verdicts;
+}

@@ -1,0 +1,137 @@
+/**
+ * Decides which due timer fires next.
+ *
+ * Suppose that one tenant has 100,000 timers that are due at midnight. Reading their keys is much faster than
+ * firing them. So the leader reads ahead, and tenants take turns. Once a tenant has its share of the memory,
+ * the leader passes over its further timers, and comes back for them later.
+ *
+ * Suppose that each timer sets two more. They stop at their tenant's limit on bytes. The leader then passes
+ * over all of them, and can sleep until the tenant has room again.
+ *
+ * Invariant: a log's timers are handed out in the order of their times.
+ */
+
+import { PermitPool } from "../../../isolate/rate-limiter.ts";
+import { dueKey, timeIn } from "../../rules/due.ts";
+import { parseLogKey } from "../../rules/keys.ts";
+import { tenantOf } from "../../rules/pattern.ts";
+import type { HandlerStore } from "../stored/store.ts";
+import { FairQueue } from "../turns/fair-queue.ts";
+
+/** A key before all timers in the index by due time. */
+export const START = dueKey("timers", 0);
+
+export interface DueTimer {
+  readonly key: string;
+  /** Its place in the index by due time. */
+  readonly due: string;
+  /** The tenant whose log has set it. */
+  readonly tenant: string;
+}
+
+export class DueTimers {
+  readonly #store: HandlerStore;
+  /** The keys of the timers in memory. Each holds a permit. */
+  readonly #taken = new Set<string>();
+  readonly #permits: PermitPool;
+  /** Those that have not been handed out. */
+  readonly #ready = new FairQueue<DueTimer>();
+  /** The time of each tenant's first timer that was passed over. */
+  readonly #passed = new Map<string, number>();
+
+  constructor(store: HandlerStore) {
+    this.#store = store;
+    this.#permits = new PermitPool(store.deps.options.discovery.timersMax);
+  }
+
+  /** When the next timer is due, in ms since the epoch. */
+  get dueAt(): number {
+    const { quotas } = this.#store.deps;
+    if (this.#taken.size > 0 || [...this.#passed.keys()].some((tenant) => !quotas.isFull(tenant))) return 0;
+    const { head } = this.#store.timers;
+    return head === null ? Infinity : timeIn(head);
+  }
+
+  get hasPassed(): boolean {
+    return this.#passed.size > 0;
+  }
+
+  get hasReady(): boolean {
+    return this.#ready.size > 0;
+  }
+
+  /** Reads the next keys that are due. Returns whether another call may find more. */
+  read(): boolean {
+    const { timers, deps } = this.#store;
+    const now = deps.host.now();
+    const limit = Math.min(deps.options.discovery.keysMax, this.#permits.free);
+    const entries = [...timers.take(limit, (due) => timeIn(due) <= now)];
+    for (const { key, due } of entries) if (!this.#taken.has(key)) this.#offer(key, due);
+    // Only going back from the end lets each pass reach the newest timers of the other tenants.
+    return entries.length > 0 || this.#goBack();
+  }
+
+  /** Reads the index again from its start. The timers in the queue go too, or they would overtake others. */
+  restart(): void {
+    for (const [tenant, timer] of this.#ready.heads()) {
+      this.#ready.remove(tenant, timer);
+      this.release(timer);
+    }
+    this.#passed.clear();
+    this.#store.timers.add(START);
+  }
+
+  /** Hands out the timers whose tenants are within their limits. The caller must `release` each. */
+  *take(): Generator<DueTimer> {
+    const { quotas, now } = this.#store.deps;
+    for (const [tenant, timer] of this.#ready.heads()) {
+      if (quotas.admitTimer(tenant, now())) {
+        this.#ready.remove(tenant, timer);
+        yield timer;
+      } else if (quotas.isFull(tenant))
+        for (const waiting of this.#ready.removeAll(tenant)) {
+          this.release(waiting);
+          this.#passOver(tenant, waiting.due);
+        }
+    }
+  }
+
+  release({ key, tenant }: DueTimer): void {
+    this.#taken.delete(key);
+    this.#permits.giveBack(tenant, 1);
+  }
+
+  #offer(key: string, due: string): void {
+    const tenant = this.#tenantOf(key);
+    if (this.#passed.has(tenant) || !this.#permits.hasRoomForOne(tenant)) {
+      this.#passOver(tenant, due);
+      return;
+    }
+    this.#permits.take(tenant, 1);
+    this.#taken.add(key);
+    this.#ready.add(tenant, { key, due, tenant });
+  }
+
+  #passOver(tenant: string, due: string): void {
+    this.#passed.set(tenant, Math.min(this.#passed.get(tenant) ?? Infinity, timeIn(due)));
+  }
+
+  /** Goes back in the index for the tenants that have run out of timers. Returns whether there are any. */
+  #goBack(): boolean {
+    const { size } = this.#passed;
+    for (const [tenant, at] of this.#passed) {
+      if (this.#ready.has(tenant) || !this.#permits.hasRoomForOne(tenant)) continue;
+      if (this.#store.deps.quotas.isFull(tenant)) continue;
+      this.#passed.delete(tenant);
+      this.#store.timers.add(dueKey("timers", at));
+    }
+    return this.#passed.size < size;
+  }
+
+  /** Logs under the same limits are one tenant, so that a timer that waits for those holds up no others. */
+  #tenantOf(key: string): string {
+    const { handler = "", log = "" } = parseLogKey(key) ?? {};
+    const limited = this.#store.deps.quotas.storedFor(log).at(-1);
+    return limited?.prefix ?? tenantOf(this.#store.declaration(handler)?.pattern ?? "", log);
+  }
+}

@@ -1,0 +1,40 @@
+import { holdKey } from "../../../backup/format/hold.ts";
+import { isInForce } from "../../../log/metadata.ts";
+import type { Delay } from "../../rules/state.ts";
+import type { HandlerStore } from "../stored/store.ts";
+
+/** A backup's hold on the outputs to other shards, as a leader sees it in one term (decision 47). */
+export class Hold {
+  readonly #store: HandlerStore;
+  #known: { readonly index: number; readonly delay: Delay | null } | null = null;
+  /** The entry with which this leader last removed an expired hold. */
+  #removedAt = 0;
+
+  constructor(store: HandlerStore) {
+    this.#store = store;
+  }
+
+  get #delay(): Delay | null {
+    const { lastIndex: index } = this.#store.deps.raft.state;
+    if (this.#known?.index !== index) this.#known = { index, delay: this.#store.get(holdKey) };
+    return this.#known.delay;
+  }
+
+  /**
+   * Whether an output may be recorded as delivered. Suppose that one is in flight when the hold begins, and
+   * arrives after the backup has read its target. The backup must then find it at its source.
+   */
+  get mayClear(): boolean {
+    return this.#delay === null;
+  }
+
+  /** Whether outputs may be sent. It removes an expired hold, so don't call it in a transaction. */
+  maySend(): boolean {
+    const { raft, host } = this.#store.deps;
+    const delay = this.#delay;
+    if (delay !== null && !isInForce(delay, host.now()) && this.#store.delete(holdKey))
+      this.#removedAt = raft.state.lastIndex;
+    // If an election undid the removal, the backup would find its hold intact although outputs had been sent.
+    return delay === null && raft.state.commitIndex >= this.#removedAt;
+  }
+}

@@ -1,0 +1,67 @@
+/**
+ * Finds each handler's most overdue timer for the status, with a few reads however many timers wait.
+ *
+ * A timer that waits for its turn is at the start of the index by due time. But one whose target has refused
+ * it moves to the time of its next attempt, where any number of punctual timers may hide it. So the leader
+ * remembers the oldest of those. A new leader learns of it with that attempt.
+ */
+
+import type { OverdueTimerStatus } from "../../../protocol/transport/handlers.ts";
+import { queues } from "../../rules/due.ts";
+import { handlerKeys, parseLogKey, timerId } from "../../rules/keys.ts";
+import type { Timer } from "../../rules/state.ts";
+import type { HandlerStore } from "../stored/store.ts";
+
+/** An election or a burst can make a timer a few seconds late. */
+const LATE_MS_MIN = 20_000;
+
+/** How many timers are read at the start of the index. */
+const SAMPLE_MAX = 4;
+
+/** The names of handlers, each with the id of a timer. */
+export type PostponedTimers = readonly (readonly [string, string])[];
+
+export class OverdueTimers {
+  readonly #store: HandlerStore;
+  readonly #postponed: Map<string, string>;
+
+  constructor(store: HandlerStore, hints: PostponedTimers = []) {
+    this.#store = store;
+    this.#postponed = new Map(hints);
+  }
+
+  get hints(): PostponedTimers {
+    for (const handler of this.#postponed.keys())
+      if (this.#oldestPostponed(handler) === null) this.#postponed.delete(handler);
+    return [...this.#postponed];
+  }
+
+  postponed(timer: Timer): void {
+    if (timer.at < (this.#oldestPostponed(timer.handler)?.at ?? Infinity))
+      this.#postponed.set(timer.handler, timerId(timer));
+  }
+
+  of(handler: string): OverdueTimerStatus | null {
+    const { storage, host } = this.#store.deps;
+    const first = storage.latest
+      .due({ prefix: queues.timers, after: null, limit: SAMPLE_MAX })
+      .map(({ key }) => parseLogKey(key))
+      .map((parsed) => (parsed?.handler === handler ? this.#read(handler, parsed.id) : null));
+    const timers = [...first, this.#oldestPostponed(handler)].filter((timer) => timer !== null);
+    const [oldest] = timers.sort((a, b) => a.at - b.at);
+    if (oldest === undefined) return null;
+    const lateMs = Math.round(host.now() - oldest.at);
+    return lateMs < LATE_MS_MIN ? null : { log: oldest.log, target: oldest.output.log, lateMs };
+  }
+
+  #oldestPostponed(handler: string): Timer | null {
+    const id = this.#postponed.get(handler);
+    return id === undefined ? null : this.#read(handler, id);
+  }
+
+  /** Null if the timer has fired or was erased, or if a split has moved it. */
+  #read(handler: string, id: string): Timer | null {
+    const timer = this.#store.get(handlerKeys.timers(handler).at(id));
+    return timer !== null && this.#store.owns(timer.log) ? timer : null;
+  }
+}

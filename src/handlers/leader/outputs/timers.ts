@@ -1,0 +1,253 @@
+/**
+ * Fires the timers of all handlers (decision 44). A timer for this shard is appended and removed in one
+ * transaction. One for another shard is sent until it is answered, and its producer makes that safe.
+ *
+ * Suppose that the storage is full when a log's timer to itself is due. If that timer were rescheduled, the
+ * log's next one could overtake it. So it keeps its place in the index, and the leader passes over that log's
+ * own timers until it reads the index again from the start. A new leader starts there too.
+ */
+
+import { SHARDS_MAX } from "../../../log/slot.ts";
+import { isOver } from "../../../log/state.ts";
+import { dueKey } from "../../rules/due.ts";
+import { handlerKeys, parseLogKey, timerId } from "../../rules/keys.ts";
+import { opening, outputLetter, timerOrigin } from "../../rules/letters.ts";
+import { appendOf, mayBeForgotten, type Verdict, verdictOn } from "../../rules/outputs.ts";
+import { outageDelayMs } from "../../rules/results.ts";
+import type { Timer } from "../../rules/state.ts";
+import type { Cursors } from "../cursors/cursors.ts";
+import { Pacer } from "../pacer.ts";
+import { changeLetters } from "../stored/letters.ts";
+import type { TermContext } from "../term-context.ts";
+import { FairQueue } from "../turns/fair-queue.ts";
+import { type DueTimer, DueTimers, START } from "./due-timers.ts";
+import type { OverdueTimers } from "./overdue-timers.ts";
+import { appendHere, rangeOf } from "./relay.ts";
+
+/** The most timers and bytes in one transaction. */
+const FIRED_MAX = 100;
+const FIRED_BYTES_MAX = 1_048_576;
+
+/** The most transactions in flight. */
+const TRANSACTIONS_MAX = 4;
+
+const TOO_OLD = "the timer is six days late. It may be stored, and its log may no longer recognize a repeat";
+
+export const timerKey = (timer: Timer) => handlerKeys.timers(timer.handler).at(timerId(timer));
+
+export const isToOwnLog = ({ log, output }: Timer): boolean => output.log === log;
+
+/** Stores a new timer. Like the next two functions, it must be called in a transaction of the handler. */
+export function writeTimer(cursors: Cursors, timer: Timer): void {
+  rescheduleTimer(cursors, timer, timer.at);
+  cursors.count({ timers: 1 });
+}
+
+export function rescheduleTimer({ store }: Cursors, timer: Timer, at: number): void {
+  store.put(timerKey(timer), timer, dueKey("timers", at));
+  store.timers.add(dueKey("timers", at));
+}
+
+export function removeTimer(cursors: Cursors, id: string): void {
+  cursors.store.delete(handlerKeys.timers(cursors.handler).at(id));
+  cursors.store.timers.forgetHead();
+  cursors.count({ timers: -1 });
+}
+
+/** A timer to its own log is never sent to another shard, so it needs no producer. */
+const commandOf = ({ handler, log, id, output }: Timer) =>
+  appendOf(output, output.log === log ? null : { id: `timer ${handler} ${id}`, epoch: 0 });
+
+interface Firing extends DueTimer {
+  /** Undefined if the timer is gone. */
+  readonly timer: Timer | undefined;
+  /** What another shard has said. */
+  readonly answer?: Verdict;
+}
+
+export class Timers {
+  readonly #term: TermContext;
+  readonly #due: DueTimers;
+  readonly #overdue: OverdueTimers;
+  readonly #pacer: Pacer;
+  /** The timers that wait for the relay, by range, and those that another shard has answered. */
+  readonly #unsent = new Map<number, FairQueue<DueTimer>>();
+  readonly #answered: (DueTimer & { readonly answer: Verdict })[] = [];
+  /** The last entries of the transactions in flight. */
+  #inFlight: readonly number[] = [];
+  /** The logs whose own timers are passed over until `#retryAt`. At `timersMax` of them, all logs count. */
+  readonly #blocked = new Set<string>();
+  #retryAt = Infinity;
+  /** Whether the last cycle left work. A retry waits for that, so that each pass gets to its end. */
+  #hasMore = false;
+  #quotasVersion: number;
+
+  constructor(term: TermContext, overdue: OverdueTimers) {
+    this.#overdue = overdue;
+    this.#term = term;
+    this.#pacer = new Pacer(term);
+    this.#due = new DueTimers(term.store);
+    this.#quotasVersion = term.deps.quotas.version;
+  }
+
+  /** When the next timer is due, in ms since the epoch. */
+  get dueAt(): number {
+    return Math.min(this.#retryAt, this.#due.dueAt);
+  }
+
+  /** Where the leader must go on reading the index if it is evicted in its sleep. */
+  get hint(): string | null {
+    return this.#blocked.size > 0 || this.#due.hasPassed ? START : this.#term.store.timers.head;
+  }
+
+  /** Fires some timers. Returns whether more can be done immediately. */
+  run(): boolean {
+    if (this.#pacer.mustWait()) return false;
+    const { store, deps } = this.#term;
+    const isRetryDue = this.#retryAt <= deps.host.now() && !this.#hasMore;
+    // New limits can let timers go on, and can give a log to another tenant.
+    const hasNewLimits = this.#quotasVersion !== deps.quotas.version;
+    if (hasNewLimits || isRetryDue) this.#unblock();
+    const hasRead = this.#due.read();
+    this.#inFlight = this.#inFlight.filter((index) => index > deps.raft.state.commitIndex);
+    const isReady = this.#due.hasReady || this.#answered.length > 0;
+    let next: readonly Firing[] = [];
+    if (isReady && this.#inFlight.length < TRANSACTIONS_MAX)
+      store.transaction(() => {
+        next = this.#nextTimers();
+        return this.#fire(next);
+      });
+    if (next.length > 0) this.#inFlight = [...this.#inFlight, deps.raft.state.lastIndex];
+    if (next.length > 0 && this.#due.hasReady) this.#pacer.proposed();
+    for (const [range, unsent] of this.#unsent) this.#send(range, unsent);
+    this.#hasMore = hasRead || next.length > 0;
+    return this.#hasMore;
+  }
+
+  #unblock(): void {
+    this.#blocked.clear();
+    this.#retryAt = Infinity;
+    this.#quotasVersion = this.#term.deps.quotas.version;
+    this.#due.restart();
+  }
+
+  *#candidates(): Generator<Omit<Firing, "timer">> {
+    for (let next = this.#answered.shift(); next; next = this.#answered.shift()) yield next;
+    yield* this.#due.take();
+  }
+
+  /** Takes the timers for one transaction, and returns them in the order of their times. */
+  #nextTimers(): readonly Firing[] {
+    const next: Firing[] = [];
+    let bytes = 0;
+    for (const candidate of this.#candidates()) {
+      const timer = this.#read(candidate.key)?.value;
+      next.push({ ...candidate, timer });
+      bytes += timer?.output.records.length ?? 0;
+      if (next.length === FIRED_MAX || bytes >= FIRED_BYTES_MAX) break;
+    }
+    return next.sort((a, b) => (a.due < b.due ? -1 : 1));
+  }
+
+  #fire(timers: readonly Firing[]): Set<Cursors> {
+    const { store, hold } = this.#term;
+    const changed = new Set<Cursors>();
+    for (const { timer, answer, ...due } of timers) {
+      if (timer !== undefined) {
+        const known = hold.mayClear ? answer : undefined;
+        const verdict = known ?? this.#appendHere(timer) ?? this.#sendLater(due, timer);
+        if (verdict === null) continue;
+        if (verdict.kind === "delayed" && isToOwnLog(timer)) this.#block(timer);
+        else {
+          const cursors = store.cursorsOf(timer.handler);
+          this.#finish(cursors, timer, verdict);
+          changed.add(cursors);
+        }
+      }
+      this.#due.release(due);
+    }
+    return changed;
+  }
+
+  /**
+   * Queues a timer for the relay, and returns null unless there is no room. The timers for a shard that is
+   * down would otherwise fill the memory, and no others could be read.
+   */
+  #sendLater(due: DueTimer, { output }: Timer): Verdict | null {
+    const { timersMax } = this.#term.deps.options.discovery;
+    const range = rangeOf(output.log);
+    const unsent = this.#unsent.get(range) ?? new FairQueue<DueTimer>();
+    const waiting = [...this.#unsent.values()].reduce((sum, { size }) => sum + size, 0);
+    // All ranges share half of the memory. Another quarter is reserved for them in equal parts.
+    const isFull = waiting >= timersMax / 2 && unsent.size >= timersMax / 4 / SHARDS_MAX;
+    if (isFull) return verdictOn("too many timers are waiting");
+    unsent.add(due.tenant, due);
+    this.#unsent.set(range, unsent);
+    return null;
+  }
+
+  /** Null if the timer was erased, or if a split has moved it. */
+  #read(key: string) {
+    const { store } = this.#term;
+    const parsed = parseLogKey(key);
+    const timer = parsed && handlerKeys.timers(parsed.handler).at(parsed.id).get(store.deps.logs);
+    return timer !== null && store.owns(timer.value.log) ? timer : null;
+  }
+
+  #appendHere(timer: Timer): Verdict | null {
+    const { store, deps } = this.#term;
+    const now = deps.host.now();
+    // A reminder to an order that was deleted must not reach a new order of the same name.
+    const own = isToOwnLog(timer) ? deps.logs.incarnation(timer.log) : null;
+    if (own && (own.state.changedAt.incarnation !== timer.createdAt || own.deleted))
+      return { kind: "stored" };
+    // The deletion of an expired log must still find this timer, and leave a dead letter for it.
+    if (own && isOver(own, deps.logs, now)) return verdictOn("the log has expired");
+    if (own && this.#isBlocked(timer.log)) return verdictOn("an earlier timer is waiting");
+    const verdict = appendHere(store, commandOf(timer));
+    return verdict ?? (mayBeForgotten(timer.at, now) ? { kind: "refused", why: TOO_OLD } : null);
+  }
+
+  #isBlocked(log: string): boolean {
+    return this.#blocked.has(log) || this.#blocked.size >= this.#term.deps.options.discovery.timersMax;
+  }
+
+  #block(timer: Timer): void {
+    if (this.#isBlocked(timer.log)) return;
+    // The oldest timer sets the pace. Otherwise each new one would have all others read again in seconds.
+    if (this.#blocked.size === 0) this.#retryAt = this.#nextAttemptAt(timer);
+    this.#blocked.add(timer.log);
+  }
+
+  #nextAttemptAt({ at }: Timer): number {
+    const { host } = this.#term.deps;
+    const now = host.now();
+    return Math.max(at, now + outageDelayMs(now - at, host.random()));
+  }
+
+  #finish(cursors: Cursors, timer: Timer, verdict: Verdict): void {
+    const { log, output } = timer;
+    if (verdict.kind === "delayed") {
+      this.#overdue.postponed(timer);
+      rescheduleTimer(cursors, timer, this.#nextAttemptAt(timer));
+      return;
+    }
+    removeTimer(cursors, timerId(timer));
+    const place = { log, origin: timerOrigin(timer), failedAt: this.#term.deps.host.now() };
+    if (verdict.kind === "refused")
+      changeLetters(cursors, [opening(outputLetter(place, output, verdict.why))]);
+  }
+
+  #send(range: number, unsent: FairQueue<DueTimer>): void {
+    const { relay, hold, deps } = this.#term;
+    for (const [tenant, due] of unsent.heads()) {
+      if (!relay.hasRoom(range) || !hold.maySend()) return;
+      const timer = this.#read(due.key);
+      // If an election undid the timer, the other shard would keep its record all the same.
+      if (timer !== null && timer.version > deps.raft.state.commitIndex) return;
+      unsent.remove(tenant, due);
+      if (timer === null) this.#due.release(due);
+      else relay.send(commandOf(timer.value), (answer) => this.#answered.push({ ...due, answer }));
+    }
+  }
+}

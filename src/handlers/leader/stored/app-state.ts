@@ -1,0 +1,103 @@
+/** Reads and writes the application's state and the results of calls: see `handlers/rules/app-state.ts`. */
+
+import { type Incarnation, presentIncarnation } from "../../../log/view.ts";
+import type { FailedCallStatus } from "../../../protocol/transport/handlers.ts";
+import { type AppState, type CallResult, mustKeep, RESULT_MEMORY_MS } from "../../rules/app-state.ts";
+import { dueKey, timeIn } from "../../rules/due.ts";
+import { sourceKeys, toCallResult } from "../../rules/keys.ts";
+import type { JobEffects } from "../../rules/results.ts";
+import { sortable } from "../../rules/state.ts";
+import { MetadataKey } from "../../rules/typed-metadata.ts";
+import type { Cursors } from "../cursors/cursors.ts";
+import type { HandlerMetadata } from "./metadata.ts";
+
+/** The most results that expire in one cycle. */
+const EXPIRED_MAX = 128;
+
+/** How long an expired result waits for a cycle that writes anyway. */
+const EXPIRY_DELAY_MS = 3_600_000;
+
+export const readAppState = ({ store, handler }: Cursors, log: string): AppState | null =>
+  store.get(sourceKeys.state(handler, log));
+
+export const readResult = ({ store, handler }: Cursors, log: string, seq: number): CallResult | null =>
+  store.get(sourceKeys.result(handler, log, seq));
+
+/** A replay must not run these records, because their callers were told that the handler had given up. */
+export function failedCallsIn(
+  { store, handler }: Cursors,
+  log: string,
+  from: number,
+  until: number,
+): number[] {
+  const failed: number[] = [];
+  const after = from === 0 ? null : sortable(from - 1);
+  for (const [, result] of store.scan(sourceKeys.results(handler, log), "", after)) {
+    if (result.seq >= until) break;
+    if ("error" in result) failed.push(result.seq);
+  }
+  return failed;
+}
+
+/**
+ * The newest failed call of the last day, if this shard still has its log. Such a call leaves no dead letter
+ * and no lag. So without this, a deployment that fails every call would look healthy.
+ */
+export function readLastFailedCall(cursors: Cursors): FailedCallStatus | null {
+  const { store, progress } = cursors;
+  const { host, logs } = store.deps;
+  const failed = progress.lastFailedCall;
+  if (failed === undefined || host.now() >= failed.at + RESULT_MEMORY_MS) return null;
+  const log = presentIncarnation(failed.log, logs)?.name;
+  if (log === undefined || !store.owns(log)) return null;
+  const { seq, at } = failed;
+  const result = readResult(cursors, log, seq);
+  return result && "error" in result ? { log, seq, at, message: result.error } : null;
+}
+
+/** Stores a job's state and results. Must be called in a transaction of the handler. */
+export function writeAppState(
+  cursors: Cursors,
+  { id, name: log }: Incarnation,
+  { state, results }: Pick<JobEffects, "state" | "results">,
+): void {
+  const { store, handler } = cursors;
+  for (const result of results) writeResult(store, sourceKeys.result(handler, log, result.seq), result);
+  const failed = results.findLast((result) => "error" in result);
+  if (failed) cursors.update({ lastFailedCall: { log: id, seq: failed.seq, at: failed.at } });
+  if (state === null) return;
+  const revision = (readAppState(cursors, log)?.revision ?? 0) + 1;
+  store.put(sourceKeys.state(handler, log), { state, revision });
+}
+
+/** An old failure is looked at again once it is twice as old. */
+export function writeResult(
+  store: HandlerMetadata,
+  key: MetadataKey<CallResult>,
+  result: CallResult,
+): boolean {
+  const now = store.deps.host.now();
+  const due = dueKey("results", now + Math.max(RESULT_MEMORY_MS, now - result.at));
+  store.results.add(due);
+  return store.put(key, result, due);
+}
+
+/**
+ * Removes some results that have expired. This never wakes a shard. If each result went on time, a call would
+ * cost three cycles instead of two. So they go with other writes, unless those can't keep up.
+ */
+export function expireResults(store: HandlerMetadata): void {
+  const { host, logs, storage } = store.deps;
+  const now = host.now();
+  const { head } = store.results;
+  if (head === null || now < timeIn(head) + (storage.hasUnwritten ? 0 : EXPIRY_DELAY_MS)) return;
+  for (const entry of [...store.results.take(EXPIRED_MAX, (due) => timeIn(due) <= now)]) {
+    const log = presentIncarnation(entry.log, logs);
+    if (log === null || !store.owns(log.name)) continue;
+    const key = new MetadataKey(log.name, entry.key, toCallResult);
+    const result = store.get(key);
+    const isKept = result !== null && mustKeep(result, log.state.earliest, now);
+    const isWritten = isKept ? writeResult(store, key, result) : store.delete(key);
+    if (!isWritten) store.results.add(dueKey("results", timeIn(entry.due)));
+  }
+}

@@ -1,0 +1,325 @@
+/**
+ * Reads and writes what a shard stores about its handlers. `handlers/rules/state.ts` defines the values.
+ *
+ * Reads are as of the leader's last entry, committed or not. A store lasts for one term, in which no other
+ * node writes, so it can cache values.
+ */
+
+import type { MapChange } from "../../../base/map-change.ts";
+import type { RateLimiter } from "../../../isolate/rate-limiter.ts";
+import { decide } from "../../../log/decide.ts";
+import { metadataChange } from "../../../log/decide-metadata.ts";
+import { HANDLERS_LOG } from "../../../log/limits.ts";
+import { holds, isWhole } from "../../../log/slot.ts";
+import { createCommand } from "../../../log/state.ts";
+import type { MapReads } from "../../../log/state-machine/reads.ts";
+import { seek } from "../../../log/sweep.ts";
+import type { LogEntry } from "../../../log/types.ts";
+import type { Incarnation } from "../../../log/view.ts";
+import type { Divergence } from "../../../node/comparison/divergence.ts";
+import type { NodeDeps } from "../../../node/host.ts";
+import { mustProposeAgain } from "../../../node/propose.ts";
+import type { Replica } from "../../../node/reading/replica.ts";
+import type { Quotas } from "../../../node/requests/quotas.ts";
+import type { SharedCycles } from "../../../node/shared-cycles.ts";
+import type { StorageLimit } from "../../../node/tasks/storage-limit.ts";
+import { invariant } from "../../../raft/types.ts";
+import { whyNotAdmitted, whyStateless } from "../../rules/admission.ts";
+import { queues } from "../../rules/due.ts";
+import type { Declaration } from "../../rules/invocation.ts";
+import { handlerKeys } from "../../rules/keys.ts";
+import { firstControl, handles, startTime } from "../../rules/plan.ts";
+import type { HandlerSource } from "../../rules/position.ts";
+import type { Control, HandlerProgress } from "../../rules/state.ts";
+import type { MetadataFamily, MetadataKey, Versioned } from "../../rules/typed-metadata.ts";
+import { encodeValue } from "../../rules/typed-metadata.ts";
+import { DueQueue } from "./due-queue.ts";
+
+/** What handlers need from their node. Its `propose` does not pass through `Handlers.propose`. */
+export interface HandlerDeps extends Omit<NodeDeps, "identity" | "counters"> {
+  /** The logs as of the leader's last entry, committed or not. */
+  readonly logs: MapReads;
+  readonly replica: Replica;
+  readonly limiter: RateLimiter;
+  readonly quotas: Quotas;
+  readonly sharedCycles: SharedCycles;
+  readonly storageLimit: StorageLimit;
+  readonly divergence: Divergence;
+}
+
+/** The first keys of two queues in the index by due time, as they were when the shard fell asleep. */
+export interface DueHints {
+  readonly timers: string | null;
+  readonly results: string | null;
+}
+
+/** What a transaction needs from `Cursors`. */
+interface Unsettled {
+  readonly handler: string;
+  readonly changedAt: number | null;
+  readonly progress: HandlerProgress;
+  settle(): readonly MapChange[];
+}
+
+/** A write returns false if the leader can't accept an entry now. In a transaction it always can. */
+export class HandlerMetadata {
+  readonly deps: HandlerDeps;
+  readonly timers: DueQueue;
+  readonly results: DueQueue;
+  /**
+   * Where the Raft log ended when a handler last finished some work. The handlers don't count as idle until
+   * this index is committed, because their outputs may give another handler work.
+   */
+  progressIndex: number;
+  /** Called when a log's cursor or the log's own state changes, for the callers that wait there. */
+  onChange: (log: string) => void = () => {};
+  hasCallers: (log: string) => boolean = () => false;
+  readonly #controls = new Map<string, Versioned<Control>>();
+  #handlers: readonly string[] | null = null;
+  /** Whether another entry of the same transaction follows the next one. */
+  #continues = false;
+
+  constructor(deps: HandlerDeps, hints?: DueHints) {
+    this.deps = deps;
+    this.timers = new DueQueue(deps, queues.timers, hints?.timers);
+    this.results = new DueQueue(deps, queues.results, hints?.results);
+    this.progressIndex = deps.raft.state.lastIndex;
+  }
+
+  /** The shard's slots. An uncommitted split already counts, because any new entry would come after it. */
+  get slots() {
+    return this.deps.splits.slotsAt(this.deps.raft.state.lastIndex);
+  }
+
+  /** Whether a log's cursor, letters and timers belong to this shard. They go with its newest incarnation. */
+  owns(name: string): boolean {
+    if (isWhole(this.slots)) return true;
+    const incarnation = this.deps.logs.incarnation(name);
+    return incarnation !== null && holds(this.slots, incarnation);
+  }
+
+  /** Reads a key in the metadata of a log. */
+  entry(key: string, log = HANDLERS_LOG): Versioned<Uint8Array> | null {
+    const incarnation = this.deps.logs.incarnation(log);
+    return incarnation && this.deps.logs.metadata(incarnation.id, key);
+  }
+
+  get<Value>(key: MetadataKey<Value>): Value | null {
+    return key.get(this.deps.logs)?.value ?? null;
+  }
+
+  /** The ids with a prefix and their values, in order. The caller may write between two of them. */
+  *scan<Value>(
+    family: MetadataFamily<Value>,
+    prefix = "",
+    after: string | null = null,
+  ): Generator<readonly [id: string, value: Value]> {
+    const { latest } = this.deps.storage;
+    const log = latest.incarnation(family.log)?.id;
+    if (log === undefined) return;
+    const range = { log, prefix: family.prefix + prefix, after: after && family.prefix + after, limit: 1 };
+    for (let [entry] = latest.listMetadata(range); entry; [entry] = latest.listMetadata(range)) {
+      const id = entry.key.slice(family.prefix.length);
+      yield [id, family.at(id).decode(entry.value)];
+      range.after = entry.key;
+    }
+  }
+
+  /** `due` puts the key into the index by due time. */
+  put<Value extends object>(
+    key: MetadataKey<Value>,
+    value: NoInfer<Value>,
+    due: string | null = null,
+  ): boolean {
+    return this.#write(key, value, [], due);
+  }
+
+  delete(key: Pick<MetadataKey<unknown>, "log" | "key">): boolean {
+    return this.#write(key, null);
+  }
+
+  /** The keys with a prefix, in order. */
+  keys(prefix: string, limit: number, after: string | null = null, name = HANDLERS_LOG): readonly string[] {
+    const { logs, storage } = this.deps;
+    const log = logs.incarnation(name)?.id;
+    return log === undefined ? [] : storage.latest.presentKeys({ log, prefix, after, limit });
+  }
+
+  /** Proposes a new value for a key, or null to remove it. The entry also makes the `derived` changes. */
+  #write(
+    { log, key }: Pick<MetadataKey<unknown>, "log" | "key">,
+    value: object | null,
+    derived: readonly MapChange[] = [],
+    due: string | null = null,
+  ): boolean {
+    const { logs: view, host } = this.deps;
+    const incarnation = view.incarnation(log);
+    if (incarnation === null) return false;
+    // With the time 0, the entry gets the log's last timestamp. So state renews no time to live.
+    const now = log === HANDLERS_LOG ? host.now() : 0;
+    const subject = { incarnation, tail: view.tail(incarnation.id), view, now };
+    const entry = metadataChange(subject, key, value && encodeValue(value));
+    return this.propose(log, {
+      ...entry,
+      ...(due !== null && { due }),
+      ...(derived.length > 0 && { derived }),
+    });
+  }
+
+  propose(name: string, entry: LogEntry): boolean {
+    const writes = entry.kind === "append" ? 1 : 0;
+    const continues = this.#continues;
+    return !mustProposeAgain(this.deps.propose({ by: "handler", name, entry, writes, continues }));
+  }
+
+  /**
+   * Commits what `body` writes together with the cursors and the progress of the handlers that it returns.
+   * If it returns none, it must not write through this store.
+   */
+  transaction(body: () => Iterable<Unsettled>, format?: number): boolean {
+    return this.deps.transaction(() => {
+      this.#continues = true;
+      const changed = [...body()];
+      const hasProgressed = changed.some(({ changedAt }) => changedAt !== null);
+      for (const cursors of changed) {
+        const parts = partsOf(cursors.settle());
+        for (const changes of parts) {
+          this.#continues = cursors !== changed.at(-1) || changes !== parts.at(-1);
+          this.#write(handlerKeys.progress(cursors.handler), cursors.progress, changes);
+        }
+      }
+      this.#continues = false;
+      if (hasProgressed) this.progressIndex = this.deps.raft.state.lastIndex;
+    }, format);
+  }
+
+  /** A transaction for one handler. */
+  save(cursors: Unsettled, body?: () => void): boolean {
+    return this.transaction(() => {
+      body?.();
+      return [cursors];
+    });
+  }
+
+  /** The names of all handlers that have a control, even if they are no longer in the code. */
+  get handlers(): readonly string[] {
+    this.#handlers ??= Array.from(this.scan(handlerKeys.controls()), ([name]) => name);
+    return this.#handlers;
+  }
+
+  control(handler: string): Versioned<Control> | null {
+    const control = this.#controls.get(handler) ?? handlerKeys.controls().at(handler).get(this.deps.logs);
+    if (control !== null) this.#controls.set(handler, control);
+    return control;
+  }
+
+  /** Like `control`, but null as soon as the handler's deletion has begun. */
+  livingControl(handler: string): Versioned<Control> | null {
+    const control = this.control(handler);
+    return control?.value.isDeleted ? null : control;
+  }
+
+  /** Creates `HANDLERS_LOG`, unless it exists. */
+  createLog(): void {
+    const { logs, host } = this.deps;
+    const creation = decide(createCommand(HANDLERS_LOG), logs, host.now());
+    if (creation.kind === "propose") this.propose(HANDLERS_LOG, creation.entry);
+  }
+
+  /** Null removes the control, which must be the handler's last key. The entry also makes the `changes`. */
+  writeControl(handler: string, control: Control | null, changes: readonly MapChange[] = []): boolean {
+    this.createLog();
+    const isWritten = this.#write(handlerKeys.controls().at(handler), control, changes);
+    this.#controls.delete(handler);
+    this.#handlers = null;
+    return isWritten;
+  }
+
+  /** Writes the first control of a handler, or records its new pattern or state. Waits for a deletion. */
+  register(handler: Declaration): boolean {
+    const { host } = this.deps;
+    const { name } = handler;
+    const stored = this.control(name)?.value;
+    if (stored?.isDeleted) return false;
+    const pattern = this.whyNotAdmitted(name) === null ? handler.pattern : (stored?.pattern ?? null);
+    const hasState = handler.hasState || stored?.hasState === true;
+    if (stored?.pattern === pattern && stored.hasState === hasState) return true;
+    const control = stored ?? firstControl(handler, host.handlers.secret(), host.now());
+    // A handler that has waited for a removed one may have got its option `from` since.
+    const from = control.pattern === null ? startTime(handler, control.createdAt) : control.from;
+    return this.writeControl(name, { ...control, from, pattern, hasState });
+  }
+
+  /** Undefined if the leader's code does not have the handler. */
+  declaration(handler: string): Declaration | undefined {
+    return this.deps.host.handlers.declarations.find(({ name }) => name === handler);
+  }
+
+  /**
+   * Suppose that a rename has reached the Worker, but not this leader. A seat that is sold would read as
+   * free, and the old handler would apply a call whose caller can never get the result. Only the new code can
+   * tell whether the handler must wait, so the Worker has to ask again.
+   */
+  mayBeRenamed(handler: string, log: string): boolean {
+    if (this.declaration(handler) !== undefined || this.control(handler)?.value.pattern) return false;
+    const others = [
+      ...this.deps.host.handlers.declarations,
+      ...this.handlers.map((one) => this.controlOf(one)),
+    ];
+    return others.some(({ pattern }) => pattern !== null && handles({ pattern }, log));
+  }
+
+  /** Why a handler in the code waits for a removed one, or null if it does not. */
+  whyNotAdmitted(name: string): string | null {
+    const handler = this.declaration(name);
+    const admitted = this.control(name)?.value.pattern ?? null;
+    if (handler === undefined || handler.pattern === admitted) return null;
+    const removed = this.handlers.filter((other) => this.declaration(other) === undefined);
+    const controls = removed.map((other) => [other, this.controlOf(other)] as const);
+    return whyNotAdmitted(handler, admitted, controls);
+  }
+
+  /** Why a handler in the code gets no records at all, or null if it does. */
+  whyBlocked(name: string): string | null {
+    const handler = this.declaration(name);
+    if (handler === undefined) return null;
+    return whyStateless(handler, this.livingControl(name)?.value) ?? this.whyNotAdmitted(name);
+  }
+
+  /** The control of a handler that is known to have one. */
+  controlOf(handler: string): Control {
+    const control = this.control(handler);
+    invariant(control !== null, `the handler ${handler} has no control`);
+    return control.value;
+  }
+
+  /** A log with its uncommitted records, or null if this shard does not have it. */
+  source(handler: string, name: string): HandlerSource | null {
+    const incarnation = this.deps.logs.incarnation(name);
+    const isHere = incarnation !== null && holds(this.slots, incarnation);
+    return isHere ? sourceOf(this.deps, this.controlOf(handler), incarnation) : null;
+  }
+}
+
+function sourceOf({ logs }: HandlerDeps, control: Control, incarnation: Incarnation): HandlerSource {
+  const { id: log, state } = incarnation;
+  const from = Math.max(state.start, state.earliest);
+  return {
+    control,
+    incarnation,
+    // This is a getter because most callers don't need it, and it may cost a query.
+    get tail() {
+      return logs.tail(log).seq;
+    },
+    seek: (time) => seek({ log, from, until: logs.tail(log).seq }, logs, ({ timestamp }) => timestamp < time),
+  };
+}
+
+/** Thousands of cursors with long errors would not fit into one entry. */
+const CHANGES_MAX = 100;
+
+/** Returns at least one part. */
+function partsOf(changes: readonly MapChange[]): readonly (readonly MapChange[])[] {
+  const length = Math.max(1, Math.ceil(changes.length / CHANGES_MAX));
+  return Array.from({ length }, (_, at) => changes.slice(at * CHANGES_MAX, (at + 1) * CHANGES_MAX));
+}

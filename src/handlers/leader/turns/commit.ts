@@ -1,0 +1,149 @@
+/**
+ * Commits the effects of finished jobs, many logs in one transaction (decision 42). So a crash can't keep a
+ * position without its outputs, state and dead letters, or any of those without the position.
+ */
+
+import { coalesce, groupsOf } from "../../../log/decide-append.ts";
+import type { Incarnation } from "../../../log/view.ts";
+import { stateBytes } from "../../rules/app-state.ts";
+import { type LetterChange, opening, outputLetter } from "../../rules/letters.ts";
+import { appendOf, outboxOf, outboxProducer } from "../../rules/outputs.ts";
+import type { JobEffects } from "../../rules/results.ts";
+import { type Output, sortable } from "../../rules/state.ts";
+import type { Cursors } from "../cursors/cursors.ts";
+import { carriedBytes, type LoadedCursor } from "../cursors/loaded-cursor.ts";
+import { appendHere } from "../outputs/relay.ts";
+import { writeTimer } from "../outputs/timers.ts";
+import { writeAppState } from "../stored/app-state.ts";
+import { changeLetters } from "../stored/letters.ts";
+import type { HandlerStore } from "../stored/store.ts";
+
+/** A step of a turn that waits for its transaction. */
+export interface Finished {
+  readonly item: LoadedCursor;
+  /** Returns the effects as of the transaction, or null if they no longer apply. */
+  readonly decide: () => JobEffects | null;
+  /** Whether a caller waits for this step. */
+  readonly hasResults: boolean;
+  /** See `bulkKeysOf`. */
+  readonly bulkKeys: number;
+  /** Whether the log has other work, which can't begin before this step is committed. */
+  readonly holdsUpLog: () => boolean;
+  /** When the step was ready, on Raft's clock. */
+  readonly at: number;
+}
+
+interface Decided {
+  readonly item: LoadedCursor;
+  readonly incarnation: Incarnation;
+  readonly effects: JobEffects;
+  /** The outputs that could not be appended here. */
+  readonly delayed: Output[];
+  readonly refused: (readonly [Output, why: string])[];
+}
+
+/** A transaction takes no further log at this weight: its bytes, and `ENTRY_WEIGHT` for each entry. */
+const WEIGHT_MAX = 1_048_576;
+const ENTRY_WEIGHT = 1_024;
+
+/**
+ * Commits the first steps in `finished`, and removes them from it. Once it has `keysMax` bulk keys, it only
+ * takes steps without any. Returns false if no entry is accepted.
+ */
+export function commitSome(
+  store: HandlerStore,
+  cursors: Cursors,
+  finished: Set<Finished>,
+  keysMax: number,
+): boolean {
+  return store.save(cursors, () => {
+    const decided: Decided[] = [];
+    let weight = 0;
+    let keys = 0;
+    // Suppose that 100 logs have each set 50 timers. Other logs must not wait until all those are stored.
+    for (const step of [...finished].sort((a, b) => Number(b.hasResults) - Number(a.hasResults))) {
+      if (step.bulkKeys > 0 && keys >= keysMax) continue;
+      finished.delete(step);
+      const { item } = step;
+      const source = store.source(cursors.handler, item.log);
+      const effects = source && step.decide();
+      if (source === null || effects === null) continue;
+      decided.push({ item, incarnation: source.incarnation, effects, delayed: [], refused: [] });
+      weight += weightOf(effects);
+      keys += step.bulkKeys;
+      if (weight >= WEIGHT_MAX) break;
+    }
+    appendOutputs(store, decided);
+    for (const one of decided) writeRest(cursors, one);
+  });
+}
+
+/**
+ * A job's timers and dead letters. Each is an entry, which takes time on every node. One or two don't count,
+ * so that an ordinary job commits ahead of another log's burst.
+ */
+export function bulkKeysOf({ timers, letters }: JobEffects): number {
+  const keys = timers.length + letters.length;
+  return keys > 2 ? keys : 0;
+}
+
+export function weightOf({ cursor, outputs, timers, letters, state, results }: JobEffects): number {
+  const sizes = [
+    ...[...outputs, ...timers.map(({ output }) => output)].map(
+      ({ records }) => ENTRY_WEIGHT + records.length,
+    ),
+    ...letters.map(([, letter]) => ENTRY_WEIGHT + ((letter?.record ?? letter?.output?.records)?.length ?? 0)),
+    ...results.map((result) => ENTRY_WEIGHT + (("json" in result ? result.json : result.error)?.length ?? 0)),
+    state ? ENTRY_WEIGHT + stateBytes(state) : 0,
+    carriedBytes(cursor),
+  ];
+  return sizes.reduce((sum, size) => sum + size, 0);
+}
+
+/** Outputs of several sources to the same log share an entry. They need no producer. */
+function appendOutputs(store: HandlerStore, decided: readonly Decided[]): void {
+  const appends = decided.flatMap((of) =>
+    of.effects.outputs.map((output) => ({ of, output, command: appendOf(output, null) })),
+  );
+  // Once an output is delayed, the later ones to its log must not overtake it.
+  const blocked = new Set<string>();
+  for (const group of groupsOf(appends)) {
+    const { log } = group[0].output;
+    const verdict = blocked.has(log) ? null : appendHere(store, coalesce(group));
+    if (verdict?.kind === "stored") continue;
+    if (verdict?.kind !== "refused") blocked.add(log);
+    for (const { of, output } of group)
+      if (verdict?.kind === "refused") of.refused.push([output, verdict.why]);
+      else of.delayed.push(output);
+  }
+}
+
+function writeRest(cursors: Cursors, { item, incarnation, effects, delayed, refused }: Decided): void {
+  const { handler, store, progress } = cursors;
+  const { host, raft } = store.deps;
+  const { name: log, state } = incarnation;
+  const now = host.now();
+  for (const { output, due, id: oldId } of effects.timers) {
+    const at = Math.max(now, "at" in due ? due.at : now + due.delayMs);
+    const timerId = oldId ?? `${sortable(at)}.${uniqueName(cursors)}`;
+    writeTimer(cursors, { handler, log, createdAt: state.changedAt.incarnation, id: timerId, at, output });
+  }
+  changeLetters(cursors, [...effects.letters, ...refusalLetters(cursors, log, refused)]);
+  writeAppState(cursors, incarnation, effects);
+  const producer = () => outboxProducer(handler, progress.nonce, incarnation);
+  const outbox = delayed.length > 0 ? outboxOf(delayed, producer(), raft.state.lastIndex, now) : null;
+  cursors.set(item, { ...effects.cursor, outbox: outbox ?? effects.cursor.outbox });
+}
+
+/** A name that the handler uses at no other Raft index, in no other shard and in no restored cluster. */
+const uniqueName = ({ progress, store }: Cursors): string =>
+  `${progress.nonce}.${store.slots.from}.${sortable(store.deps.raft.state.lastIndex)}`;
+
+/** The dead letters for a log's refused outputs. They must be written in the current transaction. */
+export function refusalLetters(cursors: Cursors, log: string, refused: Decided["refused"]): LetterChange[] {
+  const failedAt = cursors.store.deps.host.now();
+  return refused.map(([output, why], at) => {
+    const origin = output.origin ?? `~${sortable(output.seq)}.${uniqueName(cursors)}.${sortable(at)}`;
+    return opening(outputLetter({ log, origin, failedAt }, output, why));
+  });
+}

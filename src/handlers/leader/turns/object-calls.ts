@@ -1,0 +1,158 @@
+/**
+ * The calls to other Durable Objects that a node makes for its handlers: invocations of runners, and appends
+ * to other shards.
+ *
+ * Stubs are cached to avoid Cloudflare's limit on the depth of a chain of calls. A handler may append a
+ * record, which causes the next invocation, and so on without end. A new stub is one level deeper than the
+ * object's latest event, so the chain would grow until its 16th call was refused. A cached stub keeps its
+ * depth.
+ */
+
+import { declarations } from "../../../isolate/declarations.ts";
+import { byTimer } from "../../../isolate/time.ts";
+import type { Outcome } from "../../../log/outcome.ts";
+import { clusterNameOf } from "../../../log/slot.ts";
+import type { AppendCommand } from "../../../log/types.ts";
+import { DELIVERY_MS, type HandlerHost } from "../../../node/host.ts";
+import { isInUse } from "../../../protocol/http/cluster-name.ts";
+import type { Env } from "../../../protocol/platform/env.ts";
+import { linkToObject, type ObjectLink } from "../../../protocol/transport/calls.ts";
+import { howToBind } from "../../../protocol/transport/classes.ts";
+import { PendingJobs, reportReader } from "../../../protocol/transport/reports.ts";
+import type { NodeAddress } from "../../../protocol/transport/requests.ts";
+import { reach, TransportError } from "../../../protocol/transport/transport-error.ts";
+import { packWire } from "../../../protocol/transport/wire-format.ts";
+import type { Declaration, Invocation, JobResult, Report } from "../../rules/invocation.ts";
+
+/**
+ * A runner sends its response headers immediately. If they take longer than this, it counts as unreachable.
+ */
+const HEADERS_MS = 10_000;
+
+interface Deps {
+  readonly id: DurableObjectId;
+  readonly env: Env;
+  /** Returns null while the node is starting, or if it belongs to no shard. */
+  readonly address: () => NodeAddress | null;
+  /** Awaits the work, and counts that time as billed duration. */
+  readonly until: <T>(work: Promise<T>) => Promise<T>;
+  /** Runs code as an event of the node. If the code throws, the object is reset. */
+  readonly guard: (run: () => void) => void;
+}
+
+/** An invocation on its way. Nothing in it may keep the jobs in memory while one of them hangs. */
+interface InFlight {
+  readonly handler: string;
+  readonly runner: string;
+  readonly pending: PendingJobs;
+  /** Null once the runner has it. */
+  body: Uint8Array | null;
+}
+
+export class ObjectCalls implements HandlerHost {
+  readonly #deps: Deps;
+  readonly #runners = new Map<string, ObjectLink>();
+  #send: ((command: AppendCommand, version: number) => Promise<Outcome>) | null = null;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** The nodes of an earlier `TIMBERLINE_CLUSTER` run no handlers. */
+  get declarations(): readonly Declaration[] {
+    const node = declarations.length === 0 ? null : this.#deps.address();
+    return node === null || isInUse(this.#deps.env, clusterNameOf(node.shard)) ? declarations : [];
+  }
+
+  secret(): string {
+    return crypto.randomUUID();
+  }
+
+  invoke(invocation: Invocation, timeoutMs: number, report: (report: Report) => void): void {
+    const { until, guard } = this.#deps;
+    const { handler, jobs } = invocation;
+    const runner = `${handler}/${invocation.runner}`;
+    const attempts = jobs.map((job) => job.attempts);
+    const pending = new PendingJobs(invocation, (results) => {
+      if (results.some(([at, result]) => mayBeBadStub(result, attempts[at] ?? 0)))
+        this.#runners.delete(runner);
+      guard(() => report(results));
+    });
+    const request = { handler, runner, pending, body: packWire([invocation]) };
+    void until(this.#invoke(request, timeoutMs, true)).then((result) => pending.end(result));
+  }
+
+  /** Passes on the runner's reports. Returns the result for the jobs that are in none of them. */
+  async #invoke(request: InFlight, timeoutMs: number, mayRepeat: boolean): Promise<JobResult> {
+    const { handler, runner, pending } = request;
+    const deadline = Date.now() + timeoutMs;
+    const hasBegun = (): boolean => request.body === null;
+    const use = async (signal: AbortSignal | null): Promise<JobResult> => {
+      const { stub, origin } = this.#runner(runner);
+      const { ok, status, body } = await stub.fetch(`${origin}/`, {
+        method: "POST",
+        body: request.body,
+        signal,
+      });
+      if (!ok || body === null) throw new Error(`status ${status}`);
+      request.body = null;
+      const read = reportReader((report) => pending.report(report));
+      for await (const chunk of body) read(chunk);
+      return { kind: "lost" };
+    };
+    const limits = (ms: number, run: () => void) => {
+      const cancels = [byTimer(ms, run), byTimer(HEADERS_MS, () => hasBegun() || run())];
+      return () => cancels.map((cancel) => cancel());
+    };
+    try {
+      return await reach(`the runner of ${handler}`, timeoutMs, use, { after: limits });
+    } catch (error) {
+      if (hasBegun()) return { kind: "lost" };
+      this.#runners.delete(runner);
+      // A cached stub fails if its runner was reset since the last call, so try once more with a new one.
+      const wasReset = error instanceof TransportError && error.linkBroke;
+      if (wasReset && mayRepeat) return this.#invoke(request, deadline - Date.now(), false);
+      return { kind: "unavailable", error: messageOf(error) };
+    }
+  }
+
+  #runner(name: string): ObjectLink {
+    const cached = this.#runners.get(name);
+    if (cached !== undefined) return cached;
+    const { env, id, address } = this.#deps;
+    if (env.TIMBERLINE_RUNNERS === undefined) throw new Error(howToBind("TIMBERLINE_RUNNERS"));
+    const node = address();
+    const jurisdiction = id.jurisdiction as DurableObjectJurisdiction | undefined;
+    const runners = jurisdiction ? env.TIMBERLINE_RUNNERS.jurisdiction(jurisdiction) : env.TIMBERLINE_RUNNERS;
+    const link = linkToObject(runners, `${node?.shard}/${node?.id}/${name}`, node?.region);
+    this.#runners.set(name, link);
+    return link;
+  }
+
+  append(command: AppendCommand, version: number, done: (answer: Outcome | string) => void): void {
+    const { until, guard } = this.#deps;
+    void until(this.#append(command, version).catch(messageOf)).then((answer) => guard(() => done(answer)));
+  }
+
+  async #append(command: AppendCommand, version: number): Promise<Outcome> {
+    // Imported lazily. In a cluster with one shard a node never needs it, and starts faster without it.
+    const { appendsOfObject } = await import("../../../routing/isolate.ts");
+    this.#send ??= appendsOfObject(this.#deps.id, this.#deps.env, DELIVERY_MS);
+    return this.#send(command, version);
+  }
+}
+
+/**
+ * Whether the stub may be broken, or so deep that the handler's own calls fail. A record's first failure
+ * usually says nothing about that. Suppose that a handler appends with the client, and sometimes fails. The
+ * node's latest event is then one of those appends, so each new stub would be two calls deeper than the last.
+ */
+function mayBeBadStub(result: JobResult, attempts: number): boolean {
+  if (result.kind !== "handled") return result.kind !== "declined";
+  const { failure } = result;
+  return (
+    failure !== null && (attempts > 0 || failure.cause === "cluster" || /depth limit/.test(failure.error))
+  );
+}
+
+const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

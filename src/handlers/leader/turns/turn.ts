@@ -1,0 +1,284 @@
+/**
+ * A turn is one step of a handler in one log. Usually it gives the next records to a runner, and commits what
+ * comes back. The rules are in `handlers/rules/`, and this file does the I/O for them.
+ *
+ * Invariants:
+ * - Only committed records reach a handler.
+ * - A log gets no job while it has an outbox, which keeps its outputs in order.
+ */
+
+import { clipBatch } from "../../../log/records.ts";
+import { type StoredBatch, toSeq } from "../../../log/types.ts";
+import { BlocksMissing } from "../../../node/archive/reading.ts";
+import { DELIVERY_MS } from "../../../node/host.ts";
+import type { PageResult, PageStart } from "../../../protocol/transport/requests.ts";
+import { isFault, StorageError } from "../../../store/errors.ts";
+import { detached, type Job } from "../../rules/invocation.ts";
+import { emissionOf, type Letter, letterId, letterPrefix, timerIdIn } from "../../rules/letters.ts";
+import { nextStep, type PlannedStep, secretOf, unlessResumed } from "../../rules/plan.ts";
+import { type HandlerSource, isReadable } from "../../rules/position.ts";
+import {
+  afterGap,
+  afterJob,
+  afterLostCall,
+  afterRedrive,
+  CRASHED,
+  endOfJob,
+  isLetterOf,
+  isOnlyCursor,
+  LOST_CALLS_MAX,
+  onlyCursor,
+  type RedriveResult,
+  unreachedAgain,
+} from "../../rules/results.ts";
+import type { Cursor, Delay, Output } from "../../rules/state.ts";
+import { deliver } from "../outputs/delivery.ts";
+import { failedCallsIn, readAppState } from "../stored/app-state.ts";
+import { hasLetter, lettersIn } from "../stored/letters.ts";
+import type { Coroutine, TurnContext } from "./turn-context.ts";
+import type { TurnEnd } from "./work-queue.ts";
+
+/** The most bytes of records in one job, unless a single append is larger. */
+const JOB_BYTES_MAX = 262_144;
+
+/** The most dead letters from one job. */
+const SKIPS_MAX = 64;
+
+/**
+ * For how long after its append a call is retried by default. A number of retries would not do, because a
+ * hundred bad calls would then hold up their log a hundred times as long as one.
+ */
+const CALL_RETRY_MS = 5_000;
+
+/** The delay before retrying a failure that is not recorded in the cursor. */
+const UNAVAILABLE_MS = 5_000;
+
+/** How soon an outbox checks again whether a backup still holds it. */
+const HELD_MS = 250;
+
+const FULL = "The storage is full, so the handler's result can't be stored.";
+
+const later = ({ deps }: TurnContext, ms = UNAVAILABLE_MS): Delay => ({ until: deps.host.now() + ms, ms });
+
+/** `source` is null if a split has moved the log. */
+export function* takeTurn(turn: TurnContext, source: HandlerSource | null): Coroutine<TurnEnd> {
+  const { item, deps } = turn;
+  item.readAt = deps.storage.appliedIndex;
+  item.tail = source === null ? 0 : committedTail(turn, source);
+  turn.tailAtStart = item.tail;
+  item.wasTooLarge = false;
+  if (source === null) return "idle";
+  try {
+    const records = { earliest: source.incarnation.state.earliest, tail: item.tail };
+    const delay = yield* work(turn, source, nextStep(item.cursor, source.control, records, deps.host.now()));
+    return delay ?? (item.isIdle ? "idle" : "again");
+  } catch (error) {
+    // Starting over is safe, because a turn reads before it writes.
+    if (error instanceof BlocksMissing) return (yield* fetchBlocks(turn, error)) ? "again" : later(turn);
+    if (isFault(error, "unreadable")) return later(turn);
+    throw error;
+  }
+}
+
+function committedTail({ deps, cursors }: TurnContext, { incarnation }: HandlerSource): number {
+  const isSource = isReadable(incarnation) && cursors.reads(incarnation.name);
+  return isSource && incarnation.id <= deps.storage.appliedIndex ? deps.replica.tail(incarnation.id) : 0;
+}
+
+function* fetchBlocks(turn: TurnContext, missing: BlocksMissing): Coroutine<boolean> {
+  const { term, deps } = turn;
+  const answers: boolean[] = [];
+  let isWaiting = false;
+  while (term.subrequestsLeft <= 0) yield;
+  term.subrequestsLeft -= 1;
+  const done = (isThere: boolean): void => {
+    answers.push(isThere);
+    // If the fetch ends synchronously, this turn is still running and must not be resumed.
+    if (isWaiting) term.resume();
+  };
+  deps.replica.fetch(missing, { tenant: "", isWaiting: () => true, done });
+  isWaiting = true;
+  yield* turn.until(() => answers.length > 0, DELIVERY_MS);
+  return answers.includes(true);
+}
+
+/** Returns a delay if the log must wait. */
+function* work(turn: TurnContext, source: HandlerSource, step: PlannedStep): Coroutine<Delay | null> {
+  const { item } = turn;
+  const { outbox, notBefore: timestamp } = item.cursor;
+  switch (step.kind) {
+    case "idle":
+      return null;
+    case "wait":
+      return step.delay;
+    case "invoke":
+      return yield* invoke(turn, source, step.until);
+    case "redrive":
+      return yield* redrive(turn, source);
+    case "deliver":
+      // If an election undid the outbox, the handler would run again and might emit something else. The
+      // other shard would keep the outputs of the first run.
+      yield* turn.committed(item.savedAt);
+      if (!turn.term.hold.maySend()) return later(turn, HELD_MS);
+      if (outbox !== null) yield* deliver(turn, source, outbox);
+      return null;
+    case "gap":
+      yield* turn.finish((latest) => afterGap(resumed(latest, source), turn.resultContext(source)));
+      return null;
+    case "end-replay":
+      yield* turn.finish((latest) => onlyCursor({ ...latest, replay: null }));
+      return null;
+    case "seek": {
+      const { from } = readPage(turn, { at: "time", timestamp }, 0);
+      yield* turn.finish((latest) => {
+        const position = Math.min(Math.max(latest.position, from), latest.replay?.until ?? Infinity);
+        return onlyCursor({ ...latest, position, notBefore: 0 });
+      });
+      return null;
+    }
+  }
+}
+
+const resumed = (cursor: Cursor, { control }: HandlerSource): Cursor => ({
+  ...cursor,
+  retry: unlessResumed(cursor.retry, control),
+});
+
+function* invoke(turn: TurnContext, source: HandlerSource, until: number): Coroutine<Delay | null> {
+  const { item, deps } = turn;
+  const { position } = item.cursor;
+  const count = Math.min(until - position, turn.jobSize);
+  const job = detached(nextJob(turn, source, readRecords(turn, position, count)));
+  item.waitingSince = job.batches[0]?.timestamp ?? null;
+  const beganAt = deps.now();
+  const result = yield* turn.run(job);
+  if (result.kind === "declined") {
+    // Suppose that sixty logs have large states. Each would otherwise get a whole slice before it pays.
+    yield* turn.pay(job.state?.json.length ?? 0);
+    return null;
+  }
+  if (result.kind === "handled" && result.next > position)
+    item.recordMs = (deps.now() - beganAt) / (result.next - position);
+  yield* turn.finish((latest) => {
+    const cursor = resumed(latest, source);
+    const context = turn.resultContext(source);
+    const postponed = (why: string) =>
+      onlyCursor({ ...cursor, retry: unreachedAgain(cursor.retry, why, context) });
+    if (result.kind === "unavailable") return postponed(result.error);
+    if (result.kind === "lost") return afterLostCall(cursor, job, context);
+    const effects = afterJob(cursor, job, result, context);
+    // A full shard still accepts new positions, so that a backlog can be handled and then trimmed.
+    return isOnlyCursor(effects) || hasSpace(turn) ? effects : postponed(FULL);
+  });
+  if (result.kind === "handled") yield* turn.pay(result.copiedBytes ?? 0);
+  return null;
+}
+
+/**
+ * Suppose that a shard is full of records that retention keeps for this handler. Only the handler can free
+ * that space, so it may use the reserve.
+ */
+function hasSpace({ deps, term, handler, item }: TurnContext): boolean {
+  const { isFull, hasReserve } = deps.storageLimit;
+  return !isFull || (hasReserve && term.store.retention.holdsBack(handler.name, item.log));
+}
+
+function nextJob(turn: TurnContext, source: HandlerSource, batches: readonly StoredBatch[]): Job {
+  const { handler, item, deps } = turn;
+  const { position, replay, retry } = resumed(item.cursor, source);
+  return {
+    log: item.log,
+    batches,
+    omitted: replay === null ? [] : failedCallsIn(turn.cursors, item.log, position, endOfJob({ batches })),
+    attempts: retry?.attempts ?? 0,
+    ...(replay === null && { overdueBefore: deps.host.now() - CALL_RETRY_MS }),
+    emits: replay?.emits ?? true,
+    ...(replay !== null && { replayedAt: replay.at }),
+    skipsMax: handler.onFailure === "stop" ? 0 : SKIPS_MAX,
+    secret: secretOf(source.control, source.incarnation),
+    state: stateOf(turn),
+  };
+}
+
+const stateOf = ({ handler, cursors, item }: TurnContext): Job["state"] =>
+  handler.hasState ? (readAppState(cursors, item.log)?.state ?? null) : null;
+
+/** Retries the next dead letter that an operator has asked for. */
+function* redrive(turn: TurnContext, source: HandlerSource): Coroutine<Delay | null> {
+  const { cursors, item, deps } = turn;
+  const { after = "", last = "" } = item.cursor.redrives[0] ?? {};
+  const [letter] = lettersIn(cursors, letterPrefix(item.log), after);
+  if (letter === undefined || letterId(letter) > last) {
+    yield* turn.apply((latest) => onlyCursor({ ...latest, redrives: latest.redrives.slice(1) }));
+    return null;
+  }
+  const result = deps.storageLimit.isFull ? "unavailable" : yield* retryLetter(turn, source, letter);
+  // Operators often retry right after deploying a fix. If the runner is not ready yet, keep the request.
+  if (result === "unavailable") return later(turn);
+  if (result === "declined") return null;
+  yield* turn.finish((latest) => {
+    const lostCalls = latest.lostCalls + 1;
+    if (result === "lost" && lostCalls < LOST_CALLS_MAX) return onlyCursor({ ...latest, lostCalls });
+    // An operator dismissed the letter during the call, so discard the result.
+    if (!hasLetter(cursors, letterId(letter))) return null;
+    return afterRedrive(latest, letter, result === "lost" ? { error: CRASHED } : result, deps.host.now());
+  });
+  return null;
+}
+
+const GONE = "The record is no longer in its log, and was too large to copy. ";
+
+function* retryLetter(
+  turn: TurnContext,
+  source: HandlerSource,
+  letter: Letter,
+): Coroutine<RedriveResult | "declined" | "unavailable" | "lost"> {
+  const { log, attempts, timestamp, output } = letter;
+  const { control, incarnation } = source;
+  const impossible = (why: string) => ({ error: why + letter.error.replace(why, "") });
+  if (output !== null) return sentAgain(letter, output);
+  // This letter stands for records that were trimmed or have expired, so there is nothing to retry.
+  if (timestamp === null) return { error: letter.error };
+  const hasEnded = incarnation.deleted || !isLetterOf(letter, incarnation);
+  if (turn.handler.hasState && hasEnded) return impossible("The log is deleted, and its state with it. ");
+  if (turn.handler.hasState && !isReadable(incarnation)) return "unavailable";
+  const batches = recordOf(turn, source, { ...letter, timestamp });
+  if (batches.length === 0) return impossible(GONE);
+  const terms = { omitted: [], attempts, skipsMax: 0, secret: secretOf(control, incarnation) };
+  const result = yield* turn.run({ log, batches, ...terms, ...emissionOf(letter), state: stateOf(turn) });
+  return result.kind === "handled" ? (result.failure ?? result) : result.kind;
+}
+
+/** A timer for another log is set again under its old id, from which its producer is derived. */
+function sentAgain({ log, origin }: Letter, output: Output): RedriveResult {
+  const id = output.log === log ? null : timerIdIn(origin);
+  return id === null
+    ? { outputs: [{ ...output, origin }], timers: [], state: null }
+    : { outputs: [], timers: [{ output, due: { delayMs: 0 }, id }], state: null };
+}
+
+function recordOf(
+  turn: TurnContext,
+  { incarnation, tail }: HandlerSource,
+  { seq, timestamp, record }: Letter & { readonly timestamp: number },
+): readonly StoredBatch[] {
+  if (record !== null) return [{ start: toSeq(seq), count: 1, timestamp, records: record }];
+  const isThere = !incarnation.deleted && incarnation.state.earliest <= seq && seq < tail;
+  // A fork that reuses a deleted log's name can have another record at `seq`, so compare the timestamp.
+  return isThere ? readRecords(turn, seq, 1).filter((batch) => batch.timestamp === timestamp) : [];
+}
+
+/** Reads at most `count` committed records, starting at `seq`. Throws the same errors as `readPage`. */
+function readRecords(turn: TurnContext, seq: number, count: number): readonly StoredBatch[] {
+  const { from, next, batches } = readPage(turn, { at: "seq", seq }, count);
+  return batches.map((batch) => clipBatch(batch, from, next));
+}
+
+/** Throws `BlocksMissing` if archived records must be fetched first, and `StorageError` if the read fails. */
+function readPage({ deps, item }: TurnContext, from: PageStart, recordsMax: number): PageResult {
+  const query = { name: item.log, from, until: null, recordsMax, bytesMax: JOB_BYTES_MAX };
+  const page = deps.replica.page(query);
+  if (page instanceof BlocksMissing) throw page;
+  if (page?.kind !== "page") throw new StorageError("unreadable", `${item.log} can't be read`);
+  return page;
+}

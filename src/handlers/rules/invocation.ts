@@ -1,0 +1,154 @@
+/**
+ * The contract between the leader, which schedules handlers, and the runner, which calls the user's function
+ * (decision 36). The runner has no storage: an invocation carries the records, and a result only takes
+ * effect once the leader commits it.
+ */
+
+import type { StoredBatch } from "../../log/types.ts";
+import type { StoredState } from "./app-state.ts";
+import type { Output } from "./state.ts";
+
+/**
+ * What the leader needs to know about a handler in the Worker's code. See `HandlerOptions` for the fields.
+ */
+export interface Declaration {
+  readonly name: string;
+  readonly pattern: string;
+  /** Whether the function takes one record or a list. */
+  readonly form: "record" | "batch";
+  /**
+   * Where the handler starts. A number is a time in ms since the epoch, and 0 means the earliest record. Null
+   * if the code does not say.
+   */
+  readonly from: number | "tail" | null;
+  readonly maxBatchSize: number;
+  /** Null if the pool grows by itself. */
+  readonly maxConcurrency: number | null;
+  readonly maxRetries: number;
+  readonly retryDelayMs: number;
+  readonly timeoutMs: number;
+  readonly onFailure: "dead-letter" | "stop";
+  readonly hasState: boolean;
+}
+
+/**
+ * A leader's request to a runner, with work from several logs.
+ *
+ * A runner never queues. It starts the jobs in order, and one that waits for I/O takes a connection. Once no
+ * connection is free, it declines the rest. Then it sends its first `Report`, even an empty one, and a
+ * further one whenever waiting jobs end. Each job is reported once.
+ */
+export interface Invocation {
+  readonly handler: string;
+  /** Which runner of the handler's pool, from 0. */
+  readonly runner: number;
+  readonly expected: Expectation;
+  readonly jobs: readonly Job[];
+}
+
+/** What the leader expects of a runner's code (decision 48). */
+export interface Expectation extends Pick<Declaration, "pattern" | "hasState"> {
+  /** The newest version that has written to the shard, or 0, and the time since its first write. */
+  readonly version: number;
+  readonly knownForMs: number;
+}
+
+/** The next records of one log. */
+export interface Job {
+  readonly log: string;
+  /** At least one record, and no gaps. */
+  readonly batches: readonly StoredBatch[];
+  /** The failed calls among replayed records. The runner moves past them. */
+  readonly omitted: readonly number[];
+  /** How often the first record has failed so far. */
+  readonly attempts: number;
+  /**
+   * By default, a call with an earlier timestamp gets no further retry. Absent in a replay or the retry of a
+   * dead letter, where all records are old.
+   */
+  readonly overdueBefore?: number;
+  /** False if the records are being replayed and their outputs are to be dropped. */
+  readonly emits: boolean;
+  /** The stamp of the replay that repeats these records, if any. It gives their outputs new ids. */
+  readonly replayedAt?: number;
+  /** How many permanently failing records the runner may skip before it has to stop. */
+  readonly skipsMax: number;
+  /** The secret from which record ids are derived. */
+  readonly secret: string;
+  /** The log's state, or null for the initial one. */
+  readonly state: StoredState | null;
+}
+
+/** Copies a job's records out of the page or message that they lie in, which it would keep in memory. */
+export const detached = (job: Job): Job => ({
+  ...job,
+  batches: job.batches.map((batch) => ({ ...batch, records: new Uint8Array(batch.records) })),
+});
+
+/** The results of some jobs, each with the job's index in its invocation. */
+export type Report = readonly (readonly [job: number, result: JobResult])[];
+
+export type JobResult =
+  | Handled
+  /** The runner had no room to start the job. Another runner can take it. */
+  | { readonly kind: "declined" }
+  /** The handler got no record, because the runner is unreachable or runs another version of the code. */
+  | { readonly kind: "unavailable"; readonly error: string }
+  /** The runner accepted the job but never answered. A record may have crashed it. */
+  | { readonly kind: "lost" };
+
+/** How far the runner got. It may stop after any record, to keep jobs short. */
+export interface Handled {
+  readonly kind: "handled";
+  /** The records before this one are done, skipped or omitted. */
+  readonly next: number;
+  /** What the completed records emitted. Outputs to the same log are in order. */
+  readonly outputs: readonly Output[];
+  /** What they emitted for later. */
+  readonly timers: readonly NewTimer[];
+  /** The state after the completed records. Null if it is unchanged. */
+  readonly state: StoredState | null;
+  /** What the function returned for the completed records that are calls: JSON, or null for `undefined`. */
+  readonly results: readonly { readonly seq: number; readonly json: string | null }[];
+  readonly skipped: readonly { readonly seq: number; readonly error: string }[];
+  /** Why the record at `next` failed, or null if it wasn't attempted. */
+  readonly failure: RecordFailure | null;
+  /** The version of the runner's code, if that is known. */
+  readonly version?: number;
+  /** How much state the runs have copied, if any. The log's tenant is charged for that time. */
+  readonly copiedBytes?: number;
+}
+
+export interface RecordFailure {
+  readonly error: string;
+  /**
+   * - `record`: another attempt may succeed.
+   * - `permanent`: none can.
+   * - `batch`: several records have failed together, and any of them may be the cause.
+   * - `cluster`: the handler needed Timberline, which was unavailable.
+   * - `state`: this code can't use the log's state, so the function did not run.
+   */
+  readonly cause: "record" | "permanent" | "batch" | "cluster" | "state";
+  /** The retry delay that the error asked for, if any. */
+  readonly delayMs: number | null;
+}
+
+interface NewTimer {
+  readonly output: Output;
+  /** A delay counts from the commit, on the leader's clock. */
+  readonly due: { at: number } | { delayMs: number };
+  /** Only a timer that comes back from a dead letter has an id already. */
+  readonly id?: string;
+}
+
+/** A runner starts no new record after this long, so that one log's backlog can't hold up the others. */
+export const TIME_SLICE_MS = 250;
+
+/**
+ * Nor does it once its runs have copied this much state, which takes about 100 ms. The time slice alone would
+ * not stop them, because a Worker's clock stands still while code computes.
+ */
+export const SLICE_STATE_BYTES = 1_048_576;
+
+/** How long the leader waits for an invocation. Its last record may start at the very end of the slice. */
+export const invocationMs = ({ timeoutMs }: Declaration): number => TIME_SLICE_MS + timeoutMs + 5_000;

@@ -1,0 +1,316 @@
+/**
+ * The public types of a handler, and the validation of its options. Handlers are declared at the top level of
+ * a Worker, so a bad option fails at startup instead of at the first record.
+ */
+
+import type { StandardSchemaV1 } from "@standard-schema/spec";
+import {
+  aBoolean,
+  aCount,
+  aDuration,
+  aFunction,
+  anAmount,
+  anArray,
+  aSchema,
+  aString,
+  checkedOptions,
+  checkedValue,
+  notNull,
+} from "../../client/arguments.ts";
+import type { LogRecord, RecordInput } from "../../client/codec.ts";
+import { decodeId, type LogDefinition, type LogFamily, paramIn } from "../../client/log-definition.ts";
+import { type Duration, toMs } from "../../client/options.ts";
+import type { WorkerDeclaration } from "../../isolate/declarations.ts";
+import { BATCH_RECORDS_MAX } from "../../log/limits.ts";
+import { handlerNamePattern } from "../rules/state.ts";
+import { stateJson, stateShapeOf } from "./state.ts";
+
+/** Which records a handler receives, and what happens when it fails. */
+export interface HandlerOptions<
+  Json = unknown,
+  Param extends string = string,
+  State = object | undefined,
+  In = unknown,
+> {
+  /**
+   * The logs to handle. Pass a log's name, a pattern such as `orders/*`, or a log or family from `defineLog`,
+   * whose schema then applies. In a pattern, `*` matches one part between slashes and `**` matches any number
+   * of parts.
+   */
+  readonly logs: string | LogDefinition<In, Json> | LogFamily<Param, In, Json>;
+  /**
+   * Where a new handler starts: at the earliest records, at a time in the past, or at the `tail`. The tail
+   * means one minute before the cluster first runs the handler, so that it misses no append after the
+   * deployment.
+   * @default "earliest", but a handler with state stops in a log whose first records are trimmed
+   */
+  readonly from?: "earliest" | "tail" | Date;
+  /** Validates each record's JSON. An invalid record fails without retries. @default no check */
+  readonly schema?: StandardSchemaV1<In, Json>;
+  /**
+   * Gives each log a state, which starts as a copy of this JSON object. If you add a top-level field here,
+   * each old state gets it once. For any other change, use `version` and `migrate`.
+   * @default no state
+   */
+  readonly state?: State;
+  /**
+   * The version of the state's shape, a whole number. Raise it together with `migrate`. Code never touches a
+   * state with a higher version, so after a rollback such logs wait.
+   * @default 0
+   */
+  readonly version?: number;
+  /**
+   * Turns a state of any older `version` into the current shape. The result is stored with the log's next
+   * record. Until then each read runs this too, so it must be synchronous and depend only on its arguments.
+   * If it throws, the state stays as it is, and its log waits.
+   * @example
+   * const migrate = (old: { euros: number }) => ({ cents: 100 * old.euros });
+   * handle("totals", { logs: "payments/*", state: { cents: 0 }, version: 1, migrate }, () => {});
+   */
+  migrate?(state: unknown, version: number): NoInfer<State>;
+  /**
+   * What your users' tokens may do. With `"call"`, a token with the action `call` can call the handler in
+   * its logs, and sees the results. With `"state"`, one that may read a log can read its state.
+   * @default both need a token that may read all logs
+   */
+  readonly expose?: readonly ("call" | "state")[];
+  /**
+   * The maximum number of records whose results are committed together, up to 1,000. A handler never waits
+   * for a batch to fill up.
+   * @default 1000 for `handle`, 100 for `handleBatch`
+   */
+  readonly maxBatchSize?: number;
+  /**
+   * A hard limit on how many logs of a shard are handled at the same time, up to 1,000.
+   * @default grows while logs are waiting
+   */
+  readonly maxConcurrency?: number;
+  /**
+   * How many times a failed record is retried. `Infinity` is allowed.
+   * @default 20, about 15 minutes. A call is only retried until it is five seconds old. That limit does
+   * not apply with `onFailure: "stop"`
+   */
+  readonly maxRetries?: number;
+  /**
+   * The delay before the first retry. It doubles with each retry, with jitter, up to about 60 times this
+   * value.
+   * @default "1s"
+   */
+  readonly retryDelay?: Duration;
+  /** How long one run may take before it counts as failed, up to ten minutes. @default "1m" */
+  readonly timeout?: Duration;
+  /**
+   * What happens after the last retry. Either the record becomes a dead letter, or the handler stops at that
+   * record of the log until you resume it.
+   * @default "dead-letter"
+   */
+  readonly onFailure?: "dead-letter" | "stop";
+  /**
+   * Lets the handler emit to logs that it also handles. Your code must make sure that the loop ends.
+   * Timers don't need this option.
+   * @default false
+   */
+  readonly allowLoops?: boolean;
+}
+
+/** A record that is passed to a handler. */
+export interface HandlerRecord<Json = unknown> extends LogRecord<Json> {
+  /**
+   * An idempotency key of 32 hexadecimal digits. It is the same each time this handler receives this record,
+   * and clients can't predict it. If `handle` emits the same record again after a restore, it has the same
+   * id too.
+   */
+  readonly id: string;
+  /**
+   * The name of the handler that emitted this record, at once or by a timer. It is null for a record that was
+   * appended or came with a call. No client can set it.
+   * @example if (json === "expire" && emittedBy === "checkout") state.status = "cancelled";
+   */
+  readonly emittedBy: string | null;
+}
+
+/** When an emitted record is appended: after a `delay` or `at` a time, up to a year ahead. */
+export type EmitOptions =
+  | {
+      /**
+       * Milliseconds, or a string such as `"1d"`. It counts from the commit of the handler's position. A
+       * negative delay is due at once.
+       */
+      readonly delay: Duration;
+      readonly at?: never;
+    }
+  | {
+      /**
+       * A date, or ms since the epoch. A time in the past is due at once. One before 1971 is refused,
+       * because it is probably in seconds.
+       */
+      readonly at: Date | number;
+      readonly delay?: never;
+    };
+
+/** The second argument of a handler's function. */
+export interface HandlerContext<Bindings = unknown, Param extends string = string, State = unknown> {
+  /**
+   * Appends a record to any log, exactly once and in order, if the function succeeds. The log is created if
+   * its name is new. A log from `defineLog` only accepts values that fit its schema. Throws
+   * `NonRetryableError` for an invalid record, or if one run of the function exceeds 1,000 records, 1 MiB or
+   * 100 logs.
+   *
+   * With `options` it sets a timer: the record is appended once, and never early. A timer can't be cancelled,
+   * so check the state when its record arrives. Invalid options fail the record without retries.
+   * @example
+   * emit("invoices", { json: { total: 12 } });
+   * emit("reminders", { json: { invoice: 7 } }, { delay: "1d" });
+   */
+  readonly emit: <In = unknown>(
+    log: string | LogDefinition<In, unknown>,
+    record: RecordInput<NoInfer<In>>,
+    options?: EmitOptions,
+  ) => void;
+  /**
+   * This log's state, if the handler has the option `state`. Change it in place. It is committed together
+   * with the position and the outputs, so a run that throws or times out changes nothing. The record fails
+   * without retries if the state exceeds 128 KiB of JSON, or has a value that JSON would change, such as a
+   * `Map`, a `Date` or `NaN`. Setting a field to `undefined` deletes it.
+   */
+  readonly state: State;
+  /** The name of the log that the records come from. */
+  readonly log: string;
+  /** The parameters in that name, if `logs` is a family: `{ id: "ada" }` for `users/:id/feed`. */
+  readonly params: Readonly<Record<Param, string>>;
+  /** The number of this attempt. It starts at 1, and increases each time the record fails. */
+  readonly attempts: number;
+  /**
+   * Aborted when the run times out. Pass it to `fetch`, or the request may overlap with the next attempt.
+   */
+  readonly signal: AbortSignal;
+  /** The Worker's bindings. */
+  readonly env: Bindings;
+}
+
+/** A handler with its function. */
+export interface Definition extends WorkerDeclaration {
+  readonly allowLoops: boolean;
+  /** Whether `Job.overdueBefore` applies. */
+  readonly failsFast: boolean;
+  /** Extracts the parameters from the name of a log. */
+  paramsOf(log: string): HandlerContext["params"];
+  /** The user's function. Depending on `form`, `input` is one record or an array of records. */
+  run(input: unknown, context: HandlerContext): unknown;
+}
+
+const patternSegment = /^(\*\*?|[A-Za-z0-9][\w.~:-]*)$/;
+
+const optionRules = {
+  logs: notNull,
+  from: notNull,
+  schema: aSchema,
+  state: notNull,
+  version: aCount,
+  migrate: aFunction,
+  expose: anArray,
+  maxBatchSize: anAmount,
+  maxConcurrency: anAmount,
+  maxRetries: anAmount,
+  retryDelay: aDuration,
+  timeout: aDuration,
+  onFailure: notNull,
+  allowLoops: aBoolean,
+};
+
+/** A misspelled `onFailure`, for example, would let the handler skip a record at which it should stop. */
+function checkTypes(name: string, options: HandlerOptions, run: unknown): void {
+  try {
+    checkedValue("the name", name, aString);
+    checkedOptions(options, optionRules);
+    checkedValue("the third argument", run, aFunction);
+    if (options.state !== undefined) stateJson(options.state);
+    checkMigration(options);
+  } catch (error) {
+    throw new TypeError(`The handler "${name}": ${(error as Error).message}`);
+  }
+}
+
+function checkMigration({ state, version = 0, migrate }: HandlerOptions): void {
+  if (version > 0 && state === undefined) throw new TypeError("version needs the option state.");
+  if (version > 0 && migrate === undefined) throw new TypeError("a version above 0 needs migrate.");
+  if (version === 0 && migrate !== undefined) throw new TypeError("migrate needs a version above 0.");
+}
+
+function startOf(from: HandlerOptions["from"]): Definition["from"] {
+  if (from instanceof Date) return from.getTime();
+  return from === "earliest" ? 0 : (from ?? null);
+}
+
+/** Checks a handler's options, and fills in the defaults. Throws a `TypeError`. */
+export function define(
+  name: string,
+  options: HandlerOptions,
+  { form, run }: Pick<Definition, "form" | "run">,
+): Definition {
+  checkTypes(name, options, run);
+  const { pattern: logs, params, schema = options.schema } = sourceOf(options.logs);
+  const { from = "earliest", onFailure = "dead-letter", allowLoops = false, maxConcurrency, state } = options;
+  const check = (holds: boolean, rule: string): void => {
+    if (!holds) throw new TypeError(`The handler "${name}": ${rule}.`);
+  };
+  const whole = (option: string, value: number, min: number, max: number): number => {
+    const isInRange = Math.floor(value) === value && value >= min && value <= max;
+    check(isInRange, `${option} must be a whole number from ${min} to ${max}`);
+    return value;
+  };
+  check(handlerNamePattern.test(name), "the name must consist of up to 64 letters, digits and ._-");
+  const isPattern = typeof logs === "string" && logs.split("/").every((part) => patternSegment.test(part));
+  check(isPattern, "logs must be a log's name, or a pattern with * or ** as whole parts between slashes");
+  check(schema === (options.schema ?? schema), "its logs already have a schema, so remove the schema option");
+  // Reject `new Date()`. At the top level of a Worker the clock is 0, so it would mean 1970 instead of now.
+  const isDate = from instanceof Date && from.getTime() > 0;
+  check(isDate || from === "earliest" || from === "tail", 'from must be "earliest", "tail" or a fixed Date');
+  check(onFailure === "dead-letter" || onFailure === "stop", 'onFailure must be "dead-letter" or "stop"');
+  const { expose = [] } = options;
+  const isExposable = expose.every((use) => use === "call" || use === "state");
+  check(isExposable, 'expose can only have "call" and "state"');
+  const batchSize = options.maxBatchSize ?? (form === "batch" ? 100 : BATCH_RECORDS_MAX);
+  return {
+    name,
+    pattern: logs,
+    from: startOf(options.from),
+    maxBatchSize: whole("maxBatchSize", batchSize, 1, BATCH_RECORDS_MAX),
+    maxConcurrency: maxConcurrency === undefined ? null : whole("maxConcurrency", maxConcurrency, 1, 1_000),
+    maxRetries: whole("maxRetries", options.maxRetries ?? 20, 0, Number.POSITIVE_INFINITY),
+    retryDelayMs: whole("retryDelay in ms", toMs(options.retryDelay ?? "1s"), 1, 3_600_000),
+    timeoutMs: whole("timeout in ms", toMs(options.timeout ?? "1m"), 1, 600_000),
+    onFailure,
+    form,
+    schema,
+    allowLoops,
+    expose,
+    failsFast: options.maxRetries === undefined && onFailure !== "stop",
+    hasState: state !== undefined,
+    stateShape: state === undefined ? null : stateShapeOf(state, options.version ?? 0, options.migrate),
+    paramsOf: (log) =>
+      Object.fromEntries(params.map(([param, at]) => [param, decodeId(log.split("/")[at] ?? "")])),
+    run,
+  };
+}
+
+/** The logs of a handler. */
+interface Source {
+  readonly pattern: string;
+  /** The name of each parameter, and the index of its part in a log's name. */
+  readonly params: readonly (readonly [string, number])[];
+  readonly schema?: StandardSchemaV1 | undefined;
+}
+
+function sourceOf(logs: HandlerOptions["logs"]): Source {
+  if (typeof logs !== "object" || logs === null) return { pattern: logs, params: [] };
+  if (!("pattern" in logs)) return { pattern: logs.name, params: [], schema: logs.schema };
+  const params: [string, number][] = [];
+  const parts = logs.pattern.split("/").map((part, at) => {
+    const param = paramIn(part);
+    if (param === undefined) return part;
+    params.push([param, at]);
+    return "*";
+  });
+  return { pattern: parts.join("/"), params, schema: logs.schema };
+}

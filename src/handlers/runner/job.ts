@@ -1,0 +1,307 @@
+/**
+ * Runs a handler's function with the next records of one log.
+ *
+ * Invariants:
+ * - Records are handled in order. Each one before the reported `next` has succeeded, is omitted, or is in
+ *   `skipped`.
+ * - A run's outputs, timers, state and result count together, and only if it succeeded in time. Otherwise
+ *   its retry would apply them twice.
+ */
+
+import { isProblem } from "../../client/errors.ts";
+import { runAs } from "../../isolate/running-handler.ts";
+import type { After } from "../../isolate/time.ts";
+import type { PoolOptions } from "../../protocol/platform/node-options.ts";
+import { RESULT_BYTES_MAX } from "../rules/app-state.ts";
+import {
+  type Handled,
+  type Job,
+  type RecordFailure,
+  SLICE_STATE_BYTES,
+  TIME_SLICE_MS,
+} from "../rules/invocation.ts";
+import { handles } from "../rules/plan.ts";
+import type { Definition, HandlerContext, HandlerRecord } from "./definition.ts";
+import { failureOf } from "./errors.ts";
+import { OutputIds } from "./ids.ts";
+import { dueOf, invalid, Outputs, targetOf } from "./outputs.ts";
+import { type JobRecord, jobRecords, validate } from "./records.ts";
+import { byteLength, JobState, resultJson } from "./state.ts";
+import { type RunnerUsage, Watchdog } from "./watchdog.ts";
+
+/** The runner's environment, which is either a Durable Object or the simulator. */
+export interface RunnerHost {
+  readonly env: unknown;
+  /** The version of the code. Absent or 0 if it is unknown. */
+  readonly version?: number;
+  readonly pool: Pick<PoolOptions, "connections" | "waitsMax">;
+  readonly after: After;
+  /** The current time, in ms since the epoch. */
+  now(): number;
+  /** A counter that increases whenever the cluster can't serve the Worker's own client. */
+  outages(): number;
+  logError(line: string, thrown: unknown): void;
+}
+
+/** How much the jobs of one invocation may compute. */
+export class TimeSlice {
+  /** How much state their runs have copied. */
+  copiedBytes = 0;
+  readonly #host: RunnerHost;
+  readonly #endsAt: number;
+
+  constructor(host: RunnerHost) {
+    this.#host = host;
+    this.#endsAt = host.now() + TIME_SLICE_MS;
+  }
+
+  get isOver(): boolean {
+    return this.copiedBytes >= SLICE_STATE_BYTES || this.#host.now() >= this.#endsAt;
+  }
+}
+
+interface Deps {
+  readonly host: RunnerHost;
+  readonly usage: RunnerUsage;
+  readonly slice: TimeSlice;
+  /** Tells the runner that a run waits for I/O. */
+  onWait(): void;
+}
+
+/** A job ends once its results have this size, so that they stay within 256 KiB. */
+const ENOUGH_RESULT_BYTES = 262_144 - RESULT_BYTES_MAX;
+
+/** What a run threw. The value is wrapped because a handler can throw null too. */
+interface Thrown {
+  readonly anything: unknown;
+  readonly wasOutage: boolean;
+}
+
+export class RunningJob {
+  readonly #handler: Definition;
+  readonly #job: Job;
+  readonly #deps: Deps;
+  readonly #params: HandlerContext["params"];
+  readonly #watchdog: Watchdog;
+  readonly #outputs: Outputs;
+  #state: JobState | null = null;
+  readonly #results: Handled["results"][number][] = [];
+  readonly #skipped: Handled["skipped"][number][] = [];
+  readonly #running: { readonly handler: string; isOver: boolean };
+  readonly #first: number;
+  #next: number;
+  #resultBytes = 0;
+  #copiedBytes = 0;
+  #failure: RecordFailure | null = null;
+
+  constructor(handler: Definition, job: Job, deps: Deps) {
+    this.#handler = handler;
+    this.#job = job;
+    this.#deps = deps;
+    this.#watchdog = new Watchdog({ ...deps, after: deps.host.after, timeoutMs: handler.timeoutMs });
+    this.#outputs = new Outputs(handler.name);
+    this.#running = { handler: handler.name, isOver: false };
+    this.#params = handler.paramsOf(job.log);
+    this.#first = job.batches[0]?.start ?? 0;
+    this.#next = this.#first;
+  }
+
+  /** The approximate size of what the job has to report so far. */
+  get bytes(): number {
+    const errors = this.#skipped.reduce((sum, { error }) => sum + error.length, 0);
+    return this.#outputs.bytes + this.#resultBytes + byteLength(this.#state?.changed?.json ?? "") + errors;
+  }
+
+  async run(): Promise<Handled> {
+    const { version } = this.#deps.host;
+    try {
+      if (this.#loadState()) await runAs(this.#running, () => this.#handleAll());
+    } finally {
+      this.#running.isOver = true;
+      this.#watchdog.stop();
+    }
+    return {
+      kind: "handled",
+      next: this.#next,
+      outputs: this.#outputs.toBatches(),
+      timers: this.#outputs.toTimers(),
+      state: this.#state?.changed ?? null,
+      results: this.#results,
+      skipped: this.#skipped,
+      failure: this.#failure,
+      ...(version && { version }),
+      ...(this.#copiedBytes > 0 && { copiedBytes: this.#copiedBytes }),
+    };
+  }
+
+  /** Returns whether this code can use the log's state. */
+  #loadState(): boolean {
+    const { name, stateShape } = this.#handler;
+    try {
+      this.#state = stateShape && new JobState(stateShape, this.#job.state);
+      return true;
+    } catch (error) {
+      const { message } = error as Error;
+      this.#deps.host.logError(`The handler ${name} can't use the state of ${this.#job.log}:`, message);
+      this.#failure = { error: message, cause: "state", delayMs: null };
+      return false;
+    }
+  }
+
+  get #hasRoom(): boolean {
+    const { host, usage, slice } = this.#deps;
+    const isLarge = this.#outputs.isEnough || this.#resultBytes >= ENOUGH_RESULT_BYTES;
+    return !isLarge && usage.waits < host.pool.waitsMax && !slice.isOver;
+  }
+
+  /** A batch has consecutive records. One whose caller waits is alone, so that the result is its own. */
+  async #handleAll(): Promise<void> {
+    const { name, form } = this.#handler;
+    const omitted = new Set(this.#job.omitted);
+    const batch: JobRecord[] = [];
+    for (const input of jobRecords(this.#job, name)) {
+      const { record, wantsResult } = input;
+      const isOmitted = omitted.has(record.seq);
+      if (form === "batch" && !wantsResult && !isOmitted) {
+        if (await this.#collect(input, batch)) continue;
+        break;
+      }
+      if (batch.length > 0 && !(await this.#handleBatch(batch.splice(0)))) return;
+      if (isOmitted) this.#next += 1;
+      else if (!(await this.#handleOne(input))) return;
+    }
+    if (batch.length > 0) await this.#handleBatch(batch);
+  }
+
+  /**
+   * Adds a record to a batch, and returns whether the batch may grow. Invalid records at its start are
+   * skipped, and a later one ends it.
+   */
+  async #collect(input: JobRecord, batch: JobRecord[]): Promise<boolean> {
+    const { record } = input;
+    const { schema } = this.#handler;
+    const thrown = schema && (await this.#attempt(() => this.#watchdog.watch(validate(record, schema))));
+    if (thrown) return batch.length === 0 && this.#fail(thrown, 1, false);
+    batch.push(input);
+    return this.#hasRoom;
+  }
+
+  #handleBatch(batch: readonly JobRecord[]): Promise<boolean> {
+    return this.#handle(batch, false, async (run) => run(batch.map(({ record }) => record)));
+  }
+
+  #handleOne(input: JobRecord): Promise<boolean> {
+    const { record, wantsResult } = input;
+    const { schema, form } = this.#handler;
+    return this.#handle([input], wantsResult, async (run) => {
+      if (schema !== undefined) await validate(record, schema);
+      return run(form === "batch" ? [record] : record);
+    });
+  }
+
+  /** Runs the function once for the next records, and returns whether the job goes on. */
+  async #handle(
+    records: readonly JobRecord[],
+    wantsResult: boolean,
+    body: (run: (input: unknown) => unknown) => Promise<unknown>,
+  ): Promise<boolean> {
+    const count = records.length;
+    const isOverdue = wantsResult && records.some(({ record }) => this.#isOverdue(record));
+    const scope = { emitted: new Outputs(this.#handler.name), isOver: false };
+    const context = this.#contextOf(scope, new OutputIds(records, this.#job));
+    this.#copiedBytes += this.#state?.json.length ?? 0;
+    this.#deps.slice.copiedBytes += this.#state?.json.length ?? 0;
+    const run = (input: unknown) => runAs(this.#running, () => this.#handler.run(input, context));
+    const thrown = await this.#attempt(async () => {
+      const returned = await this.#watchdog.watch(body(run));
+      // Both checks can throw. The state is only saved after the second, and nothing can fail after that.
+      const json = wantsResult ? resultJson(returned) : null;
+      this.#state?.save(context.state);
+      if (!wantsResult) return;
+      this.#results.push({ seq: this.#next, json });
+      this.#resultBytes += byteLength(json ?? "");
+    });
+    scope.isOver = true;
+    if (thrown !== null) return this.#fail(thrown, count, isOverdue);
+    if (this.#job.emits) this.#outputs.addAll(scope.emitted);
+    this.#next += count;
+    return this.#hasRoom;
+  }
+
+  /** Whether a call gets no further retry. */
+  #isOverdue({ timestamp }: HandlerRecord): boolean {
+    return this.#handler.failsFast && timestamp < (this.#job.overdueBefore ?? 0);
+  }
+
+  #contextOf(scope: { readonly emitted: Outputs; readonly isOver: boolean }, ids: OutputIds): HandlerContext {
+    const { host } = this.#deps;
+    const handler = this.#handler;
+    const seq = this.#next;
+    return {
+      emit: (target, record, options) => {
+        if (scope.isOver) throw this.#lateOutput(seq);
+        const { name: log, schema } = targetOf(target);
+        const due = options === undefined ? null : dueOf(options, host.now());
+        if (due === null && typeof log === "string" && !handler.allowLoops && handles(handler, log))
+          throw invalid(`the handler would get its own output in ${log}. Set allowLoops if you want that`);
+        scope.emitted.add({ log, due, seq }, record, ids, schema);
+      },
+      state: this.#state?.copy(),
+      log: this.#job.log,
+      params: this.#params,
+      attempts: 1 + (seq === this.#first ? this.#job.attempts : 0),
+      signal: this.#watchdog.signal,
+      env: host.env,
+    };
+  }
+
+  /** Logs the error as well. Nothing awaits the code that emitted, so nobody would see it otherwise. */
+  #lateOutput(seq: number): Error {
+    const error = invalid("the handler has already returned. Await the work that emits");
+    const line = `The handler ${this.#handler.name} lost an output at ${seq} of ${this.#job.log}:`;
+    this.#deps.host.logError(line, error);
+    return error;
+  }
+
+  async #attempt(work: () => Promise<unknown>): Promise<Thrown | null> {
+    const { host } = this.#deps;
+    const outages = host.outages();
+    try {
+      await work();
+      return null;
+    } catch (anything) {
+      // An outage of the cluster is not the record's fault. The error alone does not reveal one, because the
+      // handler may wrap it, or may time out while the client is still retrying.
+      return { anything, wasOutage: host.outages() > outages || isProblem(anything, "log-incomplete") };
+    }
+  }
+
+  /** Notes the failure of the next `count` records, and returns whether the job goes on. */
+  #fail(thrown: Thrown, count: number, isOverdue: boolean): boolean {
+    const seq = this.#next;
+    const records = count === 1 ? `record ${seq}` : `records ${seq} to ${seq + count - 1}`;
+    const line = `The handler ${this.#handler.name} failed at ${records} of ${this.#job.log}:`;
+    this.#deps.host.logError(line, thrown.anything);
+    const failure = classify(thrown, count, isOverdue);
+    // Earlier records have used up the subrequests. Leave this one to the next job, without counting a
+    // failed attempt.
+    if (seq > this.#first && /Too many (subrequests|API requests)/.test(failure.error)) return false;
+    // After a timeout, the next record would get a signal that is already aborted.
+    const maySkip = this.#skipped.length < this.#job.skipsMax && !this.#watchdog.signal.aborted;
+    if (failure.cause !== "permanent" || !maySkip) {
+      this.#failure = failure;
+      return false;
+    }
+    this.#skipped.push({ seq, error: failure.error });
+    this.#next += 1;
+    return this.#hasRoom;
+  }
+}
+
+function classify({ anything, wasOutage }: Thrown, count: number, isOverdue: boolean): RecordFailure {
+  const failure = failureOf(anything);
+  if (failure.cause === "permanent" || (isOverdue && !wasOutage))
+    return count === 1 ? { ...failure, cause: "permanent" } : { ...failure, cause: "batch", delayMs: 0 };
+  if (wasOutage) return { ...failure, cause: "cluster" };
+  return count === 1 ? failure : { ...failure, cause: "batch" };
+}

@@ -1,0 +1,156 @@
+/**
+ * Runs the jobs of invocations. An invocation is one request from the leader, a job is the next records of
+ * one log, and a run is one execution of the handler's function. The runner stores nothing: it reports how
+ * far each job got, and the leader either commits that or sends the records again.
+ *
+ * A job only starts if a connection is free. The platform would otherwise queue its `fetch` while its timeout
+ * runs, and a healthy record would fail because of other logs.
+ */
+
+import { detached, type Invocation, type Job, type JobResult, type Report } from "../rules/invocation.ts";
+import type { Definition } from "./definition.ts";
+import { type RunnerHost, RunningJob, TimeSlice } from "./job.ts";
+import { mismatchOf } from "./rollout.ts";
+import type { RunnerUsage } from "./watchdog.ts";
+
+/** An invocation starts no further job once its results have this size. */
+const ENOUGH_BYTES = 1_000_000;
+
+/** If a restart has brought the wrong code again, the next one waits this long. */
+const RESTART_MS = 2_000;
+
+const otherVersion: JobResult = {
+  kind: "unavailable",
+  error: "The runner is on a different version of the code, which does not have this handler.",
+};
+
+export class Runner {
+  readonly #host: RunnerHost;
+  readonly #usage: RunnerUsage = { waits: 0, abandoned: 0 };
+  readonly #startedAt: number;
+  #hasRun = false;
+  #invocations = 0;
+  #jobs = 0;
+  /** Invocations start their jobs in turn, so that a job without I/O never makes another one decline. */
+  #starting: Promise<void> = Promise.resolve();
+
+  constructor(host: RunnerHost) {
+    this.#host = host;
+    this.#startedAt = host.now();
+  }
+
+  /**
+   * Returns null if this runner has the right code for an invocation, and otherwise the result for all its
+   * jobs. With `restart`, the object should be reset instead, because a new instance gets the deployed code.
+   */
+  refusalOf(handler: Definition | undefined, invocation: Invocation): JobResult | "restart" | null {
+    const uptimeMs = this.#host.now() - this.#startedAt;
+    const error = mismatchOf(invocation, { handler, version: this.#host.version ?? 0, uptimeMs });
+    if (error === null) return null;
+    // A reset would end the runs in flight, which may take minutes. Another runner can take the new jobs.
+    if (this.#invocations > 0) return { kind: "declined" };
+    return this.#hasRun || uptimeMs >= RESTART_MS ? "restart" : { kind: "unavailable", error };
+  }
+
+  /**
+   * Whether the object should be reset, which is the only way to free the connections of abandoned runs. A
+   * reset would end healthy jobs too, so it waits for them. If abandoned runs come to hold all connections,
+   * no job starts, and that wait ends.
+   */
+  get needsReset(): boolean {
+    return this.#usage.abandoned > 0 && this.#invocations === 0;
+  }
+
+  /**
+   * Sends the reports that `Invocation` describes, and resolves after the last one.
+   *
+   * Suppose that one tiny job hangs, beside others with large states. Whatever waits for it must not refer to
+   * `jobs`. An async function keeps its arguments, and the closures of a function share their variables.
+   */
+  async invoke(
+    handler: Definition | undefined,
+    jobs: readonly Job[],
+    send: (report: Report) => void,
+  ): Promise<void> {
+    if (handler === undefined) return send(jobs.map((_, at) => [at, otherVersion]));
+    this.#hasRun = true;
+    this.#usage.waits = 0;
+    const results = new Results(jobs.length);
+    this.#starting = this.#starting.then(() => this.#start(handler, jobs, results));
+    return this.#report(results, send);
+  }
+
+  async #report(results: Results, send: (report: Report) => void): Promise<void> {
+    this.#invocations += 1;
+    try {
+      await this.#starting;
+      for (send(results.take()); results.open > 0; send(results.take())) {
+        await results.next();
+        // Jobs whose answers have arrived together share a report, and so a commit.
+        if (results.open > 0) await new Promise<void>((resolve) => this.#host.after(0, resolve));
+      }
+    } finally {
+      this.#invocations -= 1;
+    }
+  }
+
+  /** Runs each job until it ends or waits for I/O, and declines those for which there is no room. */
+  async #start(handler: Definition, jobs: readonly Job[], results: Results): Promise<void> {
+    const host = this.#host;
+    const usage = this.#usage;
+    const slice = new TimeSlice(host);
+    let bytes = 0;
+    for (const [at, job] of jobs.entries()) {
+      const isFull = this.#jobs + usage.abandoned >= host.pool.connections;
+      if (isFull || bytes >= ENOUGH_BYTES || slice.isOver) {
+        results.add(at, { kind: "declined" });
+        continue;
+      }
+      const { promise: paused, resolve: onWait } = Promise.withResolvers<void>();
+      const running = new RunningJob(handler, detached(job), { host, usage, slice, onWait });
+      await Promise.race([paused, this.#resultOf(running).then((result) => results.add(at, result))]);
+      bytes += running.bytes;
+    }
+  }
+
+  async #resultOf(job: RunningJob): Promise<JobResult> {
+    this.#jobs += 1;
+    try {
+      return await job.run();
+    } catch (error) {
+      // A record that can't be decoded, for example, must not cost other logs their results.
+      this.#host.logError("A runner could not finish a job:", error);
+      return { kind: "lost" };
+    } finally {
+      this.#jobs -= 1;
+    }
+  }
+}
+
+/** The results of one invocation, until they are reported. */
+class Results {
+  /** How many jobs have no result yet. */
+  open: number;
+  readonly #ready: Report[number][] = [];
+  #onResult = (): void => {};
+
+  constructor(jobs: number) {
+    this.open = jobs;
+  }
+
+  add(job: number, result: JobResult): void {
+    this.open -= 1;
+    this.#ready.push([job, result]);
+    this.#onResult();
+  }
+
+  take(): Report {
+    return this.#ready.splice(0);
+  }
+
+  next(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onResult = resolve;
+    });
+  }
+}

@@ -1,0 +1,75 @@
+import { DurableObject, exports } from "cloudflare:workers";
+import { outages } from "../../isolate/outages.ts";
+import { byTimer } from "../../isolate/time.ts";
+import type { Env } from "../../protocol/platform/env.ts";
+import { type NodeVars, pools } from "../../protocol/platform/node-options.ts";
+import { codeVersionOf } from "../../protocol/platform/version.ts";
+import { originOf, ownPath, refuseOutsider } from "../../protocol/transport/boundary.ts";
+import { CLASS_PATH, RUNNER_CLASS } from "../../protocol/transport/classes.ts";
+import { frameOf } from "../../protocol/transport/reports.ts";
+import { unpackWire } from "../../protocol/transport/wire-format.ts";
+import type { Invocation, JobResult, Report } from "../rules/invocation.ts";
+import { closeRegistryWhen, registeredHandler } from "./registry.ts";
+import { Runner } from "./runner.ts";
+
+// The runtime fills in `exports` once the main module has run.
+closeRegistryWhen(() => Object.keys(exports).length > 0);
+
+/**
+ * A Durable Object in the pool that runs one handler for one node. It has no storage or alarm. As a separate
+ * object, it gives the handler its own connections and subrequests, so the handler can't use up those of a
+ * Raft node.
+ */
+export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBERLINE_PLAN">> {
+  readonly #origin = originOf(this.ctx.id);
+  readonly #runner = new Runner({
+    env: this.env,
+    version: codeVersionOf(this.env),
+    pool: this.env.TIMBERLINE_PLAN === "paid" ? pools.paid : pools.free,
+    after: byTimer,
+    now: () => Date.now(),
+    outages,
+    logError: (line, thrown) => console.error(line, thrown),
+  });
+  /** The invocations that have got their headers, and not yet started. A reset would lose their jobs. */
+  #accepted = 0;
+
+  /**
+   * Sends the response headers before the handler starts, and the reports later in the body. This way a slow
+   * handler holds none of the leader's connections, and the leader can tell a crash from a request that never
+   * arrived.
+   */
+  override async fetch(request: Request): Promise<Response> {
+    const path = ownPath(request, this.#origin);
+    if (path === null) return refuseOutsider();
+    if (path === CLASS_PATH) return new Response(RUNNER_CLASS);
+    if (this.#runner.needsReset && this.#accepted === 0)
+      this.ctx.abort("restarting the runner, because a handler timed out and ignored its abort signal");
+    const invocation = unpackWire(new Uint8Array(await request.arrayBuffer()))[0] as Invocation;
+    const refusal = this.#refusalOf(invocation);
+    if (refusal !== null) return new Response(frameOf(invocation.jobs.map((_, at) => [at, refusal])));
+    const { readable, writable } = new IdentityTransformStream();
+    this.ctx.waitUntil(this.#answer(invocation, writable.getWriter()));
+    return new Response(readable);
+  }
+
+  /** After a reset, the leader repeats its call at once. */
+  #refusalOf(invocation: Invocation): JobResult | null {
+    const refusal = this.#runner.refusalOf(registeredHandler(invocation.handler), invocation);
+    if (refusal !== "restart") return refusal;
+    if (this.#accepted === 0) this.ctx.abort("restarting the runner, to get the deployed code");
+    return { kind: "declined" };
+  }
+
+  async #answer({ handler, jobs }: Invocation, writer: WritableStreamDefaultWriter): Promise<void> {
+    // A write fails if the leader has gone. The next leader sends the records again.
+    const ignore = (): void => {};
+    const send = (report: Report): void => void writer.write(frameOf(report)).catch(ignore);
+    const close = () => writer.close().catch(ignore);
+    this.#accepted += 1;
+    await scheduler.wait(0);
+    this.#accepted -= 1;
+    // An `await` would keep all jobs in memory until the slowest has ended.
+    return this.#runner.invoke(registeredHandler(handler), jobs, send).finally(close);
+  }
+}

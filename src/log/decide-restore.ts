@@ -1,0 +1,261 @@
+/**
+ * The leader's rules for restoring a log from a backup (decision 16). `backup/format/replay.ts` makes the
+ * steps.
+ *
+ * - Every step can be repeated, so an interrupted restore can simply be run again.
+ * - Between `begin` and `finish` the log is *incomplete*, and only accepts steps from the same file.
+ * - Records keep their sequence numbers and timestamps.
+ * - A finished log has no gaps after its earliest record.
+ */
+
+import { toCursor } from "../handlers/rules/keys.ts";
+import { decodeWith } from "../handlers/rules/typed-metadata.ts";
+import { metadataChange } from "./decide-metadata.ts";
+import {
+  alteration,
+  answer,
+  batchRefusal,
+  type Decision,
+  deletion,
+  entryBase,
+  propose,
+  refuse,
+  type Subject,
+  trimmed,
+} from "./decision.ts";
+import { decodeNames, endOfName, forgottenEnd, nameWrites, slotOfDigest } from "./forgotten.ts";
+import { FORGOTTEN_LOG } from "./limits.ts";
+import { APP_SNAPSHOT_KEY, consumerKey, encodeAppSnapshot, encodeConsumer } from "./metadata.ts";
+import type { Refusal } from "./outcome.ts";
+import { hasSlot, holds, type Scope, slotOfLog, slotToStore } from "./slot.ts";
+import { archiveByDefault, isIncomplete, isOver, plainState } from "./state.ts";
+import {
+  type AppSnapshotStep,
+  type BatchStep,
+  type BeginStep,
+  type ConsumerStep,
+  type FinishStep,
+  type ForgottenStep,
+  type HandlerStep,
+  type LogEntry,
+  type LogState,
+  type ProducerTuple,
+  type RestoreCommand,
+  type RestoreStep,
+  type Seq,
+  type SkipStep,
+  toSeq,
+} from "./types.ts";
+import { isHeld, type LogView, lineageOf } from "./view.ts";
+
+/** Decides a step of a restore. A log of the same name that didn't come from this file is never changed. */
+export function decideRestore(command: RestoreCommand, view: LogView, now: number, scope: Scope): Decision {
+  const { name, from, step } = command;
+  if (step.kind === "forgotten") return restoreForgotten(step, view, now, scope);
+  const incarnation = view.incarnation(name);
+  // A log that was restored and then deleted stays deleted, even after its tombstone is gone.
+  const end = incarnation === null ? forgottenEnd(name, view, from) : null;
+  if (end !== null) return progress(end, true);
+  const isOurs = incarnation?.state.restored?.from === from;
+  // If the log was deleted while it was incomplete, its restore starts over.
+  const hasBegun = isOurs && !(incarnation.deleted && isIncomplete(incarnation));
+  if (!hasBegun)
+    return step.kind === "begin"
+      ? begin(command, step, view, now, scope)
+      : refuse({ reason: "log-not-found" });
+  const tail = view.tail(incarnation.id);
+  if (step.kind === "begin" || !isIncomplete(incarnation))
+    return progress(tail.seq, !isIncomplete(incarnation));
+  // Timestamps never decrease within a log. If one step were stamped with the current time, all records after
+  // it would lose their original timestamps.
+  const subject = { incarnation, tail, view, now: tail.timestamp };
+  switch (step.kind) {
+    case "batch":
+      return append(step, subject);
+    case "skip":
+      return skip(step, subject);
+    case "consumer":
+      return restoreConsumer(step, subject);
+    case "snapshot":
+      return restoreAppSnapshot(step, subject);
+    case "results":
+    case "letters":
+    case "timer":
+    case "cursor":
+      return checkHandlerStep(step, tail.seq);
+    case "finish":
+      // A time to live counts from the last entry. With its original timestamp, the log could expire at once.
+      return finish(step, { ...subject, now: typeof step.state.ttlS === "number" ? now : step.timestamp });
+  }
+}
+
+export const isHandlerStep = (step: RestoreStep): step is HandlerStep => "handler" in step;
+
+/** About the memory that a decoded epoch takes. */
+const EPOCH_BYTES = 64;
+
+/** The bytes of the records, the value or the epochs in a step. */
+export function stepBytes(step: RestoreStep): number {
+  if (step.kind === "begin") return (step.epochs?.length ?? 0) * EPOCH_BYTES;
+  if (step.kind === "cursor") return step.value.length + (step.state?.length ?? 0);
+  if ("value" in step) return step.value.length;
+  return step.kind === "batch" ? step.records.length : 0;
+}
+
+const progress = (tail: Seq, whole = false): Decision => answer({ kind: "restored", tail, whole });
+
+function proposed(entry: LogEntry, tail: Seq, whole = false): Decision {
+  return propose(entry, () => ({ kind: "restored", tail, whole }));
+}
+
+function begin(
+  { name, from }: RestoreCommand,
+  step: BeginStep,
+  view: LogView,
+  now: number,
+  scope: Scope,
+): Decision {
+  const newest = view.incarnation(name);
+  if (newest !== null && !isOver(newest, view, now)) return refuse({ reason: "log-exists" });
+  // As in `decideCreate`: the new incarnation would delete the old one, which forks still read.
+  if (newest !== null && isHeld(newest.id, view)) return refuse({ reason: "log-gone" });
+  const { start, createdAt, contentType, archive = archiveByDefault } = step;
+  const own = {
+    ...plainState(start, createdAt),
+    beyond: toSeq(Math.max(step.beyond, endOfName(name, view))),
+    contentType,
+    archive,
+    restored: { from, denseFrom: start, trimmedTo: step.trimmedTo ?? toSeq(0) },
+    epochs: step.epochs ?? [{ id: now, start: toSeq(0) }],
+    changedAt: { incarnation: now, fencingToken: now, settings: now },
+  };
+  const state =
+    step.fork === null ? { ...own, ...slotToStore(name, scope) } : forked(own, step.fork, from, view, scope);
+  if ("reason" in state) return refuse(state);
+  const empty = { bytes: 0, batch: null, producer: null };
+  return proposed({ kind: "create", name, start, timestamp: createdAt, state, ...empty }, start);
+}
+
+/** The initial state of a restored fork, which inherits any gaps in its source. */
+function forked(
+  own: LogState,
+  fork: NonNullable<BeginStep["fork"]>,
+  from: string,
+  view: LogView,
+  { slots }: Scope,
+): LogState | Refusal {
+  const source = view.incarnation(fork.sourceName);
+  if (source === null || source.deleted || !holds(slots, source) || source.state.restored?.from !== from)
+    return { reason: "source-not-found" };
+  const { seq: tail } = view.tail(source.id);
+  if (own.start > tail) return { reason: "beyond-tail", tail };
+  const { earliest, restored } = source.state;
+  const denseFrom = toSeq(Math.min(own.start, restored.denseFrom ?? earliest));
+  return {
+    ...own,
+    earliest,
+    restored: own.restored && { ...own.restored, denseFrom },
+    fork: { ...fork, source: source.id, lineage: lineageOf(source, own.start), slot: slotOfLog(source) },
+  };
+}
+
+function append(step: BatchStep, subject: Subject): Decision {
+  const { start, count, records, producer, timestamp } = step;
+  const { incarnation, tail, view } = subject;
+  const end = toSeq(start + count);
+  if (end <= tail.seq) return progress(tail.seq);
+  const tooLarge = batchRefusal(step);
+  if (tooLarge !== null) return refuse(tooLarge);
+  if (start !== tail.seq) return refuse(tailMismatch(start, subject));
+  const last = producer && view.lastBatch(incarnation.id, producer.id);
+  if (producer && last && !isAfter(producer, last)) {
+    const expectedSeq = last.seq + 1;
+    return refuse({
+      reason: "producer-sequence-gap",
+      expectedSeq,
+      receivedSeq: producer.seq,
+      isNewEpoch: false,
+    });
+  }
+  const then = { ...subject, now: timestamp };
+  // The records of this batch were trimmed before the backup. It only restores its producer, and leaves a
+  // gap.
+  if (records.length === 0)
+    return proposed({ ...alteration(then, gap(end, subject)), batch: { count, records }, producer }, end);
+  return proposed({ kind: "append", ...entryBase(then), count, records, producer }, end);
+}
+
+/** The state change that records a gap ending at `to`. The batches before a gap count as trimmed. */
+function gap(to: Seq, { incarnation, tail }: Subject): Partial<LogState> {
+  const { restored } = incarnation.state;
+  return { trimmedBytes: tail.bytes, restored: restored && { ...restored, denseFrom: to } };
+}
+
+/** The refusal for a step that does not continue where the log ends. */
+function tailMismatch(expectedSeq: Seq, { incarnation, tail }: Subject): Refusal {
+  const { fencingToken } = incarnation.state;
+  return { reason: "sequence-mismatch", expectedSeq, tail: tail.seq, fencingToken };
+}
+
+const isAfter = (a: Omit<ProducerTuple, "id">, b: Omit<ProducerTuple, "id">): boolean =>
+  a.epoch > b.epoch || (a.epoch === b.epoch && a.seq > b.seq);
+
+function skip({ to }: SkipStep, subject: Subject): Decision {
+  const { seq: tail } = subject.tail;
+  if (to <= tail) return progress(tail);
+  return proposed({ ...alteration(subject, gap(to, subject)), start: to }, to);
+}
+
+function restoreConsumer({ consumer, position }: ConsumerStep, subject: Subject): Decision {
+  const { seq: tail } = subject.tail;
+  if (position > tail) return refuse({ reason: "beyond-tail", tail });
+  const value = encodeConsumer({ position, lease: null });
+  return proposed(metadataChange(subject, consumerKey(consumer), value), tail);
+}
+
+function restoreAppSnapshot(step: AppSnapshotStep, subject: Subject): Decision {
+  const { seq: tail } = subject.tail;
+  if (step.before > tail) return refuse({ reason: "beyond-tail", tail });
+  return proposed(metadataChange(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(step)), tail);
+}
+
+/** If a handler's step is not refused, the node carries it out: see `handlers/leader/requests/restore.ts`. */
+function checkHandlerStep({ kind, value }: HandlerStep, tail: Seq): Decision {
+  if (kind !== "cursor") return progress(tail);
+  const { position, replay } = decodeWith(toCursor, value);
+  return Math.max(position, replay?.until ?? 0) > tail
+    ? refuse({ reason: "beyond-tail", tail })
+    : progress(tail);
+}
+
+function finish({ tail: end, state, producer, deleted }: FinishStep, subject: Subject): Decision {
+  const { incarnation, tail } = subject;
+  if (end !== tail.seq) return refuse(tailMismatch(end, subject));
+  const { restored, earliest: first } = incarnation.state;
+  const { earliest, contentType: _fixedAtBegin, ...rest } = state;
+  if (earliest > tail.seq) return refuse({ reason: "beyond-tail", tail: tail.seq });
+  const denseFrom = restored?.denseFrom ?? first;
+  if (earliest < denseFrom) return refuse({ reason: "trimmed", earliest: denseFrom, tail: tail.seq });
+  const change: Partial<LogState> = {
+    ...rest,
+    ...(earliest > first ? trimmed(subject, earliest) : {}),
+    restored: restored && { ...restored, denseFrom: null },
+    // Keep the times from `begin`. `alteration` would use `subject.now`, which may be a time from the backup.
+    changedAt: incarnation.state.changedAt,
+  };
+  if (deleted) {
+    const last = { ...incarnation, state: { ...incarnation.state, ...change } };
+    return proposed(deletion({ ...subject, incarnation: last }), tail.seq, true);
+  }
+  return proposed({ ...alteration(subject, change), producer }, tail.seq, true);
+}
+
+function restoreForgotten({ value }: ForgottenStep, view: LogView, now: number, { slots }: Scope): Decision {
+  const incarnation = view.incarnation(FORGOTTEN_LOG);
+  if (incarnation === null) return refuse({ reason: "log-not-found" });
+  const tail = view.tail(incarnation.id);
+  const own = decodeNames(value).filter(({ digest }) => hasSlot(slots, slotOfDigest(digest)));
+  const [write] = nameWrites(own, view);
+  if (write === undefined) return progress(tail.seq, true);
+  return proposed(metadataChange({ incarnation, tail, view, now }, ...write), tail.seq);
+}

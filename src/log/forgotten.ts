@@ -1,0 +1,147 @@
+/**
+ * What remains of tombstones once they are gone (decision 46): a digest and an end for each name, and
+ * one time for late commands. All of it is metadata of `FORGOTTEN_LOG`.
+ *
+ * The digests form a trie of pages. A digest goes into the first page on its path that has room, and stays
+ * there. So adding one changes a single page, and a lookup ends at the first page that isn't full.
+ */
+
+import { sha256 } from "@noble/hashes/sha2.js";
+import { concat, viewOf } from "../base/bytes.ts";
+import { CodecError, pack, toBytes, toList, toNatural, toPosition, unpack } from "../base/packed.ts";
+import { SOURCE_PREFIX } from "../handlers/rules/keys.ts";
+import { FORGOTTEN_LOG, HANDLERS_LOG, systemLogs } from "./limits.ts";
+import { slotOf } from "./slot.ts";
+import { type Seq, toSeq } from "./types.ts";
+import type { LogView } from "./view.ts";
+
+/** A name whose last log has no tombstone any more. */
+export interface ForgottenName {
+  /** The start of the name's SHA-256, and then its slot. With a weaker hash, a tenant could aim at others. */
+  readonly digest: Uint8Array;
+  /** No log of that name had a record at or beyond this position. */
+  readonly end: Seq;
+}
+
+/** A key of `FORGOTTEN_LOG` with its new value. */
+export type KeyWrite = readonly [key: string, value: Uint8Array];
+
+const HASH_BYTES = 8;
+const DIGEST_BYTES = HASH_BYTES + 2;
+
+/** How many names a full page has. This is part of the format. */
+export const PAGE_NAMES = 256;
+
+/** The key of the trie's root. Each level adds a digit. */
+export const NAMES_PREFIX = "n#";
+
+const TIME_KEY = "#time";
+
+/** The progress of the cleanup. The entries that set it also free what the cleanup has found. */
+export const CLEANUP_KEY = "#cleanup";
+
+/** With `from`, the digest stands for the log that was restored under this name from that file. */
+export function digestOf(name: string, from?: string): Uint8Array {
+  const text = from === undefined ? name : `${name} ${from}`;
+  const digest = sha256(new TextEncoder().encode(text)).slice(0, DIGEST_BYTES);
+  viewOf(digest).setUint16(HASH_BYTES, slotOf(name));
+  return digest;
+}
+
+export const slotOfDigest = (digest: Uint8Array): number => viewOf(digest).getUint16(HASH_BYTES);
+
+/** The next page on a digest's path. A page has only four children, because each starts almost empty. */
+function childOf(key: string, digest: Uint8Array): string {
+  const bit = 2 * (key.length - NAMES_PREFIX.length);
+  return `${key}${((digest[bit >> 3] ?? 0) >> (6 - (bit % 8))) & 3}`;
+}
+
+export const encodeNames = (names: readonly ForgottenName[]): Uint8Array =>
+  pack([concat(names.map(({ digest }) => digest)), names.map(({ end }) => end)]);
+
+/** The inverse of `encodeNames`. The digests are views on `value`. Throws `CodecError`. */
+export function decodeNames(value: Uint8Array): ForgottenName[] {
+  const fields = unpack(value);
+  const [digests, ends] = [toBytes(fields[0]), toList(fields[1])];
+  if (digests.length !== ends.length * DIGEST_BYTES) throw new CodecError("each digest needs one end");
+  return ends.map((end, at) => ({
+    digest: digests.subarray(at * DIGEST_BYTES, (at + 1) * DIGEST_BYTES),
+    end: toPosition(end),
+  }));
+}
+
+/** A metadata value of `FORGOTTEN_LOG`. */
+export function forgottenValue(key: string, view: LogView): Uint8Array | undefined {
+  const log = view.incarnation(FORGOTTEN_LOG);
+  return log === null ? undefined : view.metadata(log.id, key)?.value;
+}
+
+function pageAt(key: string, view: LogView): ForgottenName[] {
+  const value = forgottenValue(key, view);
+  return value === undefined ? [] : decodeNames(value);
+}
+
+const indexIn = (page: readonly ForgottenName[], wanted: Uint8Array): number =>
+  page.findIndex(({ digest }) => digest.every((byte, at) => byte === wanted[at]));
+
+/** Where a name ended when it was last forgotten, or null if it never was. For `from`, see `digestOf`. */
+export function forgottenEnd(name: string, view: LogView, from?: string): Seq | null {
+  if (view.incarnation(FORGOTTEN_LOG) === null) return null;
+  const digest = digestOf(name, from);
+  for (let key = NAMES_PREFIX; ; key = childOf(key, digest)) {
+    const page = pageAt(key, view);
+    const found = page[indexIn(page, digest)];
+    if (found !== undefined) return found.end;
+    if (page.length < PAGE_NAMES) return null;
+  }
+}
+
+/** Whether a name has or had a log in this shard. */
+export const wasUsed = (name: string, view: LogView): boolean =>
+  view.incarnation(name) !== null || forgottenEnd(name, view) !== null;
+
+/** The first sequence number beyond all records that any incarnation of a name has had. */
+export function endOfName(name: string, view: LogView): Seq {
+  const newest = view.incarnation(name);
+  if (newest === null) return forgottenEnd(name, view) ?? toSeq(0);
+  return toSeq(Math.max(view.tail(newest.id).seq, newest.state.beyond));
+}
+
+/** The writes that add names to the trie. A page comes before its children, so the caller may stop early. */
+export function* nameWrites(
+  names: readonly ForgottenName[],
+  view: LogView,
+  key = NAMES_PREFIX,
+): Generator<KeyWrite, undefined> {
+  const page = pageAt(key, view);
+  const further: ForgottenName[] = [];
+  let hasChanged = false;
+  for (const name of names) {
+    const found = indexIn(page, name.digest);
+    const at = found === -1 ? page.length : found;
+    if (at === PAGE_NAMES) further.push(name);
+    else if (name.end > (page[at]?.end ?? -1)) {
+      page[at] = name;
+      hasChanged = true;
+    }
+  }
+  if (hasChanged) yield [key, encodeNames(page)];
+  for (const [child, own] of Map.groupBy(further, ({ digest }) => childOf(key, digest)))
+    yield* nameWrites(own, view, child);
+}
+
+/** Whether only the leader itself writes a key, so that no late command needs its tombstone. */
+export function isInternalKey(name: string, key: string): boolean {
+  if (name === HANDLERS_LOG) return true;
+  return !systemLogs.includes(name) && key.startsWith(SOURCE_PREFIX);
+}
+
+/** The time of the latest removal whose tombstone is gone, in ms since the epoch, or 0 if there is none. */
+export function forgottenUpTo(view: LogView): number {
+  const value = forgottenValue(TIME_KEY, view);
+  return value === undefined ? 0 : toNatural(unpack(value)[0]);
+}
+
+/** The write, if any, that raises `forgottenUpTo` to `time`. */
+export const timeWrites = (time: number, view: LogView): readonly KeyWrite[] =>
+  time > forgottenUpTo(view) ? [[TIME_KEY, pack([time])]] : [];

@@ -1,0 +1,48 @@
+/** Which logs some entries have changed. The map only knows the present, so this comes from the Raft log. */
+
+import type { Entry } from "../../raft/types.ts";
+import { decodeLogEntry } from "../entry-codec.ts";
+import { isIncomplete } from "../state.ts";
+import type { LogEntry, LogId, LogState } from "../types.ts";
+import { logOfEntry, tailOfEntry } from "./apply.ts";
+
+export class EntryEffects {
+  /** The incarnations whose readers may see a change. */
+  readonly touched = new Set<LogId>();
+  /** The incarnations that ended, or had records trimmed or archived. */
+  readonly freed = new Set<LogId>();
+  /** The names that were given to a new log or to an alias, or whose restore may have ended. */
+  readonly claimed: string[] = [];
+  readonly #bytes = new Map<LogId, number>();
+
+  /** `aliases` is the id of `ALIASES_LOG` after these entries, if it exists. Throws `CodecError`. */
+  constructor(entries: Iterable<Entry>, aliases: LogId | null) {
+    for (const { kind, index, data } of entries) {
+      if (kind !== "command") continue;
+      const entry = decodeLogEntry(data);
+      this.#note(entry, logOfEntry(entry, index), aliases);
+    }
+  }
+
+  /** The incarnations with one of these entries that have had at least `bytesMin` bytes appended. */
+  largeLogs(bytesMin: number): readonly LogId[] {
+    return [...this.#bytes].flatMap(([log, bytes]) => (bytes >= bytesMin ? log : []));
+  }
+
+  #note(entry: LogEntry, log: LogId, aliases: LogId | null): void {
+    const { kind } = entry;
+    this.#bytes.set(log, tailOfEntry(entry).bytes);
+    if (kind !== "metadata" && kind !== "archive") this.touched.add(log);
+    if (kind === "delete" || kind === "archive" || (kind === "alter" && entry.trims)) this.freed.add(log);
+    if (kind === "metadata" && log === aliases) this.claimed.push(entry.key);
+    if ("state" in entry && (kind === "create" || mayEndRestore(entry))) this.claimed.push(entry.name);
+    if (kind === "create" && entry.replaces !== undefined) {
+      this.touched.add(entry.replaces);
+      this.freed.add(entry.replaces);
+    }
+  }
+}
+
+function mayEndRestore({ kind, state }: LogEntry & { readonly state: LogState }): boolean {
+  return state.restored !== null && (kind === "delete" || !isIncomplete({ state }));
+}

@@ -1,0 +1,191 @@
+/**
+ * All keys of the state machine, with their types (decision 50). Keys and values are stored, and copied
+ * between nodes, so a change here is a change of the format.
+ *
+ * The layout decides the price, because a checkpoint pays for each page that has changed. So the keys of a
+ * log lie together, and what an append changes comes right after the log's newest batch.
+ */
+
+import type { KeyRange } from "../../base/map-change.ts";
+import {
+  type Codec,
+  nullable,
+  toBoolean,
+  toBytes,
+  toList,
+  toNatural,
+  toPosition,
+  toRaftIndex,
+  toText,
+  tuple,
+} from "../../base/packed.ts";
+import { logCursorCodec } from "../../handlers/rules/keys.ts";
+import type { UnreadRecords } from "../../handlers/rules/state.ts";
+import { sortable } from "../../handlers/rules/state.ts";
+import { type Index, toIndex } from "../../raft/types.ts";
+import { batchCodec, segmentCodec } from "../entry-codec.ts";
+import { logStateCodec } from "../state-codec.ts";
+import type { LogId } from "../types.ts";
+import type { Incarnation, MetadataEntry, ProducerBatch, Tail } from "../view.ts";
+import {
+  ascendingNumber,
+  descendingNumber,
+  escapedText,
+  KeyFamily,
+  type KeyPart,
+  prefixRange,
+  TypedKey,
+} from "./typed-keys.ts";
+
+/** The keys, in their order. */
+export const schema = {
+  /** The metadata entries that come due, by `dueId`. Those of a deleted log stay until `cleanup.ts` runs. */
+  due: () => new KeyFamily("d/", escapedText, dueTarget),
+  /** The names whose logs exist. A listing reads these, and so passes over no deleted log. */
+  existingNames: () => new KeyFamily("e/", escapedText, nothing),
+
+  /** A log's batches, by their ends. So the first key after a position has the record at that position. */
+  batches: (log: LogId) => new KeyFamily(`${inLog(log)}b/`, ascendingNumber, batchCodec),
+  /** Its forks, the newest first. A deleted one stays while a fork of its own depends on it. */
+  forks: (log: LogId) => new KeyFamily(`${inLog(log)}f/`, descendingNumber, nothing),
+  /** The time of its key in `sweeps`, if it has one. */
+  sweepTime: (log: LogId) => new TypedKey(`${inLog(log)}g`, time),
+  /** Its tail and its state. They stay after a deletion, until the name is forgotten or used again. */
+  tail: (log: LogId) => new TypedKey(`${inLog(log)}h`, tail),
+  incarnation: (log: LogId) => new TypedKey(`${inLog(log)}i`, incarnation),
+  /** Where each handler is in it. */
+  cursors: (log: LogId) => new KeyFamily(`${inLog(log)}k/`, escapedText, logCursorCodec),
+  /** Its consumers, its snapshot, and the keys of `handlers/rules/keys.ts`. System logs have only metadata. */
+  metadata: (log: LogId) => new KeyFamily(`${inLog(log)}m/`, escapedText, metadata),
+  /** Each producer's last batch in each zone of the log, the newest first: see `producers.ts`. */
+  producers: (log: LogId) => new KeyFamily(`${inLog(log)}p/`, producerAndZone, producerBatch),
+  /** When a metadata key was removed, in ms since the epoch. That time refuses late commands. */
+  removals: (log: LogId) => new KeyFamily(`${inLog(log)}r/`, escapedText, time),
+
+  /** The newest incarnation of each name, deleted or not. */
+  names: () => new KeyFamily("n/", escapedText, logId),
+  /** A log's name, a space, and a key of `HANDLERS_LOG` with an output for it: see `waiting-outputs.ts`. */
+  waitingOutputs: () => new KeyFamily("o/", escapedText, nothing),
+  /** A log's segments, by their ends. They lie apart, so that one read tells whether a shard has any. */
+  segments: (log: LogId) =>
+    new KeyFamily(`${SEGMENTS}${ascendingNumber.write(log)}/`, ascendingNumber, segmentCodec),
+  /** The logs that will expire or pass their retention, by that time. It is 0 beyond a limit on size. */
+  sweeps: () => new KeyFamily("t/", timeAndLog, nothing),
+  /** What each name uses: see `usage.ts`. */
+  usage: () => new KeyFamily("v/", escapedText, usage),
+  /** The names of the logs that have new records for a handler: see `handlers/leader/cursors/unread.ts`. */
+  unread: (handler: string) => new KeyFamily(`w/${handler}/`, escapedText, unread),
+} as const;
+
+const LOGS = "l/";
+const SEGMENTS = "s/";
+
+const inLog = (log: LogId): string => `${LOGS}${ascendingNumber.write(log)}/`;
+
+/** Ranges that span several families. */
+export const keyRanges = {
+  logs: prefixRange(LOGS),
+  /** All keys of one log, except for its segments. */
+  log: (log: LogId): KeyRange => prefixRange(inLog(log)),
+  segments: prefixRange(SEGMENTS),
+} as const;
+
+/** The log that a key belongs to, or null if it belongs to the whole shard. */
+export function ownerOfKey(key: string): LogId | null {
+  if (!key.startsWith(LOGS) && !key.startsWith(SEGMENTS)) return null;
+  const [, id = ""] = key.split("/", 2);
+  return toIndex(ascendingNumber.read(id));
+}
+
+/** A key up to the first text that a user may have chosen, such as the name of a log or of a producer. */
+export const withoutNames = (key: string): string =>
+  /^(l\/\w+\/[bfghi].*|[st]\/.*|l\/\w+\/.\/|.\/)/.exec(key)?.[0] ?? "";
+
+/** Entries that are due at the same time keep the order in which they were written. */
+export const dueId = (due: string, version: Index): string => `${due} ${sortable(version)}`;
+
+interface StoredMetadata extends Omit<MetadataEntry, "key"> {
+  /** `SetMetadataEntry.due`. The next write of this key finds the due key by it. */
+  readonly due: string | null;
+}
+
+/** What is charged to a name. Sizes are in bytes. */
+export interface NameUsage {
+  /** It counts in the shard that has this slot. */
+  readonly slot: number;
+  /** 1 while its log exists. */
+  readonly logs: number;
+  /** The records that the log or a fork can read, archived or not. */
+  readonly records: number;
+  /** The name itself, and what ends with its log: consumers, producers, the snapshot, states and results. */
+  readonly keys: number;
+  /** What outlives its log: dead letters, timers and outboxes. */
+  readonly handlers: number;
+}
+
+const timeAndLog: KeyPart<readonly [time: number, log: LogId]> = {
+  write: (parts) => parts.map(ascendingNumber.write).join(" "),
+  read(text) {
+    const [time = 0, log = 0] = text.split(" ").map(ascendingNumber.read);
+    return [time, toIndex(log)];
+  },
+};
+
+const producerAndZone: KeyPart<readonly [producer: string, zone: number]> = {
+  write: ([producer, zone]) => `${escapedText.write(producer)} ${descendingNumber.write(zone)}`,
+  read(text) {
+    const [producer = "", zone = ""] = text.split(" ");
+    return [escapedText.read(producer), descendingNumber.read(zone)];
+  },
+};
+
+const nothing: Codec<null> = { write: () => null, read: () => null };
+const time: Codec<number> = { write: (ms) => ms, read: toNatural };
+const logId: Codec<LogId> = { write: (log) => log, read: toRaftIndex };
+const dueTarget = tuple({ log: toRaftIndex, key: toText });
+const unread = tuple<UnreadRecords>({ start: toNatural, end: toNatural, timestamp: toNatural });
+const tail = tuple<Tail>({ seq: toPosition, bytes: toNatural, timestamp: toNatural });
+
+const usage = tuple<NameUsage>({
+  slot: toNatural,
+  logs: toNatural,
+  records: toNatural,
+  keys: toNatural,
+  handlers: toNatural,
+});
+
+const incarnation = tuple<Incarnation>({
+  id: toRaftIndex,
+  name: toText,
+  deleted: toBoolean,
+  index: toRaftIndex,
+  state: logStateCodec,
+});
+
+const metadata = tuple<StoredMetadata>({
+  version: toRaftIndex,
+  timestamp: toNatural,
+  due: nullable(toText),
+  value: toBytes,
+});
+
+/** All that the answer to a retry needs, because a producer's key outlives the batch. */
+const producerBatch: Codec<ProducerBatch> = {
+  write({ index, term, start, count, timestamp, epoch, seq, fingerprint = null, nonce = null }) {
+    return [index, term, start, count, timestamp, epoch, seq, fingerprint, nonce];
+  },
+  read(field) {
+    const [index, term, start, count, timestamp, epoch, seq, fingerprint, nonce] = toList(field);
+    return {
+      index: toRaftIndex(index),
+      term: toNatural(term),
+      start: toPosition(start),
+      count: toNatural(count),
+      timestamp: toNatural(timestamp),
+      epoch: toNatural(epoch),
+      seq: toNatural(seq),
+      ...(fingerprint !== null && { fingerprint: toText(fingerprint) }),
+      ...(nonce !== null && { nonce: toNatural(nonce) }),
+    };
+  },
+};

@@ -1,0 +1,61 @@
+/** Each value that the store gives to SQLite carries a checksum, which each read verifies. */
+
+import { viewOf } from "../base/bytes.ts";
+import { type Codec, packShared, unpack } from "../base/packed.ts";
+import { crc32c } from "../raft/crc32c.ts";
+import { firstValue, type Sql, type SqlValue } from "./database.ts";
+import { StorageError, type SuspectRow } from "./errors.ts";
+
+const CHECKSUM_BYTES = 4;
+
+/** A new buffer for each page would keep the garbage collector busy. */
+let shared = new Uint8Array(0);
+
+/** Encodes a value, after its CRC-32C. The next call overwrites the result, so pass it straight to SQLite. */
+export function withChecksum<T>(codec: Codec<T, unknown[]>, value: T): Uint8Array {
+  const body = packShared(codec.write(value));
+  const length = CHECKSUM_BYTES + body.length;
+  if (shared.length < length) shared = new Uint8Array(length);
+  shared.set(body, CHECKSUM_BYTES);
+  viewOf(shared).setUint32(0, crc32c(body));
+  return shared.subarray(0, length);
+}
+
+/**
+ * The inverse of `withChecksum`. Throws `StorageError` if the column is missing or damaged.
+ *
+ * A `CodecError` is no damage. The checksum has just shown that the bytes are those that were written, so the
+ * mistake is a build's, and every node would report it.
+ */
+export function readChecked<T>(
+  codec: Codec<T, unknown[]>,
+  column: SqlValue | undefined,
+  what: string,
+  row?: SuspectRow,
+): T {
+  return codec.read(unpack(checkedBody(column, what, row)));
+}
+
+/** What follows the checksum. Throws `StorageError`. */
+export function checkedBody(column: SqlValue | undefined, what: string, row?: SuspectRow): Uint8Array {
+  if (typeof column !== "object" || column === null) throw damage(`${what} is missing`);
+  const bytes = new Uint8Array(column);
+  const body = bytes.subarray(CHECKSUM_BYTES);
+  if (body.length === 0 || viewOf(bytes).getUint32(0) !== crc32c(body))
+    throw damage(`${what} is damaged`, row);
+  return body;
+}
+
+/** Like `readChecked`, for a table that has one row. */
+export function readSingleRow<T>(
+  sql: Sql,
+  table: SuspectRow["table"],
+  codec: Codec<T, unknown[]>,
+  what: string,
+): T {
+  return readChecked(codec, firstValue(sql, `SELECT data FROM ${table}`), what, { table, rowid: 1 });
+}
+
+/** The message must not quote a key. It is stored and logged, where no erasure would reach it. */
+export const damage = (message: string, row?: SuspectRow): StorageError =>
+  new StorageError("damaged", message, row);

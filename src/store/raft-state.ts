@@ -1,0 +1,124 @@
+/** The formats of what Raft stores besides its entries. */
+
+import {
+  type Codec,
+  listOf,
+  nullable,
+  pack,
+  packEntry,
+  toBoolean,
+  toNatural,
+  toRaftIndex,
+  toText,
+  tuple,
+  unpack,
+  unpackEntry,
+} from "../base/packed.ts";
+import type { IncomingCopy } from "../raft/copy.ts";
+import type { Entry, HardState, Index, SleepState } from "../raft/types.ts";
+import { readSingleRow } from "./checksums.ts";
+import {
+  comparisonCodec,
+  type Difference,
+  differencesCodec,
+  type StoredComparison,
+} from "./comparison-state.ts";
+import type { Sql } from "./database.ts";
+
+/** What changes often. Each row of the log repeats it, so it costs no row of its own. */
+export interface RowState {
+  readonly hardState: HardState;
+  readonly sleepState: SleepState | null;
+  /** What a sleeping leader wants to know when it wakes. Null while the node is awake. */
+  readonly hints: string | null;
+}
+
+/** What is not worth a write. It is stored along with the next row of the log. */
+export interface RowExtras {
+  /** The members that the log is kept for have all entries up to here, and those are committed. */
+  slowestIndex: Index;
+  /** The records that this node has appended for requests as a leader, and their encoded size. */
+  records: number;
+  recordBytes: number;
+  /** Null until this node has taken part in one. */
+  comparison: StoredComparison | null;
+}
+
+const extrasCodec = tuple<RowExtras>({
+  slowestIndex: toRaftIndex,
+  records: toNatural,
+  recordBytes: toNatural,
+  comparison: nullable(comparisonCodec),
+});
+
+const hardStateCodec = tuple<Omit<HardState, "isRemoved"> & { readonly isRemoved: boolean }>({
+  currentTerm: toNatural,
+  votedFor: nullable(toNatural),
+  isRemoved: toBoolean,
+});
+
+const sleepStateCodec: Codec<Required<SleepState> | null> = nullable(
+  tuple<Required<SleepState>>({
+    term: toNatural,
+    leader: toNatural,
+    index: toRaftIndex,
+    round: toNatural,
+    absent: listOf({ read: toNatural, write: (id) => id }),
+  }),
+);
+
+export const encodeRowState = ({ hardState, sleepState, hints }: RowState, extras: RowExtras): Uint8Array =>
+  pack([
+    hardStateCodec.write({ isRemoved: false, ...hardState }),
+    sleepStateCodec.write(sleepState && { absent: [], ...sleepState }),
+    hints,
+    extrasCodec.write(extras),
+  ]);
+
+/** Throws `CodecError`. */
+export const decodeRowExtras = (bytes: Uint8Array): RowExtras => extrasCodec.read(unpack(bytes)[3]);
+
+/** Throws `CodecError`. */
+export function decodeRowState(bytes: Uint8Array): RowState {
+  const [hard, sleep, hints] = unpack(bytes);
+  const { isRemoved, ...vote } = hardStateCodec.read(hard);
+  return {
+    hardState: isRemoved ? { ...vote, isRemoved } : vote,
+    sleepState: sleepStateCodec.read(sleep),
+    hints: nullable(toText).read(hints),
+  };
+}
+
+/** What changes only with the members, during a copy, or if replicas differ. It has a row of its own. */
+export interface RaftMetadata {
+  /**
+   * The configurations in the log, after the newest compacted one. Raft needs that one for ever, and a wake
+   * must not search the log for the others.
+   */
+  readonly configurations: readonly Entry[];
+  readonly incomingCopy: IncomingCopy | null;
+  /** The E of the last copy that this node received, or 0. */
+  readonly readableIndex: Index;
+  readonly pins: StoredPins;
+  readonly differences: readonly Difference[];
+}
+
+/** After a restart, the log must still keep the entries after these indexes: see `pins.ts`. */
+export interface StoredPins {
+  readonly snapshot: Index | null;
+  readonly backup: Index | null;
+}
+
+export const raftMetadataCodec = tuple<RaftMetadata>({
+  configurations: listOf({ write: packEntry, read: unpackEntry }),
+  incomingCopy: nullable(
+    tuple<IncomingCopy>({ baseIndex: toRaftIndex, next: toText, readableIndex: toRaftIndex }),
+  ),
+  readableIndex: toRaftIndex,
+  pins: tuple<StoredPins>({ snapshot: nullable(toRaftIndex), backup: nullable(toRaftIndex) }),
+  differences: differencesCodec,
+});
+
+/** Throws `StorageError`. */
+export const readRaftMetadata = (sql: Sql): RaftMetadata =>
+  readSingleRow(sql, "raft_metadata", raftMetadataCodec, "Raft's metadata");

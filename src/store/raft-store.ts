@@ -1,0 +1,340 @@
+/**
+ * Connects the Raft core to the store, and does the I/O at both ends of a copy (`raft/copy.ts`).
+ *
+ * The host starts the core with `boot`. It passes each `Persist` to `write`, and the commit index to
+ * `commit`. In the background, it calls `step`. If one of them throws, it opens this and the core again.
+ */
+
+import { defaultStoreOptions, type StoreOptions } from "../base/store-options.ts";
+import type { RaftInit } from "../raft/boot.ts";
+import { type CopyWrite, type MapReader, SCAN_START } from "../raft/copy.ts";
+import { Raft } from "../raft/raft.ts";
+import type { Persist } from "../raft/ready.ts";
+import { type Entry, type Index, type LogReader, toIndex } from "../raft/types.ts";
+import { withChecksum } from "./checksums.ts";
+import { firstEntries, itemsOfChunk, scanChunk } from "./chunks.ts";
+import { type Difference, firstComparison, type StoredComparison } from "./comparison-state.ts";
+import { column, type Database, type Sql } from "./database.ts";
+import { LaggingMembers } from "./lagging-members.ts";
+import type { MapView } from "./map/keys.ts";
+import type { StoreMemory } from "./memory.ts";
+import { Pins } from "./pins.ts";
+import {
+  decodeRowExtras,
+  decodeRowState,
+  encodeRowState,
+  type RaftMetadata,
+  type RowExtras,
+  type RowState,
+  raftMetadataCodec,
+  readRaftMetadata,
+} from "./raft-state.ts";
+import { type ErasureWait, type StateMachine, Store } from "./store.ts";
+
+/** What a node knows about Raft when it starts. */
+export interface StoredRaft extends RowState, Pick<RaftInit, "lastIndex" | "lastTerm" | "snapshot"> {
+  readonly incomingCopy: RaftMetadata["incomingCopy"];
+}
+
+/** The writes that consensus asks for, and the hints that the node keeps with a sleep state. */
+export interface Write extends Persist {
+  readonly hints?: string;
+}
+
+/** How many rows of a table one `deleteSome` deletes. Each may hold a megabyte. */
+const DELETED_ROWS_MAX = 500;
+
+/** What the core needs besides its storage. A tombstone overrides the stored `hardState`. */
+type RaftSettings = Pick<
+  RaftInit,
+  "id" | "options" | "base" | "continues" | "random" | "trace" | "mayCampaignEarly"
+> &
+  Partial<Pick<RaftInit, "hardState">>;
+
+type Consensus = Pick<Raft, "state" | "compact">;
+
+export class RaftStore {
+  readonly lagging: LaggingMembers;
+  readonly pins: Pins;
+  readonly #database: Database;
+  readonly #options: StoreOptions;
+  readonly #store: Store;
+  #metadata: RaftMetadata;
+  #rowState: RowState;
+  readonly #extras: RowExtras;
+
+  /** Writes nothing. Throws `StorageError`. */
+  constructor(database: Database, machine: StateMachine, memory: StoreMemory, options = defaultStoreOptions) {
+    this.#database = database;
+    this.#options = options;
+    this.#store = new Store(database, machine, memory, options);
+    this.#metadata = readRaftMetadata(database.sql);
+    this.#rowState = decodeRowState(this.#store.log.state);
+    this.#extras = decodeRowExtras(this.#store.log.state);
+    this.lagging = new LaggingMembers(this.#store, this.#extras);
+    this.pins = new Pins(this.#store.log, options.pinIdleMsMax);
+  }
+
+  static create(database: Database): void {
+    const pins = { snapshot: null, backup: null };
+    const metadata = {
+      configurations: [],
+      incomingCopy: null,
+      readableIndex: toIndex(0),
+      pins,
+      differences: [],
+    };
+    const state = { hardState: { currentTerm: 0, votedFor: null }, sleepState: null, hints: null };
+    const extras = { slowestIndex: toIndex(0), records: 0, recordBytes: 0, comparison: null };
+    database.transactionSync(() => {
+      Store.create(database, encodeRowState(state, extras));
+      database.sql.exec("CREATE TABLE IF NOT EXISTS raft_metadata (data BLOB)");
+      database.sql.exec("INSERT INTO raft_metadata VALUES (?)", withChecksum(raftMetadataCodec, metadata));
+    });
+  }
+
+  /** Deletes some rows without reading them. Returns false once none are left, and `create` may follow. */
+  static deleteSome(sql: Sql): boolean {
+    return ["wal", "pages", "blobs", "wal_directory", "checkpoint", "raft_metadata"].some((table) => {
+      const some = `SELECT rowid FROM ${table} LIMIT ${DELETED_ROWS_MAX}`;
+      return (
+        column(sql, `DELETE FROM ${table} WHERE rowid IN (${some}) RETURNING 1`).length === DELETED_ROWS_MAX
+      );
+    });
+  }
+
+  get stored(): StoredRaft {
+    const { log } = this.#store;
+    const { incomingCopy, readableIndex } = this.#metadata;
+    return {
+      ...decodeRowState(log.state),
+      lastIndex: log.lastIndex,
+      lastTerm: log.term(log.lastIndex) ?? 0,
+      snapshot: { ...log.compacted, readableIndex },
+      incomingCopy,
+    };
+  }
+
+  /** Starts the core from what is stored. A host that delays writes passes a `log` that shows them. */
+  boot(settings: RaftSettings, now: number, log = this.logReader): Raft {
+    const { hints: _, ...stored } = this.stored;
+    const { pins } = this.#metadata;
+    this.pins.start(pins, now);
+    return new Raft({ ...stored, ...settings, pinnedIndex: pins.snapshot, log, map: this.#mapReader() }, now);
+  }
+
+  /** Like `map`, for a reader who applies the rest of the log on top. So the log only has to reach E. */
+  get baseMap(): MapView | null {
+    const { incomingCopy, readableIndex } = this.#metadata;
+    return incomingCopy === null && this.#store.log.lastIndex >= readableIndex ? this.#store.map : null;
+  }
+
+  /** Null from the first chunk of a copy until E is applied. No read and no task may run meanwhile. */
+  get map(): MapView | null {
+    const { incomingCopy, readableIndex } = this.#metadata;
+    return incomingCopy === null && this.#store.appliedIndex >= readableIndex ? this.#store.map : null;
+  }
+
+  /** Whether new entries must wait for a checkpoint. A scan has none, and its chunks need no memory. */
+  get lacksMemory(): boolean {
+    return this.#metadata.incomingCopy === null && this.#store.lacksMemory;
+  }
+
+  get isBacklogged(): boolean {
+    return this.#metadata.incomingCopy === null && this.#store.isBacklogged;
+  }
+
+  /** A map that is half dropped has gaps. */
+  scrub(pages: number, rows: number, seed: number): void {
+    if (this.#metadata.incomingCopy === null) this.#store.scrub(pages, rows, seed);
+  }
+
+  /** See `Store.watch`. `read` is skipped before a copy's E, when the map still mixes several indexes. */
+  watch(index: Index, read: (map: MapView) => void): void {
+    this.#store.watch(index, () => {
+      const exact = this.map;
+      if (exact !== null) read(exact);
+    });
+  }
+
+  /** The E of the last copy that this node received, or 0. */
+  get lastCopyEnd(): Index {
+    return this.#metadata.readableIndex;
+  }
+
+  get comparison(): StoredComparison {
+    return this.#extras.comparison ?? firstComparison;
+  }
+
+  set comparison(comparison: StoredComparison) {
+    this.#extras.comparison = comparison;
+  }
+
+  get differences(): readonly Difference[] {
+    return this.#metadata.differences;
+  }
+
+  writeDifferences(differences: readonly Difference[]): void {
+    this.#writeMetadata({ differences });
+  }
+
+  // These are the same as in `Store`, even during a copy.
+
+  get pages(): Store["pages"] {
+    return this.#store.pages;
+  }
+
+  get log(): Store["log"] {
+    return this.#store.log;
+  }
+
+  get appliedIndex(): Index {
+    return this.#store.appliedIndex;
+  }
+
+  get isErasing(): boolean {
+    return this.#store.isErasing;
+  }
+
+  get arePagesErased(): boolean {
+    return this.#store.arePagesErased;
+  }
+
+  get space(): Pick<
+    Store,
+    "roomBytes" | "obsoleteBytes" | "trailingBytes" | "duplicateBytes" | "deletions" | "replaySize"
+  > {
+    return this.#store;
+  }
+
+  readonly requestCheckpoint = (): void => this.#store.requestCheckpoint();
+  readonly requestErasure = (): void => this.#store.requestErasure();
+  readonly prepareSleep = (): void => this.#store.prepareSleep();
+
+  /** What this node has written since it was set up. No restart lowers these numbers. */
+  get totals() {
+    const { records, recordBytes } = this.#extras;
+    return { records, recordBytes, rowsWritten: this.#store.rowsWritten };
+  }
+
+  /** Call it before their entry is written, so that the same row stores the totals. */
+  countRecords(records: number, bytes: number): void {
+    this.#extras.records += records;
+    this.#extras.recordBytes += bytes;
+  }
+
+  /** Stores all of it or none of it. */
+  write(persist: Write): void {
+    const { copy } = persist;
+    const configurations = this.#configurationsAfter(persist);
+    if (copy === undefined && configurations === null) {
+      this.#writeLog(persist);
+      return;
+    }
+    this.#database.transactionSync(() => {
+      this.#writeLog(persist);
+      if (configurations !== null) this.#writeMetadata({ configurations });
+      if (copy !== undefined) this.#writeCopy(copy);
+    });
+  }
+
+  /** Applies the entries up to `index`. Those of the old log have no map to go to while a copy comes in. */
+  commit(index: Index): void {
+    if (this.#metadata.incomingCopy === null) this.#store.commit(index);
+  }
+
+  /**
+   * Does a bounded part of the background work, and returns false if there was none. This is an input to the
+   * core, which learns how far the log is compacted.
+   */
+  step(raft: Consensus, now: number, erasureWaitsFor: ErasureWait = "members-up"): boolean {
+    const pinned = this.pins.review(raft.state, now);
+    const pins = this.pins.changeOf(this.#metadata.pins, raft.state);
+    if (pins !== null) this.#writeMetadata({ pins });
+    const { incomingCopy } = this.#metadata;
+    const { stepBytes } = this.#options;
+    // No checkpoint may run during a scan. It would write changes of the old map into the new one.
+    if (incomingCopy !== null)
+      return incomingCopy.next === SCAN_START && this.#store.copyTarget.dropSome(stepBytes);
+    const members = this.lagging.members(raft.state);
+    const copy = toIndex(Math.min(this.#store.appliedIndex, pinned));
+    const hasWorked = this.#store.step({ copy, members, erasureWaitsFor });
+    raft.compact(this.#store.log.compacted.index);
+    return hasWorked;
+  }
+
+  /** Like `step`, for a node that has a copy but is no member yet. Nobody needs its entries. */
+  stepAlone(): void {
+    this.#store.step();
+  }
+
+  #writeLog(write: Write): void {
+    const { hardState, sleep, truncateFrom, append: entries } = write;
+    const hasState = hardState !== null || sleep !== null;
+    if (!hasState && truncateFrom === null && entries.length === 0) return;
+    if (hasState) this.#rowState = this.#rowStateAfter(write);
+    const state = encodeRowState(this.#rowState, this.#extras);
+    this.#store.write({ entries, state, ...(truncateFrom !== null && { truncateFrom }) });
+  }
+
+  #rowStateAfter({ hardState, sleep, hints }: Write): RowState {
+    const before = this.#rowState;
+    const sleepState = sleep === "awake" ? null : (sleep ?? before.sleepState);
+    return {
+      hardState: hardState ?? before.hardState,
+      sleepState,
+      hints: sleep === null ? before.hints : (hints ?? null),
+    };
+  }
+
+  /** Null if the write neither adds a configuration nor removes one. */
+  #configurationsAfter({ truncateFrom, append }: Persist): readonly Entry[] | null {
+    const { configurations } = this.#metadata;
+    const kept = configurations.filter(({ index }) => index < (truncateFrom ?? Infinity));
+    const added = append.filter(({ kind }) => kind === "configuration");
+    if (added.length === 0 && kept.length === configurations.length) return null;
+    const oldestNeeded = this.#configuration(this.#store.log.compacted.index)?.index ?? 0;
+    return [...kept.filter(({ index }) => index >= oldestNeeded), ...added];
+  }
+
+  #configuration(upTo: Index): Entry | null {
+    return this.#metadata.configurations.findLast(({ index }) => index <= upTo) ?? null;
+  }
+
+  #writeCopy(write: CopyWrite): void {
+    if (write.data !== null) this.#store.copyTarget.append(itemsOfChunk(write.data), this.#options.pageBytes);
+    if (write.kind === "progress") {
+      this.#writeMetadata({ incomingCopy: write.copy });
+      return;
+    }
+    const { index, term, configuration } = write.base;
+    const configurations = configuration === null ? [] : [configuration];
+    this.#store.restartAt({ index, term });
+    this.#writeMetadata({ configurations, incomingCopy: null, readableIndex: write.readableIndex });
+  }
+
+  #writeMetadata(change: Partial<RaftMetadata>): void {
+    this.#metadata = { ...this.#metadata, ...change };
+    const data = withChecksum(raftMetadataCodec, this.#metadata);
+    this.#database.sql.exec("UPDATE raft_metadata SET data = ?", data);
+  }
+
+  /** The log as the core reads it. */
+  get logReader(): LogReader {
+    const { log } = this.#store;
+    return {
+      term: (index) => log.term(index),
+      entries: (from, to, bytesMax) => firstEntries(log.entries(from, to), bytesMax),
+      configuration: (upTo) => this.#configuration(upTo),
+    };
+  }
+
+  #mapReader(): MapReader {
+    return {
+      appliedIndex: () => this.#store.appliedIndex,
+      baseIndex: () => toIndex(Math.min(this.#store.appliedIndex, this.pins.held)),
+      isEmpty: () => this.#store.copyTarget.isEmpty(),
+      chunkAt: (start) => scanChunk(this.#store, start, this.#options.chunkBytes),
+    };
+  }
+}

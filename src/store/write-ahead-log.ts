@@ -1,0 +1,323 @@
+/**
+ * The Raft log (paper figure 2). One write is one row, with its entries and the node's other durable state.
+ *
+ * No row in use is ever changed. To replace entries, a later row begins at an earlier index, as in etcd's
+ * log. So a truncation and the entries that follow it are atomic too.
+ */
+
+import type { Payload } from "../base/map-change.ts";
+import type { LogSize, StoreOptions } from "../base/store-options.ts";
+import { type Entry, type Index, invariant, type Term, toIndex } from "../raft/types.ts";
+import { BlobScrubber } from "./blob-scrubber.ts";
+import { damage } from "./checksums.ts";
+import type { Database, Sql } from "./database.ts";
+import type { CompactionPoint, Erasure } from "./log-directory.ts";
+import { EXTENT_ROWS, KEPT_BYTES_MAX, LogRows, type RowHeader } from "./log-rows.ts";
+import type { StoreMemory } from "./memory.ts";
+import type { RowCounter } from "./row-counter.ts";
+import {
+  decodeRow,
+  encodeRow,
+  inRows,
+  type LargeEntries,
+  OVERHEAD_BYTES,
+  type RowData,
+  type Stub,
+} from "./row-data.ts";
+
+/** What one cycle makes durable. */
+export interface LogWrite {
+  /** The entries from this index on are removed. Without it, the new ones follow the last. */
+  readonly truncateFrom?: Index;
+  readonly entries: readonly Entry[];
+  /** The encoded term, vote and sleep state. Without it, they stay. Each row repeats it, so keep it small. */
+  readonly state?: Uint8Array;
+}
+
+/** What the log asks the map before it lets go of anything. */
+export interface PageState {
+  /** Whether a page has this key, with a reference to this blob. */
+  refersTo(key: string, id: number): boolean;
+  /** Whether the pages still have keys that a complete checkpoint has deleted. */
+  readonly isSweeping: boolean;
+}
+
+/** The most extents that one step frees or deletes. */
+const STEP_EXTENTS = 16;
+
+/** Reads throw `StorageError` if a row is damaged, stale or missing. */
+export class WriteAheadLog {
+  readonly #database: Pick<Database, "sql" | "transactionSync">;
+  readonly #memory: StoreMemory;
+  readonly #options: StoreOptions;
+  readonly #rows: LogRows;
+  readonly #large: LargeEntries;
+  readonly #scrubber: BlobScrubber<Stub>;
+  readonly #cached = new Map<number, RowData>();
+  #state: Uint8Array;
+
+  /** Reads the end of the log, and writes nothing. */
+  constructor(
+    database: Pick<Database, "sql" | "transactionSync">,
+    memory: StoreMemory,
+    options: StoreOptions,
+    counter: RowCounter,
+    large: LargeEntries,
+  ) {
+    this.#large = large;
+    this.#scrubber = new BlobScrubber(large.blobs, {
+      next: (seed) => {
+        const data = this.#rows.scrub(seed);
+        return { bytes: data.length, references: decodeRow(data).stubs };
+      },
+      idOf: ({ id }) => (id >= this.firstBlobId ? id : null),
+    });
+    this.#database = database;
+    this.#memory = memory;
+    this.#options = options;
+    this.#rows = new LogRows(database.sql, counter);
+    const { state } = this.#read(this.#rows.last);
+    if (state === null) throw damage("the log ends inside a write");
+    this.#state = new Uint8Array(state);
+  }
+
+  static create(sql: Sql, state: Uint8Array): void {
+    LogRows.create(sql);
+    new LogRows(sql).push(toIndex(1), [], encodeRow({ entries: [], state, stubs: [] }));
+  }
+
+  /** The state from the last write that had one. */
+  get state(): Uint8Array {
+    return this.#state;
+  }
+
+  get compacted(): CompactionPoint {
+    return this.#rows.compacted;
+  }
+
+  get lastIndex(): Index {
+    const { from, count } = this.#rows.last;
+    return toIndex(from + count - 1);
+  }
+
+  /** The log needs all blobs from this id on, and no earlier one. */
+  get firstBlobId(): number {
+    return this.#rows.first.blobOffset;
+  }
+
+  /** Null before the compaction point, and after the last entry. */
+  term(index: Index): Term | null {
+    if (index === this.compacted.index) return this.compacted.term;
+    if (index < this.compacted.index || index > this.lastIndex) return null;
+    const { row } = this.#rows.find(index);
+    if (row.term > 0) return row.term;
+    const entry = this.#read(row).entries[index - row.from];
+    if (entry === undefined) throw damage(`the log lacks entry ${index}`);
+    return entry.term;
+  }
+
+  /** The entries from `from` to `to`, both included. It reads a row only when it gets there. */
+  *entries(from: Index, to: Index): Generator<Entry> {
+    invariant(from > this.compacted.index && to <= this.lastIndex, "the log does not have these entries");
+    for (let index: number = from; index <= to; ) {
+      const { row, until } = this.#rows.find(index);
+      const data = this.#read(row);
+      const entries = data.entries.slice(index - row.from, Math.min(until, to + 1) - row.from);
+      if (entries.length === 0) throw damage(`the log lacks entry ${index}`);
+      for (const entry of entries) yield this.#large.whole(entry, data);
+      index += entries.length;
+    }
+  }
+
+  /** What the rows take that have the entries after `after`, up to `upTo`. Their blobs count too. */
+  sizeOf(after: Index, upTo: Index): LogSize {
+    if (upTo <= after) return { rows: 0, bytes: 0 };
+    // Each sleep and each wake adds a row without entries. A shard that is only read has many of those.
+    const last = upTo === this.lastIndex ? this.#rows.last : this.#rows.find(upTo).row;
+    const { rows, bytes } = sizeBetween(this.#rows.find(after + 1).row, last);
+    return { rows: rows + 1, bytes: bytes + last.bytes + last.blobBytes };
+  }
+
+  /** The part of `sizeOf` that is in blobs. */
+  blobBytesOf(after: Index, upTo: Index): number {
+    if (upTo <= after) return 0;
+    return nextBlobId(this.#rows.find(upTo).row) - this.#rows.find(after + 1).row.blobOffset;
+  }
+
+  /** An index such that the entries after it, up to `upTo`, take about `size`. */
+  indexBefore(upTo: Index, size: LogSize): Index {
+    const end = this.#firstNeeded(upTo);
+    let row = this.#rows.header(Math.max(this.#rows.first.number, end.number - size.rows));
+    while (sizeBetween(row, end).bytes > size.bytes) row = this.#rows.header(row.number + 1);
+    return row.number === end.number ? upTo : toIndex(Math.min(upTo, row.from - 1));
+  }
+
+  /** Stores all of a write or none of it. Each of `payloads` goes into a blob. */
+  write(
+    { truncateFrom, entries, state = this.#state }: LogWrite,
+    payloads: ReadonlyMap<Entry, Payload> = new Map(),
+  ): void {
+    const from = truncateFrom ?? toIndex(this.lastIndex + 1);
+    invariant(this.compacted.index < from && from <= this.lastIndex + 1, "a write begins outside of the log");
+    invariant(
+      entries.every(({ index }, at) => index === from + at),
+      "a write leaves a gap in the log",
+    );
+    const rows = inRows(entries, state, this.#options.rowBytes);
+    const pushAll = (): void => {
+      let next = from;
+      for (const whole of rows) {
+        const row =
+          payloads.size === 0 ? whole : this.#large.divide(whole, payloads, nextBlobId(this.#rows.last));
+        const blobBytes = row.stubs.reduce((sum, { length }) => sum + length, 0);
+        const data = encodeRow(row);
+        this.#cache(this.#rows.push(next, row.entries, data, blobBytes), data);
+        next = toIndex(next + row.entries.length);
+      }
+    };
+    if (rows.length === 1 && this.#rows.hasRoom && payloads.size === 0) pushAll();
+    else this.#database.transactionSync(pushAll);
+    this.#state = state;
+  }
+
+  /**
+   * Takes one step towards dropping the entries up to `index`, and returns whether it wrote anything. A few
+   * small rows are not worth a write, so they stay unless they must be erased.
+   */
+  compact(index: Index, pages: PageState): boolean {
+    // This comes first, so that the directory never lists all extents of a long log as spares.
+    if (this.#dropSpares(this.#options.spareRows)) return true;
+    const { erasureEnd } = this;
+    if (erasureEnd !== null && erasureEnd <= index && !pages.isSweeping) {
+      this.#erase(erasureEnd, pages);
+      return true;
+    }
+    const { rows, bytes } = sizeBetween(this.#rows.first, this.#firstNeeded(index));
+    // An erasure will delete the unused rows anyway. On a full disk, its checkpoint can use their room.
+    if (rows < Math.min(EXTENT_ROWS, this.#options.replayMax.rows) && bytes < EXTENT_ROWS * KEPT_BYTES_MAX)
+      return erasureEnd !== null && this.#dropSpares(0);
+    this.#shift(index, pages);
+    return true;
+  }
+
+  /** Drops all entries, and continues after `point`. Later steps free the rows. It needs a transaction. */
+  restartAt(point: CompactionPoint): void {
+    this.#rows.push(toIndex(point.index + 1), [], encodeRow({ entries: [], state: this.#state, stubs: [] }));
+    this.#rows.shift(this.#rows.first.number, point);
+  }
+
+  /** Makes `compact` remove the bytes of the committed entries up to `index`, from unused rows too. */
+  requestErasure(index: Index): void {
+    // If each request moved the running erasure, it might never end. So later ones share the next erasure.
+    const { erasures, erasureDueAt } = this.#rows;
+    const isNew = erasures.every((other) => other.index < index);
+    const next = { index, deadline: erasures[1]?.deadline ?? null };
+    if (isNew) this.#rows.setErasures([...erasures.slice(0, 1), next], null);
+    else if (erasureDueAt !== null) this.#rows.setErasures(erasures, null);
+  }
+
+  /** The running erasure, and the next. */
+  get erasures(): readonly Erasure[] {
+    return this.#rows.erasures;
+  }
+
+  /** Stores a deadline for each erasure that has no earlier one. */
+  limitErasures(at: number): void {
+    const isLimited = ({ deadline }: Erasure): boolean => deadline !== null && deadline <= at;
+    if (this.erasures.every(isLimited)) return;
+    const deadline = Math.floor(at);
+    this.#rows.setErasures(this.erasures.map((one) => (isLimited(one) ? one : { ...one, deadline })));
+  }
+
+  /** The time of `scheduleErasure`, until the next `requestErasure`. */
+  get erasureDueAt(): number | null {
+    return this.#rows.erasureDueAt;
+  }
+
+  /** Stores when the node wants to request an erasure, unless it has stored an earlier time. */
+  scheduleErasure(at: number): void {
+    if (at < (this.erasureDueAt ?? Infinity)) this.#rows.setErasures(this.#rows.erasures, Math.floor(at));
+  }
+
+  /** Verifies the next row or some of its blobs, and returns their size. See `LogRows.scrub`. */
+  scrub(seed: number): number {
+    return this.#scrubber.scrub(seed, this.#options.pageBytes);
+  }
+
+  /**
+   * The last entry that the running erasure drops, or null if there is none. A row is freed as a whole, so
+   * this can be a later entry than was requested.
+   */
+  get erasureEnd(): Index | null {
+    const index = this.erasures[0]?.index;
+    if (index === undefined) return null;
+    if (index < this.#firstNeeded(this.compacted.index).from) return index;
+    const { row, until } = this.#rows.find(index);
+    return toIndex(Math.min(until, row.from + row.count) - 1);
+  }
+
+  #erase(end: Index, pages: PageState): void {
+    // The last row must stay, because it has the state. So it must not be one with entries.
+    if (end === this.lastIndex && this.#rows.last.count > 0) this.write({ entries: [] });
+    if (this.#rows.first.number < this.#firstNeeded(end).number) {
+      this.#shift(end, pages);
+      return;
+    }
+    if (this.#dropSpares(0)) return;
+    this.#database.transactionSync(() => {
+      this.#rows.clearEnds();
+      this.#rows.setErasures(this.#rows.erasures.slice(1));
+    });
+  }
+
+  #firstNeeded(compactedIndex: Index): RowHeader {
+    return this.#rows.find(Math.max(compactedIndex, this.compacted.index) + 1).row;
+  }
+
+  #shift(wanted: Index, pages: PageState): void {
+    const index = toIndex(Math.max(wanted, this.compacted.index));
+    const term = this.term(index);
+    invariant(term !== null, "a compaction passes the end of the log");
+    const { first } = this.#rows;
+    const end = Math.min(this.#firstNeeded(index).number, first.number + STEP_EXTENTS * EXTENT_ROWS);
+    let kept = first;
+    const stubs: Stub[] = [];
+    while (kept.number < end && sizeBetween(first, kept).bytes < this.#options.stepBytes) {
+      if (kept.blobBytes > 0) stubs.push(...this.#read(kept).stubs);
+      kept = this.#rows.header(kept.number + 1);
+    }
+    this.#database.transactionSync(() => {
+      // These entries are never applied again. So if no page refers to a blob now, none ever will.
+      for (const { key, id } of stubs) if (!pages.refersTo(key, id)) this.#large.blobs.delete(id);
+      this.#rows.shift(kept.number, { index, term });
+    });
+  }
+
+  #dropSpares(keptRows: number): boolean {
+    const count = Math.min(STEP_EXTENTS, Math.ceil((this.#rows.spareRows - keptRows) / EXTENT_ROWS));
+    if (count > 0) this.#database.transactionSync(() => this.#rows.dropSpares(count));
+    return count > 0;
+  }
+
+  #read(header: RowHeader): RowData {
+    const row = this.#cached.get(header.number) ?? this.#cache(header, this.#rows.data(header));
+    this.#memory.touch(row);
+    return row;
+  }
+
+  /** Even a new row is decoded, because the caller's entries may be parts of a much larger buffer. */
+  #cache({ number, count }: RowHeader, data: Uint8Array): RowData {
+    const cached = this.#cached;
+    const row = decodeRow(data);
+    cached.set(number, row);
+    this.#memory.cache(row, data.length + (count + 2) * OVERHEAD_BYTES, () => cached.delete(number));
+    return row;
+  }
+}
+
+const sizeBetween = (from: RowHeader, until: RowHeader): LogSize => ({
+  rows: until.number - from.number,
+  bytes: until.offset - from.offset + until.blobOffset - from.blobOffset,
+});
+
+const nextBlobId = ({ blobOffset, blobBytes }: RowHeader): number => blobOffset + blobBytes;

@@ -1,0 +1,49 @@
+import { restoreCommands } from "../../../src/backup/api/restore.ts";
+import { contentsOf } from "../../../src/backup/format/contents.ts";
+import { sectionsOf } from "../../../src/backup/format/sections.ts";
+import { pack } from "../../../src/base/packed.ts";
+import { controlAt } from "../../../src/handlers/rules/restore.ts";
+import type { RestoreCommand } from "../../../src/log/types.ts";
+import { backUp, inPieces, stepsFrom } from "../../backup/format/rounds.ts";
+import { HandlerApp, minuteMs } from "./handler-app.ts";
+
+type File = readonly Uint8Array[];
+
+/** A new cluster, some time after the original was made. */
+export async function laterApp(ms = 5 * minuteMs): Promise<HandlerApp> {
+  const app = new HandlerApp();
+  await app.pass(ms);
+  return app;
+}
+
+export async function fileOf(app: HandlerApp, shards = ["main"]): Promise<File> {
+  const parts = shards.map((name) => {
+    const { deps } = app.cluster.node(app.leader(name));
+    if (deps === null) throw new Error("the leader is no member");
+    const node = { lastIndex: deps.storage.appliedIndex, ask: deps.replica.result.bind(deps.replica) };
+    return backUp(node, { shard: { name, shards: shards.length }, bytesMax: 5_000 });
+  });
+  return (await Promise.all(parts)).flat();
+}
+
+/** Sends each step twice, and restarts the nodes before any log is complete. */
+export async function restore(app: HandlerApp, file: File, { shards = ["main"] } = {}) {
+  const { controls } = await contentsOf(sectionsOf(inPieces(file)));
+  const sendControls = (phase: "begin" | "end"): void => {
+    for (const [handler, control] of controls)
+      for (const shard of shards)
+        app.ask(
+          { kind: "handler", handler, operation: { kind: "restore", control: controlAt(phase, control) } },
+          shard,
+        );
+  };
+  const steps = restoreCommands(new Uint8Array(pack(await stepsFrom(file)))) as RestoreCommand[];
+  sendControls("begin");
+  for (const command of steps) {
+    if (command.step.kind === "finish") app.restart();
+    app.do(command);
+    app.do(command);
+  }
+  sendControls("end");
+  await app.pass(10_000);
+}

@@ -1,0 +1,116 @@
+import { expect, it } from "vitest";
+import { define } from "../../../src/handlers/runner/definition.ts";
+import { mismatchOf, ROLLOUT_MS } from "../../../src/handlers/runner/rollout.ts";
+import { doing } from "../../node/splitting.ts";
+import { eachRecord, jobOf } from "../runner/invoking.ts";
+import { appending, HandlerApp, minuteMs } from "./handler-app.ts";
+
+/** A handler that emits the version of its code. Version 1 has handled one record. */
+async function running(): Promise<HandlerApp> {
+  const app = new HandlerApp();
+  app.version = 1;
+  await app.deploy(
+    { maxRetries: 0 },
+    async ({ json }, { emit, env }) => {
+      if (json === "slow") await app.io(50_000);
+      emit("out", { json: env });
+    },
+    null,
+  );
+  await write(app, 1);
+  return app;
+}
+
+async function write(app: HandlerApp, version: number, json = "quick"): Promise<void> {
+  app.ask({ ...doing(appending(`in/${json}`, [json])), version });
+  await app.pass(100);
+}
+
+it("a record of newer code restarts the runner at once, and only the first costs an entry", async () => {
+  const app = await running();
+  app.version = 2;
+  const costs: number[] = [];
+  for (const version of [1, 2, 2, 1]) {
+    const before = app.entries;
+    await write(app, version);
+    costs.push(app.entries - before);
+  }
+  expect(app.read()).toEqual([1, 1, 2, 2, 2]);
+  expect(costs.map((cost) => cost - Math.min(...costs))).toEqual([0, 1, 0, 0]);
+});
+
+it("a long call finishes on its old code, while another runner takes the new records", async () => {
+  const app = await running();
+  await write(app, 1, "slow");
+  app.version = 2;
+  await write(app, 2);
+  expect(app.read()).toEqual([1, 2]);
+  await app.pass(minuteMs);
+  expect([app.read(), app.calls.length]).toEqual([[1, 2, 1], 3]);
+});
+
+it("a record waits until the new code has reached the runner's location, even after a failover", async () => {
+  const app = await running();
+  await write(app, 2);
+  app.down.add(app.leader());
+  await app.pass(30_000);
+  expect(app.read()).toEqual([1]);
+  expect(app.status()?.logs).toMatchObject([{ failure: { error: expect.stringContaining("Newer code") } }]);
+  app.version = 2;
+  await app.pass(10_000);
+  expect([app.read(), app.letters()]).toEqual([[1, 2], []]);
+});
+
+it("a runner that a gradual deployment leaves on old code waits only once", async () => {
+  const app = await running();
+  await write(app, 2);
+  await app.pass(ROLLOUT_MS + 15_000);
+  await write(app, 2);
+  expect(app.read()).toEqual([1, 1, 1]);
+});
+
+it("a later rollback causes no wait", async () => {
+  const app = await running();
+  app.version = 2;
+  await write(app, 2);
+  await app.pass(ROLLOUT_MS);
+  app.version = 1;
+  app.restart();
+  await write(app, 1);
+  expect(app.read()).toEqual([1, 2, 1]);
+});
+
+it("a replay right after a deployment runs the new code", async () => {
+  const app = await running();
+  app.version = 2;
+  const operation = { kind: "replay", log: null, at: app.now, from: { seq: 0 }, emits: true } as const;
+  app.ask({ kind: "handler", handler: "bill", operation, version: 2 });
+  await app.pass(1_000);
+  expect(app.read()).toEqual([1, 2]);
+});
+
+it("the output of a new runner is not handled by an old one", async () => {
+  const app = new HandlerApp();
+  const stage = (logs: string, target: string) => ({
+    ...eachRecord((_, { emit, env }) => emit(target, { json: env }), { logs }),
+    name: logs,
+  });
+  await app.deployAll([stage("first", "second"), stage("second", "out")]);
+  for (const log of ["second", "first"]) {
+    app.version += 1;
+    app.append(log, 0);
+    await app.pass(100);
+  }
+  expect(app.read()).toEqual([1, 2]);
+});
+
+it.each([
+  [{ logs: "*/a" }, true],
+  [{ logs: "in/b" }, false],
+  [{ logs: "in/*", state: {} }, false],
+])("without versions, a runner with %j may get a job of in/a without state: %s", (options, mayRun) => {
+  const expected = { pattern: "in/*", hasState: false, version: 0, knownForMs: 0 };
+  const invocation = { handler: "bill", runner: 0, expected, jobs: [jobOf([0])] };
+  const handler = define("bill", options, { form: "record", run: () => {} });
+  expect(mismatchOf(invocation, { handler, version: 0, uptimeMs: 0 }) === null).toBe(mayRun);
+});

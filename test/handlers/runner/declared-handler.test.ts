@@ -1,0 +1,54 @@
+import { expect, expectTypeOf, it } from "vitest";
+import * as z from "zod";
+import { type DeclaredHandler, defineLog, type Handler, Timberline } from "../../../src/client/index.ts";
+import { declaredHandler } from "../../../src/handlers/runner/declared-handler.ts";
+import type { HandlerRecord } from "../../../src/handlers/runner/definition.ts";
+import { runAs } from "../../../src/isolate/running-handler.ts";
+import { handle, handleBatch } from "./declaring.ts";
+
+const accounts = defineLog("accounts/:id", z.object({ amount: z.string().transform(Number) }));
+const client = new Timberline({ url: "http://log", fetch: async () => Response.json({ seq: 0, result: 1 }) });
+
+it("infers the types of the record, the state, the result and the parameters", () => {
+  const ledger = () =>
+    handle("ledger", { logs: accounts, state: { balance: 0 } }, async ({ json }, { state }) => ({
+      paid: state.balance >= json.amount,
+    }));
+  type Ledger = ReturnType<typeof ledger>;
+  expectTypeOf<Ledger>().toEqualTypeOf<
+    DeclaredHandler<{ amount: string }, { balance: number }, { paid: boolean }, "id">
+  >();
+  expectTypeOf<{ name: "anna" }>().not.toExtend<Parameters<Ledger["call"]>[0]>();
+  expectTypeOf(client.handler<Ledger>("ledger")).toEqualTypeOf<
+    Handler<{ amount: string }, { balance: number }, { paid: boolean }>
+  >();
+  expectTypeOf(client.handler("ledger").call).returns.resolves.toBeUnknown();
+
+  const counter = () =>
+    handleBatch("counter", { logs: "clicks", schema: z.int() }, (clicks) => clicks.length);
+  expectTypeOf(counter).returns.toEqualTypeOf<DeclaredHandler<number, undefined, number>>();
+  const untyped = () => handle<string>("notes", { logs: "notes" }, () => {});
+  expectTypeOf(untyped).returns.toEqualTypeOf<DeclaredHandler<string, undefined>>();
+});
+
+it("types a handler with state and no schema, by an annotation or by type arguments", () => {
+  const options = { logs: "sales", state: { sum: 0 } };
+  type Totals = DeclaredHandler<number, { sum: number }, number>;
+  const annotated = () =>
+    handle("totals", options, ({ json }: HandlerRecord<number>, { state }) => state.sum + json);
+  expectTypeOf(annotated).returns.toEqualTypeOf<Totals>();
+  const explicit = () =>
+    handle<number, { RATE: number }, { sum: number }, number>(
+      "totals",
+      options,
+      ({ json }, { state, env }) => state.sum + env.RATE * json,
+    );
+  expectTypeOf(explicit).returns.toEqualTypeOf<Totals>();
+});
+
+it("refuses a call from a handler's function, until that has returned", async () => {
+  const call = () => declaredHandler(client, "ledger", accounts).call({ id: "anna" }, { json: 1 });
+  const running = { handler: "ledger", isOver: false };
+  await expect(runAs(running, call)).rejects.toThrow("could wait for itself");
+  expect(await runAs({ ...running, isOver: true }, call)).toBe(1);
+});
