@@ -31,7 +31,7 @@ const core = [
   "test/{explore,site}/*.test.ts",
   "test/client/ai/clearing.test.ts",
   "test/{bank,chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*.test.ts",
-  "test/simulation/{short,splits/*,copy/*}.test.ts",
+  "test/simulation/{short,splits/*,snapshots/*}.test.ts",
 ];
 
 /** The test files that need a process of their own. */

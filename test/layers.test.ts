@@ -48,7 +48,7 @@ const foreignPackages: Readonly<Record<string, RegExp>> = {
 const above: Readonly<Record<string, RegExp>> = {
   "handlers/rules": /^log\/state-machine\//,
   "protocol/transport": /^protocol\/(?!transport)/,
-  "node/storage": /^(isolate|protocol|routing)\//,
+  "node/database": /^(isolate|protocol|routing)\//,
   "node/{archive,reading,requests,serving,splits,tasks}": /^(routing|protocol\/http)\//,
   "worker/{auth,http,reading}": /^worker\/(api|streams)\//,
   "worker/api": /^worker\/streams\//,
@@ -61,12 +61,12 @@ const above: Readonly<Record<string, RegExp>> = {
 /** The folders and files of `node/`, from the bottom up. Each imports only from the rows before its own. */
 const nodeLayers = [
   ["alarm.ts", "history.ts", "measures.ts"],
-  ["storage"],
+  ["database"],
   ["backup.ts", "known-splits.ts", "transactions.ts"],
   ["propose.ts"],
   ["host.ts"],
   ["comparison", "sickness"],
-  ["tasks", "cycle-output.ts", "damaged.ts", "failure-detector.ts", "salvage.ts", "tombstone.ts"],
+  ["tasks", "cycle-output.ts", "damaged.ts", "failure-detector.ts", "salvage.ts", "redirector.ts"],
   ["archive", "alarm-scheduler.ts", "shared-cycles.ts"],
   ["reading"],
   ["requests"],

@@ -32,7 +32,7 @@ export interface CopySource {
 
 /**
  * Reads a member's committed state, and keeps the log for the next part. Returns null while the member is
- * receiving a copy itself. Throws `StorageError`.
+ * receiving a snapshot itself. Throws `StorageError`.
  */
 export function backupPart(
   store: RaftStore,

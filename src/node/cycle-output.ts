@@ -16,7 +16,7 @@ const requestTypes: ReadonlySet<Message["type"]> = new Set([
   "PreVote",
   "RequestVote",
   "AppendEntries",
-  "CopyChunk",
+  "InstallSnapshot",
   "TimeoutNow",
 ]);
 

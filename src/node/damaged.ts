@@ -8,8 +8,8 @@ import { decodeConfiguration, type Identity, votersOf } from "../raft/configurat
 import type { Message } from "../raft/messages.ts";
 import { type Fault, toIndex } from "../raft/types.ts";
 import { ifIntact, type StorageError } from "../store/errors.ts";
+import type { Boot, NodeTables } from "./database/node-tables.ts";
 import type { Host } from "./host.ts";
-import type { Boot, Storage } from "./storage/storage.ts";
 
 /** The timeout of the call that wakes another member. */
 const WAKE_MS = 5_000;
@@ -77,7 +77,7 @@ export class Damaged {
  * Finds the newest configuration that is certainly committed. The commit index is not stored, but compacted
  * entries are committed, and a leader appends a configuration only after the previous one has committed.
  */
-function committedIn(storage: Storage, { identity, lastIndex, snapshot }: Boot): Known | null {
+function committedIn(storage: NodeTables, { identity, lastIndex, snapshot }: Boot): Known | null {
   const newest = storage.store.logReader.configuration(lastIndex)?.index ?? 0;
   const entry = storage.store.logReader.configuration(toIndex(Math.max(snapshot.index, newest - 1)));
   if (entry === null || entry.index <= identity.configurationIndex) return null;
@@ -86,6 +86,6 @@ function committedIn(storage: Storage, { identity, lastIndex, snapshot }: Boot):
 
 /** The reply of a damaged or empty node. It reports its fault to a leader, and ignores all other messages. */
 export function faultyAnswers(messages: readonly Message[], fault: Fault): readonly Message[] {
-  const request = messages.findLast(({ type }) => type === "AppendEntries" || type === "CopyChunk");
+  const request = messages.findLast(({ type }) => type === "AppendEntries" || type === "InstallSnapshot");
   return request ? [{ type: "Faulty", from: request.to, to: request.from, term: request.term, fault }] : [];
 }

@@ -11,13 +11,13 @@ import type { Message } from "../raft/messages.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { RaftTrace } from "../raft/trace.ts";
 import type { NodeId } from "../raft/types.ts";
+import type { Ballast } from "./database/ballast.ts";
+import type { BufferedStore } from "./database/buffered-store.ts";
+import type { NodeTables } from "./database/node-tables.ts";
 import type { NodeHistory } from "./history.ts";
 import type { Splits } from "./known-splits.ts";
 import type { NodeCounters } from "./measures.ts";
 import type { NewEntry, ProposeResult } from "./propose.ts";
-import type { Ballast } from "./storage/ballast.ts";
-import type { MemberStorage } from "./storage/member-storage.ts";
-import type { Storage } from "./storage/storage.ts";
 
 /**
  * Everything that a node needs from its environment. No method blocks.
@@ -27,7 +27,7 @@ import type { Storage } from "./storage/storage.ts";
  * on disk, and vote again in the same term.
  */
 export interface Host {
-  readonly storage: Storage;
+  readonly storage: NodeTables;
   /**
    * Filler data that the node can delete when the platform runs out of space. Null if the storage is
    * guaranteed to reach its configured size.
@@ -100,7 +100,7 @@ export interface HandlerHost {
 export interface NodeDeps {
   readonly host: Host;
   readonly raft: Raft;
-  readonly storage: MemberStorage;
+  readonly storage: BufferedStore;
   readonly splits: Splits;
   readonly identity: Identity;
   readonly options: NodeOptions;

@@ -13,26 +13,26 @@ import type { Identity } from "../raft/configuration.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Persist } from "../raft/ready.ts";
 import type { Entry, Index } from "../raft/types.ts";
-import type { MemberStorage } from "./storage/member-storage.ts";
+import type { BufferedStore } from "./database/buffered-store.ts";
 
 export class Splits {
   readonly #raft: Raft;
-  readonly #storage: MemberStorage;
+  readonly #storage: BufferedStore;
   /** The slots that the shard would have without any split. */
   readonly #first: Slots;
   /** The splits are cached because every request needs them. Null if they have to be read again. */
   #known: readonly Split[] | null = null;
 
-  constructor(identity: Identity, raft: Raft, storage: MemberStorage) {
+  constructor(identity: Identity, raft: Raft, storage: BufferedStore) {
     this.#raft = raft;
     this.#storage = storage;
     this.#first = firstSlotsOf(identity);
   }
 
   /**
-   * All splits, including their uncommitted steps. In the middle of a copy a node knows none, like a member
-   * that lags. That is safe: it can neither lead nor read, so it leaves the check of a slot to the leader, or
-   * makes it after the copy.
+   * All splits, including their uncommitted steps. In the middle of a snapshot a node knows none, like a
+   * member that lags. That is safe: it can neither lead nor read, so it leaves the check of a slot to the
+   * leader, or makes it after the snapshot.
    */
   get all(): readonly Split[] {
     if (!this.#storage.isComplete) return [];
@@ -41,10 +41,10 @@ export class Splits {
   }
 
   /** Invalidates the cache if a write adds a step, or may have truncated one. */
-  written({ truncateFrom, copy, append }: Persist): void {
+  written({ truncateFrom, snapshot, append }: Persist): void {
     const hasStep = ({ kind, data }: Entry): boolean => kind === "command" && isStep(data);
     const mayBeLost = truncateFrom !== null && this.#known?.length !== 0;
-    if (mayBeLost || append.some(hasStep) || copy) this.#known = null;
+    if (mayBeLost || append.some(hasStep) || snapshot) this.#known = null;
   }
 
   /** The slots of the shard after the entry at `index`. */
@@ -88,7 +88,7 @@ export class Splits {
 
   /**
    * The log must keep the entries after this index, because the nodes of a new shard may still pull them. In
-   * the middle of a copy a node can't tell, so it keeps all.
+   * the middle of a snapshot a node can't tell, so it keeps all.
    */
   get heldIndex(): Index | null {
     const { isComplete, appliedIndex, store } = this.#storage;

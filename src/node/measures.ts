@@ -68,7 +68,7 @@ export class NodeCounters {
 
   sent(messages: readonly Message[]): void {
     this.calls += 1;
-    for (const { type } of messages) if (type === "CopyChunk") this.#counts.snapshotChunks += 1;
+    for (const { type } of messages) if (type === "InstallSnapshot") this.#counts.snapshotChunks += 1;
   }
 
   /** Counts a call that the peer did not answer. */

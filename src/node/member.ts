@@ -17,10 +17,10 @@ import type { Message } from "../raft/messages.ts";
 import { mayTrail, type Persist } from "../raft/ready.ts";
 import type { Write } from "../store/raft-store.ts";
 import { CycleOutput, type MessageReply } from "./cycle-output.ts";
+import { onlyAppends } from "./database/buffered-store.ts";
+import type { Boot } from "./database/node-tables.ts";
 import type { Host } from "./host.ts";
 import { serveCoalesced } from "./serving/serve-command.ts";
-import { onlyAppends } from "./storage/member-storage.ts";
-import type { Boot } from "./storage/storage.ts";
 import { type MemberDeps, wire } from "./wiring.ts";
 
 /** Work that runs within a cycle, such as a request or a peer's messages. */

@@ -2,10 +2,10 @@
 //
 // - Empty: it has no identity, because it is new or has lost its storage.
 // - Prepared: it has an identity, but stays silent until it is started.
-// - Bootstrapping: it is pulling a copy for a shard that is being split off (`splits/bootstrapping.ts`).
+// - Bootstrapping: it is pulling a snapshot for a shard that is being split off (`splits/bootstrapping.ts`).
 // - Member: it takes part in Raft (`member.ts`).
 // - Damaged: it has found a bad checksum, and waits to be replaced (`damaged.ts`).
-// - Tombstone: it was removed, and deletes its rows (`tombstone.ts`).
+// - Redirector: it was removed, and deletes its rows (`redirector.ts`).
 //
 // A node that has lost its storage must never take part in Raft under its old id again. It has forgotten its
 // votes and entries, so it could help to elect a second leader, or one that lacks committed entries.
@@ -37,16 +37,16 @@ import { committedConfiguration, lowestConfigurationIndex } from "../raft/state.
 import type { Index, NodeId } from "../raft/types.ts";
 import { damageIn, isFault, type StorageError } from "../store/errors.ts";
 import { Damaged, faultyAnswers } from "./damaged.ts";
+import type { Boot } from "./database/node-tables.ts";
 import type { Host } from "./host.ts";
 import { Member } from "./member.ts";
 import type { Replica } from "./reading/replica.ts";
+import { asRemoved, becomeRedirector, isRedirector } from "./redirector.ts";
 import { isSalvage, salvage } from "./salvage.ts";
 import { admit } from "./serving/admission.ts";
 import { Bootstrapping } from "./splits/bootstrapping.ts";
 import { measuresOf, statusOf } from "./status.ts";
-import type { Boot } from "./storage/storage.ts";
 import { rankIn } from "./tasks/placement.ts";
-import { asRemoved, becomeTombstone, isTombstone } from "./tombstone.ts";
 import type { MemberDeps } from "./wiring.ts";
 
 /**
@@ -60,7 +60,7 @@ export class Node {
   readonly #options: NodeOptions;
   #boot: Boot | null = null;
   #member: Member | null = null;
-  /** Set while this node is pulling a copy for a new shard. */
+  /** Set while this node is pulling a snapshot for a new shard. */
   #bootstrapping: Bootstrapping | null = null;
   #damaged: Damaged | null = null;
   /** Identifies this instance, so that a delayed `JoinRequest` can't set up a node that was wiped since. */
@@ -100,7 +100,7 @@ export class Node {
     const { storage } = this.#host;
     const marked = storage.load();
     const stored = marked?.damage !== undefined && storage.recheck() ? storage.load() : marked;
-    const boot = stored && isTombstone(stored.identity) ? asRemoved(stored) : stored;
+    const boot = stored && isRedirector(stored.identity) ? asRemoved(stored) : stored;
     const origin = boot?.identity.origin;
     this.#boot = boot;
     this.#bootstrapping = null;
@@ -110,10 +110,10 @@ export class Node {
       this.#bootstrapping = new Bootstrapping(this.#host, this.#options, boot, origin, () => this.#load());
   }
 
-  /** The identity of a tombstone that still has rows to delete. Null for other nodes. */
+  /** The identity of a redirector that still has rows to delete. Null for other nodes. */
   get #emptying(): Identity | null {
     const boot = this.#damaged === null ? this.#boot : null;
-    return boot?.isEmptying && isTombstone(boot.identity) ? boot.identity : null;
+    return boot?.isEmptying && isRedirector(boot.identity) ? boot.identity : null;
   }
 
   /** Null for a node that belongs to no shard. */
@@ -275,14 +275,14 @@ export class Node {
     return { kind: "joined", isJoined: this.prepare(identity) && this.start() };
   }
 
-  /** Takes the next step towards a tombstone with this identity. Returns whether no rows are left. */
+  /** Takes the next step towards a redirector with this identity. Returns whether no rows are left. */
   #decommission(identity: Identity): boolean {
     // An old instance may be empty although the current one is not.
     this.#host.storage.assertCurrent();
     if (this.#boot === null && this.#damaged === null) return true;
-    if (!isTombstone(identity)) return false;
+    if (!isRedirector(identity)) return false;
     const member = this.#member;
-    if (member !== null && isTombstone(member.deps.identity)) return true;
+    if (member !== null && isRedirector(member.deps.identity)) return true;
     if (member === null || member.deps.raft.state.isRemoved) return this.#deleteRows(identity);
     // A member first only stops serving. So its callers have left by the time it restarts.
     const { raft, enter, write, now } = member.deps;
@@ -295,7 +295,7 @@ export class Node {
 
   #deleteRows(identity: Identity): boolean {
     const wasAtWork = this.#member !== null || this.#bootstrapping !== null;
-    becomeTombstone(this.#host, identity);
+    becomeRedirector(this.#host, identity);
     this.#member = null;
     this.#damaged = null;
     this.#load();
@@ -318,7 +318,7 @@ export class Node {
     };
     const isWiped = this.#boot === null && request.isSplit;
     if (isWiped) this.#host.storage.assertCurrent();
-    // Members skip `prepare`. The identity of a tombstone, or of a member that was added later, differs from
+    // Members skip `prepare`. The identity of a redirector, or of a member that was added later, differs from
     // the one in the call, but the caller still needs their list of members.
     if (isWiped || (this.#member === null && !this.prepare(request.identity)))
       answer({ kind: "bootstrap", state: "absent", upTo: 0 });

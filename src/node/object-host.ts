@@ -19,12 +19,12 @@ import type { RaftTrace } from "../raft/trace.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Alarm } from "./alarm.ts";
 import { Bucket } from "./archive/bucket.ts";
+import type { Ballast } from "./database/ballast.ts";
+import type { NodeTables } from "./database/node-tables.ts";
 import type { NodeHistory } from "./history.ts";
 import type { HandlerHost, Host } from "./host.ts";
 import type { ObjectCounters } from "./measures.ts";
 import type { Node } from "./node.ts";
-import type { Ballast } from "./storage/ballast.ts";
-import type { Storage } from "./storage/storage.ts";
 
 /** What the host needs from its object. */
 export interface ObjectDeps extends Pick<Host, "storage" | "trace" | "handlers" | "history" | "restart"> {
@@ -47,7 +47,7 @@ export interface ObjectDeps extends Pick<Host, "storage" | "trace" | "handlers" 
 const LINGER_MS = 100;
 
 export class ObjectHost implements Host {
-  readonly storage: Storage;
+  readonly storage: NodeTables;
   readonly ballast: Ballast;
   readonly archive: Bucket | null;
   readonly trace: RaftTrace | null;

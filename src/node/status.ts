@@ -9,12 +9,12 @@ import type {
   Status,
 } from "../protocol/transport/status.ts";
 import { membersOf, suffrageOf } from "../raft/configuration.ts";
-import { SCAN_START } from "../raft/copy.ts";
 import { NEWEST_FORMAT } from "../raft/format.ts";
 import type { Progress } from "../raft/progress.ts";
+import { SCAN_START } from "../raft/snapshot.ts";
 import { toIndex } from "../raft/types.ts";
 import { rivalsOf } from "./comparison/divergence.ts";
-import type { Boot } from "./storage/storage.ts";
+import type { Boot } from "./database/node-tables.ts";
 import type { MemberDeps } from "./wiring.ts";
 
 type Deps = Pick<
@@ -134,12 +134,12 @@ function peersOf(member: Deps): readonly PeerStatus[] {
 }
 
 function catchUpOf({ storage, storageLimit }: Deps, progress: Progress): CatchUpStatus | null {
-  const { mode, copy, backlog, matchIndex, storageBytes, isAbsent } = progress;
+  const { mode, snapshot, backlog, matchIndex, storageBytes, isAbsent } = progress;
   const { log } = storage.store;
-  if (mode === "snapshot" && copy !== null) {
+  if (mode === "snapshot" && snapshot !== null) {
     // Before the first chunk, the member's size is that of its old map.
-    const doneBytes = copy.next === SCAN_START ? 0 : storageBytes;
-    const allBytes = storageLimit.gauge.bytes - log.sizeOf(log.compacted.index, copy.baseIndex).bytes;
+    const doneBytes = snapshot.next === SCAN_START ? 0 : storageBytes;
+    const allBytes = storageLimit.gauge.bytes - log.sizeOf(log.compacted.index, snapshot.baseIndex).bytes;
     return { by: "snapshot", doneBytes, leftBytes: Math.max(0, allBytes - doneBytes) };
   }
   if (backlog === null || isAbsent) return null;

@@ -29,15 +29,15 @@ import type { Database } from "../store/database.ts";
 import { corruptFile, isCorruptFile } from "../store/errors.ts";
 import { StoreMemory } from "../store/memory.ts";
 import { Alarm } from "./alarm.ts";
+import { Ballast, isFullError } from "./database/ballast.ts";
+import { misreadRows } from "./database/golden-rows.ts";
+import { NodeTables, UndeletableRows } from "./database/node-tables.ts";
 import { NodeHistory } from "./history.ts";
 import { ObjectCounters, servedLine } from "./measures.ts";
 import { Node } from "./node.ts";
 import { ObjectHost } from "./object-host.ts";
 import type { FanOutOptions } from "./reading/fan-out.ts";
 import type { Sockets } from "./sessions/sockets.ts";
-import { Ballast, isFullError } from "./storage/ballast.ts";
-import { misreadRows } from "./storage/golden-rows.ts";
-import { Storage, UndeletableRows } from "./storage/storage.ts";
 
 /**
  * An alarm that is this late counts as lost and is set again. If it was merely delayed, for example by
@@ -149,8 +149,8 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   }
 
   /** Where this node keeps its state. */
-  protected openStorage(options: NodeOptions): Storage {
-    return new Storage(this.#counted(), memory, options.store);
+  protected openStorage(options: NodeOptions): NodeTables {
+    return new NodeTables(this.#counted(), memory, options.store);
   }
 
   /**

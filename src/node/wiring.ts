@@ -7,6 +7,8 @@ import { AlarmScheduler } from "./alarm-scheduler.ts";
 import { BlockCache } from "./archive/block-cache.ts";
 import { Comparison } from "./comparison/comparison.ts";
 import { Divergence } from "./comparison/divergence.ts";
+import { BufferedStore } from "./database/buffered-store.ts";
+import type { Boot } from "./database/node-tables.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import type { Host, NodeDeps } from "./host.ts";
 import { Splits } from "./known-splits.ts";
@@ -23,8 +25,6 @@ import { WriteThrottle } from "./requests/write-throttle.ts";
 import { SharedCycles } from "./shared-cycles.ts";
 import { SicknessMonitor } from "./sickness/monitor.ts";
 import { Splitter } from "./splits/splitter.ts";
-import { MemberStorage } from "./storage/member-storage.ts";
-import type { Boot } from "./storage/storage.ts";
 import { createTasks } from "./task-list.ts";
 import { rankIn } from "./tasks/placement.ts";
 import type { TrimPermit } from "./tasks/sweeper.ts";
@@ -42,7 +42,7 @@ interface DriveLoop extends Pick<NodeDeps, "enter" | "write"> {
 /** Creates a member's components from its stored state, and connects them. */
 export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLoop) {
   const { identity, hardState } = boot;
-  const storage = new MemberStorage(host.storage);
+  const storage = new BufferedStore(host.storage);
   const clock = new Clock(() => host.now());
   const now = (): number => clock.now();
   const ranked = { ...options, ...rankIn(options.leaderRegions, identity.region) };

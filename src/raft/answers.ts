@@ -4,10 +4,11 @@
  * Answers can be late, duplicated or reordered, so a peer's `matchIndex` and `ackedRound` only ever grow.
  * Only durable copies count towards a commit, and that includes the leader's own copy.
  */
-import { advanceCopy, beginCopy, resendIfLost } from "./copy-sender.ts";
+
 import { advanceMembership, noteCatchUp } from "./membership.ts";
-import type { AppendEntriesAccepted, AppendEntriesRejected, CopyProgress, Faulty } from "./messages.ts";
+import type { AppendEntriesAccepted, AppendEntriesRejected, Faulty, SnapshotProgress } from "./messages.ts";
 import { acceptedUpTo, type Progress, probeFrom, reachedByMajority } from "./progress.ts";
+import { advanceSnapshot, beginSnapshot, resendIfLost } from "./snapshot-sender.ts";
 import { type Leader, lastIndexWithTermAtMost, releaseCommitted, type State } from "./state.ts";
 import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
@@ -21,7 +22,8 @@ export function onAccepted(state: State, leader: Leader, message: AppendEntriesA
   progress.hasReaders = message.hasReaders || (isLate && progress.hasReaders);
   if (!isLate) progress.storageBytes = message.storageBytes;
   if (!isLate) progress.format = message.format;
-  if (progress.copy !== null && message.matchIndex > progress.matchIndex) progress.copy.advancedAt = now;
+  if (progress.snapshot !== null && message.matchIndex > progress.matchIndex)
+    progress.snapshot.advancedAt = now;
   holdsUpTo(state, progress, message.from, message.matchIndex);
   if (message.asleep) progress.asleepRound = Math.max(progress.asleepRound, message.round);
   noteCatchUp(state, leader, message.from, now);
@@ -29,13 +31,18 @@ export function onAccepted(state: State, leader: Leader, message: AppendEntriesA
 }
 
 /** The peer has half a map, and takes no entries until it has the rest. */
-export function onCopyProgress(state: State, leader: Leader, message: CopyProgress, now: number): void {
+export function onSnapshotProgress(
+  state: State,
+  leader: Leader,
+  message: SnapshotProgress,
+  now: number,
+): void {
   const progress = acknowledge(leader, message.from, message.round, now);
-  if (progress !== null) advanceCopy(state, progress, message, now);
+  if (progress !== null) advanceSnapshot(state, progress, message, now);
 }
 
 /**
- * Records how much of the log a peer holds. A peer that is receiving a copy only goes back to ordinary
+ * Records how much of the log a peer holds. A peer that is receiving a snapshot only goes back to ordinary
  * replication once it has reached the snapshot's index.
  */
 function holdsUpTo(state: State, progress: Progress, peer: NodeId, matchIndex: Index): void {
@@ -67,14 +74,14 @@ export function onRejected(state: State, leader: Leader, message: AppendEntriesR
     return;
   }
   // Only the answer to the current probe counts, unless a compaction has moved the probe. A busy leader may
-  // compact during each round trip, and would never begin the copy.
+  // compact during each round trip, and would never begin the snapshot.
   const probed = progress.nextIndex - 1;
   const isCompactedSince =
     probed === state.snapshot.index && progress.matchIndex < message.prevIndex && message.prevIndex < probed;
   if (message.prevIndex !== probed && !isCompactedSince) return;
   const hint = toIndex(Math.min(message.hintIndex, message.prevIndex - 1));
   if (Math.max(hint, progress.matchIndex) < state.snapshot.index) {
-    beginCopy(state, progress, state.map.baseIndex(), now);
+    beginSnapshot(state, progress, state.map.baseIndex(), now);
     return;
   }
   const lastPossibleMatch = lastIndexWithTermAtMost(state, hint, message.hintTerm);

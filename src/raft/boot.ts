@@ -5,9 +5,9 @@
  * a leader. Only a node that was asleep knows that its whole log is committed.
  */
 import { assertReadable } from "./configuration.ts";
-import type { IncomingCopy, MapReader } from "./copy.ts";
 import type { Persist, Ready } from "./ready.ts";
 import { resumeAsleep } from "./sleep.ts";
+import type { IncomingSnapshot, MapReader } from "./snapshot.ts";
 import {
   adoptConfiguration,
   type Effects,
@@ -37,7 +37,7 @@ export interface RaftInit {
   readonly base: IndexedConfiguration;
   readonly log: LogReader;
   readonly map: MapReader;
-  readonly incomingCopy: IncomingCopy | null;
+  readonly incomingSnapshot: IncomingSnapshot | null;
   readonly pinnedIndex: Index | null;
   /** Whether an entry must only commit together with the next one (decision 42). */
   readonly continues: (entry: Entry) => boolean;
@@ -91,15 +91,15 @@ const noEffects = (): Effects => ({
   hardStateChanged: false,
   sleepChanged: false,
   truncateFrom: null,
-  copy: null,
+  snapshot: null,
   append: [],
   messages: [],
   reads: [],
 });
 
 /** Whether a term, a vote, a chunk or a change to the log is waiting to be written. */
-export const changesLog = ({ hardStateChanged, truncateFrom, copy, append }: Effects): boolean =>
-  hardStateChanged || truncateFrom !== null || copy !== null || append.length > 0;
+export const changesLog = ({ hardStateChanged, truncateFrom, snapshot, append }: Effects): boolean =>
+  hardStateChanged || truncateFrom !== null || snapshot !== null || append.length > 0;
 
 /** Returns the effects that have accumulated since the last call, and clears them. */
 export function takeEffects(state: State): Ready {
@@ -110,13 +110,13 @@ export function takeEffects(state: State): Ready {
 }
 
 function persistOf({ effects, currentTerm, votedFor, isRemoved, sleepState }: State): Persist | null {
-  const { hardStateChanged, sleepChanged, truncateFrom, copy, append } = effects;
+  const { hardStateChanged, sleepChanged, truncateFrom, snapshot, append } = effects;
   if (!sleepChanged && !changesLog(effects)) return null;
   return {
     hardState: hardStateChanged ? { currentTerm, votedFor, ...(isRemoved && { isRemoved }) } : null,
     sleep: sleepChanged ? (sleepState ?? "awake") : null,
     truncateFrom,
-    ...(copy && { copy }),
+    ...(snapshot && { snapshot }),
     append,
   };
 }

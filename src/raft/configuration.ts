@@ -189,7 +189,7 @@ export function isSameIdentity(a: Identity, b: Identity): boolean {
       id,
       region,
       regions,
-      // An original node is a voter in its own identity. A tombstone that takes its id later is not.
+      // An original node is a voter in its own identity. A redirector that takes its id later is not.
       configuration.voters.includes(id),
       origin && [origin.shard, origin.index],
     ]);

@@ -16,7 +16,7 @@ import {
   becomeFollower,
   configurationBefore,
   enterTerm,
-  hasPartialCopy,
+  hasPartialSnapshot,
   resetElectionDeadline,
   type State,
   takeRole,
@@ -66,7 +66,7 @@ export function onRemoved(state: State, now: number): void {
 
 /**
  * Whether this node may campaign. Learners and nodes that know of their removal may not. Neither may a node
- * with a partial copy, which lacks committed entries and maybe even the newest configuration.
+ * with a partial snapshot, which lacks committed entries and maybe even the newest configuration.
  *
  * A voter whose removal is not committed yet may still campaign, but its own vote doesn't count (thesis
  * §4.2.2). Suppose that the leader of two nodes appends the configuration without itself, and restarts before
@@ -75,7 +75,7 @@ export function onRemoved(state: State, now: number): void {
  */
 export function canLead(state: State): boolean {
   const { configuration, configurationIndex, commitIndex, id } = state;
-  if (state.isRemoved || hasPartialCopy(state)) return false;
+  if (state.isRemoved || hasPartialSnapshot(state)) return false;
   if (isVoter(configuration, id)) return true;
   return configurationIndex > commitIndex && isVoter(configurationBefore(state), id);
 }

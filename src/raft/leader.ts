@@ -5,7 +5,6 @@
  * figure 3).
  */
 import { membersOf } from "./configuration.ts";
-import { inheritPin } from "./copy-sender.ts";
 import { createEntry } from "./messages.ts";
 import {
   absentProgress,
@@ -15,6 +14,7 @@ import {
   settledProgress,
 } from "./progress.ts";
 import { noReads } from "./reads.ts";
+import { inheritPin } from "./snapshot-sender.ts";
 import {
   addProposal,
   appendToLog,

@@ -4,8 +4,9 @@
  * Unlike the paper's RPCs, messages are one-way: an answer is a message of its own. Any message may be lost,
  * duplicated or reordered. docs/development/raft.md lists them in a table.
  */
-import type { Chunk, CopyBase } from "./copy.ts";
+
 import { crc32c } from "./crc32c.ts";
+import type { Chunk, SnapshotBase } from "./snapshot.ts";
 import type { Entry, EntryKind, Fault, Index, NodeId, Term } from "./types.ts";
 
 export type Message =
@@ -20,8 +21,8 @@ export type Message =
   | TimeoutNow
   | Removed
   | Faulty
-  | CopyChunk
-  | CopyProgress;
+  | InstallSnapshot
+  | SnapshotProgress;
 
 /** The fields that all messages share. */
 interface Envelope {
@@ -88,7 +89,9 @@ export interface AppendEntries extends RequestEnvelope {
   readonly slowestIndex?: Index | undefined;
   /** What the hosts tell each other to find sick nodes. Opaque to consensus. */
   readonly gossip?: string | undefined;
-  /** The base of the leader's oldest copy, if it has one. Whoever leads next needs the entries after it. */
+  /**
+   * The base of the leader's oldest snapshot, if it has one. Whoever leads next needs the entries after it.
+   */
   readonly pinnedIndex?: Index | undefined;
   /** What the hosts tell each other to compare their maps. Opaque to consensus. */
   readonly comparison?: string | undefined;
@@ -127,29 +130,30 @@ export interface AppendEntriesRejected extends Envelope {
   readonly commitIndex: Index;
 }
 
-/** A part of the leader's map. This is paper figure 13, with keys for offsets: see `copy.ts`. */
-export interface CopyChunk extends RequestEnvelope {
-  readonly type: "CopyChunk";
-  readonly base: CopyBase;
+/** A part of the leader's map. This is paper figure 13, with keys for offsets: see `snapshot.ts`. */
+export interface InstallSnapshot extends RequestEnvelope {
+  readonly type: "InstallSnapshot";
+  readonly base: SnapshotBase;
   readonly chunk: Chunk;
-  /** See `copyChecksum`. */
+  /** See `snapshotChecksum`. */
   readonly checksum: number;
 }
 
 /** How a follower answers both chunks and AppendEntries while it has half a map. It acknowledges no entry. */
-export interface CopyProgress extends Envelope {
-  readonly type: "CopyProgress";
+export interface SnapshotProgress extends Envelope {
+  readonly type: "SnapshotProgress";
   /** 0 in the answer to a chunk. */
   readonly round: number;
-  /** The follower's copy, and where its next chunk must start. */
+  /** The follower's snapshot, and where its next chunk must start. */
   readonly baseIndex: Index;
   readonly next: string;
-  /** The size of the follower's storage, which shows an operator how far the copy is. */
+  /** The size of the follower's storage, which shows an operator how far the snapshot is. */
   readonly storageBytes: number;
 }
 
 /** Whether only a leader sends this request. */
-export const isReplication = ({ type }: Message): boolean => type === "AppendEntries" || type === "CopyChunk";
+export const isReplication = ({ type }: Message): boolean =>
+  type === "AppendEntries" || type === "InstallSnapshot";
 
 /**
  * Allows a follower to count the leader's copy towards a commit, when the two form a majority (decision 32).
@@ -214,8 +218,8 @@ export function isIntact(entry: Entry): boolean {
 }
 
 /** CRC-32C over all that the receiver of a chunk stores. */
-export function copyChecksum(
-  { index, term, configuration }: CopyBase,
+export function snapshotChecksum(
+  { index, term, configuration }: SnapshotBase,
   { start, next, asOf, data }: Chunk,
 ): number {
   const members = configuration && [configuration.checksum, checksumOf(configuration)];

@@ -5,8 +5,8 @@
  * §6).
  */
 import type { Configuration } from "./configuration.ts";
-import type { OutgoingCopy } from "./copy.ts";
 import { FIRST_FORMAT } from "./format.ts";
+import type { OutgoingSnapshot } from "./snapshot.ts";
 import { type Fault, type Index, type NodeId, toIndex } from "./types.ts";
 
 /**
@@ -14,7 +14,8 @@ import { type Fault, type Index, type NodeId, toIndex } from "./types.ts";
  *
  * - `probe`: it is not known where the logs match. One AppendEntries is sent at a time, to find out.
  * - `replicate`: the logs match. Entries are sent without waiting for answers, up to `inflightMax` messages.
- * - `snapshot`: the peer lacks compacted entries. It gets a copy of the map instead: see `copy-sender.ts`.
+ * - `snapshot`: the peer lacks compacted entries. It gets a snapshot of the map instead: see
+ *   `snapshot-sender.ts`.
  */
 export interface Progress {
   mode: "probe" | "replicate" | "snapshot";
@@ -28,11 +29,11 @@ export interface Progress {
   inflight: Index[];
   /** Set while the peer lacks more committed entries than were sent. It then gets them in bursts. */
   backlog: Backlog | null;
-  /** The copy to this peer. It outlasts the mode `snapshot`, until the peer has caught up. */
-  copy: OutgoingCopy | null;
-  /** The base of the last copy, or 0. A peer that went down during its scan can go on from there. */
+  /** The snapshot to this peer. It outlasts the mode `snapshot`, until the peer has caught up. */
+  snapshot: OutgoingSnapshot | null;
+  /** The base of the last snapshot, or 0. A peer that went down during its scan can go on from there. */
   lastBase: Index;
-  /** The base of the last copy that lost its pin for lack of progress, or 0. */
+  /** The base of the last snapshot that lost its pin for lack of progress, or 0. */
   stalledBase: Index;
   /** When the leader last sent the peer an AppendEntries. */
   sentAt: number;
@@ -93,7 +94,7 @@ export function createProgress(nextIndex: Index, now: number): Progress {
     paused: false,
     inflight: [],
     backlog: null,
-    copy: null,
+    snapshot: null,
     lastBase: toIndex(0),
     stalledBase: toIndex(0),
     sentAt: Number.NEGATIVE_INFINITY,

@@ -5,8 +5,9 @@
  * The order matters for safety (thesis §3.8). Suppose that a follower acknowledges an entry, and crashes
  * before the write is durable. The leader would commit an entry that no majority holds.
  */
-import type { CopyWrite } from "./copy.ts";
+
 import type { Message } from "./messages.ts";
+import type { SnapshotWrite } from "./snapshot.ts";
 import type { Entry, HardState, Index, SleepState, Term } from "./types.ts";
 
 /** The writes of an input: one transaction, in the order of these fields. */
@@ -16,7 +17,7 @@ export interface Persist {
   readonly sleep: SleepState | "awake" | null;
   /** Entries at and after this index are removed, before any is added. */
   readonly truncateFrom: Index | null;
-  readonly copy?: CopyWrite;
+  readonly snapshot?: SnapshotWrite;
   readonly append: readonly Entry[];
 }
 
@@ -35,8 +36,8 @@ export interface ConfirmedRead {
  * its disk still says that it is asleep. It would resume its term, and could write a different entry with the
  * same index and term.
  */
-export function mayTrail({ hardState, sleep, truncateFrom, copy }: Persist): boolean {
-  return hardState === null && sleep === null && truncateFrom === null && !copy;
+export function mayTrail({ hardState, sleep, truncateFrom, snapshot }: Persist): boolean {
+  return hardState === null && sleep === null && truncateFrom === null && !snapshot;
 }
 
 /**

@@ -7,9 +7,8 @@
  * A follower only accepts entries if its log matches the leader's just before them (Log Matching, paper
  * figure 3). It only truncates at a conflict, and never removes a committed entry.
  */
-import { onAccepted, onCopyProgress, onFaulty, onRejected } from "./answers.ts";
+import { onAccepted, onFaulty, onRejected, onSnapshotProgress } from "./answers.ts";
 import { isMember } from "./configuration.ts";
-import { onCopyChunk, reportCopy } from "./copy-receiver.ts";
 import {
   hasLiveLeader,
   onPreVote,
@@ -24,13 +23,14 @@ import { onLeaderDurable } from "./follower-commit.ts";
 import { NEWEST_FORMAT } from "./format.ts";
 import {
   type AppendEntries,
-  copyChecksum,
   isIntact,
   isReplication,
   type Message,
   type Removed,
+  snapshotChecksum,
 } from "./messages.ts";
 import { disturbs, fallAsleep, markPresent, wake } from "./sleep.ts";
+import { onInstallSnapshot, reportSnapshot } from "./snapshot-receiver.ts";
 import {
   adoptConfiguration,
   appendToLog,
@@ -124,14 +124,14 @@ function dispatch(state: State, message: MessageWithTerm, now: number): void {
       break;
     case "AppendEntries":
       followSender(state, message, now);
-      if (state.incomingCopy === null) onAppendEntries(state, message);
-      else reportCopy(state, state.incomingCopy, message.from, message.round);
+      if (state.incomingSnapshot === null) onAppendEntries(state, message);
+      else reportSnapshot(state, state.incomingSnapshot, message.from, message.round);
       break;
-    case "CopyChunk":
+    case "InstallSnapshot":
       followSender(state, message, now);
-      onCopyChunk(state, message);
-      if (state.incomingCopy === null) accept(state, message.from, 0, message.base.index);
-      else reportCopy(state, state.incomingCopy, message.from, 0);
+      onInstallSnapshot(state, message);
+      if (state.incomingSnapshot === null) accept(state, message.from, 0, message.base.index);
+      else reportSnapshot(state, state.incomingSnapshot, message.from, 0);
       break;
     case "LeaderDurable":
       onLeaderDurable(state, message);
@@ -143,8 +143,8 @@ function dispatch(state: State, message: MessageWithTerm, now: number): void {
     case "AppendEntriesRejected":
       if (state.role.name === "leader") onRejected(state, state.role, message, now);
       break;
-    case "CopyProgress":
-      if (state.role.name === "leader") onCopyProgress(state, state.role, message, now);
+    case "SnapshotProgress":
+      if (state.role.name === "leader") onSnapshotProgress(state, state.role, message, now);
       break;
     case "Faulty":
       if (state.role.name === "leader") onFaulty(state.role, message);
@@ -229,8 +229,8 @@ interface Soundness {
 /** A message is sound if its checksums are right and its indexes and terms are in order. */
 export function soundnessOf(message: Message): Soundness {
   if (message.type === "AppendEntries") return soundnessOfEntries(message);
-  if (message.type === "CopyChunk")
-    return soundIf(copyChecksum(message.base, message.chunk) === message.checksum);
+  if (message.type === "InstallSnapshot")
+    return soundIf(snapshotChecksum(message.base, message.chunk) === message.checksum);
   return soundIf(true);
 }
 
@@ -264,7 +264,7 @@ function onAppendEntries(state: State, message: AppendEntries): void {
   if (message.sleep && lastNewIndex === state.lastIndex) {
     fallAsleep(state, { term, leader, index: lastNewIndex, round });
   }
-  // No copy runs while a shard sleeps. If a late message set a pin then, no later one would end it.
+  // No snapshot runs while a shard sleeps. If a late message set a pin then, no later one would end it.
   state.pinnedIndex = state.sleepState === null ? (message.pinnedIndex ?? null) : null;
   accept(state, leader, round, lastNewIndex);
 }

@@ -1,16 +1,16 @@
 /**
- * What a leader sends to its peers: entries, heartbeats, chunks of a copy and `TimeoutNow`.
+ * What a leader sends to its peers: entries, heartbeats, chunks of a snapshot and `TimeoutNow`.
  *
  * Proposals and answers only update the leader's state. `replicate` then works out what each peer lacks, so
  * many proposals share one message. Messages are pipelined, up to `inflightMax` per peer (thesis §10.2.2).
  * A peer that is far behind gets bursts instead (`burst.ts`).
  */
 import { BURST_BYTES, burstAfter } from "./burst.ts";
-import { oldestBase, releasePin, sendChunks } from "./copy-sender.ts";
 import { appendNoop } from "./leader.ts";
 import { lacksCommit, type Progress, probeFrom } from "./progress.ts";
 import { openRound, readsNeedEntry, settleReads } from "./reads.ts";
 import { advanceSleep, markAbsent } from "./sleep.ts";
+import { oldestBase, releasePin, sendChunks } from "./snapshot-sender.ts";
 import { committedConfiguration, type Leader, type State, termAt } from "./state.ts";
 import { type Entry, type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
@@ -109,7 +109,9 @@ function entriesFor(state: State, leader: Leader, progress: Progress): readonly 
   return (mode === "probe" ? isLikelyToMatch : hasRoom) ? nextEntries(state, progress) : [];
 }
 
-/** Compacted entries can't be sent. A probe at the last of them finds out whether the peer needs a copy. */
+/**
+ * Compacted entries can't be sent. A probe at the last of them finds out whether the peer needs a snapshot.
+ */
 function probeIfCompacted({ snapshot }: State, progress: Progress): void {
   const { mode, paused, nextIndex } = progress;
   if (mode === "snapshot" || nextIndex > snapshot.index) return;
@@ -161,7 +163,8 @@ function send(
   entries: readonly Entry[],
   now: number,
 ): void {
-  // During a copy, `nextIndex` may point at compacted entries, so the heartbeat refers to the last of those.
+  // During a snapshot, `nextIndex` may point at compacted entries, so the heartbeat refers to the last of
+  // those.
   const prevIndex = progress.mode === "snapshot" ? state.snapshot.index : toIndex(progress.nextIndex - 1);
   const prevTerm = termAt(state, prevIndex);
   invariant(prevTerm !== null, `the log has no entry ${prevIndex}`);

@@ -214,10 +214,10 @@ export function disturbs(sleep: SleepState, message: Message): boolean {
     case "Faulty":
       // `Faulty` is an answer, but a leader has to be awake to replace the member.
       return true;
-    case "CopyChunk":
+    case "InstallSnapshot":
       // A delayed message may have put this node to sleep even though it lacks entries.
       return message.base.index > sleep.index;
-    case "CopyProgress":
+    case "SnapshotProgress":
     case "AppendEntriesAccepted":
     case "AppendEntriesRejected":
     case "LeaderDurable":

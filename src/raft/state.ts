@@ -9,10 +9,10 @@
  * Times are in milliseconds on the host's clock.
  */
 import { assertReadable, type Configuration, decodeConfiguration } from "./configuration.ts";
-import type { CopyWrite, IncomingCopy, MapReader } from "./copy.ts";
 import type { Message } from "./messages.ts";
 import type { Progress } from "./progress.ts";
 import type { ConfirmedRead } from "./ready.ts";
+import type { IncomingSnapshot, MapReader, SnapshotWrite } from "./snapshot.ts";
 import type { RaftTrace, RoleReason, TermReason } from "./trace.ts";
 import {
   type Entry,
@@ -55,10 +55,11 @@ export interface State {
   configurationIndex: Index;
   snapshot: SnapshotMetadata;
   /** Set while this node has half a map. Its log does not change meanwhile. */
-  incomingCopy: IncomingCopy | null;
+  incomingSnapshot: IncomingSnapshot | null;
   /**
-   * The base of the oldest copy that the last known leader was sending. The host keeps the entries after it,
-   * and stores it in the background. If it is lost or stale, a copy may begin again, but nothing worse.
+   * The base of the oldest snapshot that the last known leader was sending. The host keeps the entries after
+   * it, and stores it in the background. If it is lost or stale, a snapshot may begin again, but nothing
+   * worse.
    */
   pinnedIndex: Index | null;
 
@@ -93,7 +94,7 @@ export interface Effects {
   hardStateChanged: boolean;
   sleepChanged: boolean;
   truncateFrom: Index | null;
-  copy: CopyWrite | null;
+  snapshot: SnapshotWrite | null;
   append: Entry[];
   messages: Message[];
   reads: ConfirmedRead[];
@@ -273,9 +274,9 @@ function configurationAt({ log, base }: State, upTo: Index): IndexedConfiguratio
   return { configuration: decodeConfiguration(entry.data), index: entry.index };
 }
 
-/** Whether only a part of a copy has arrived, so that committed entries are missing here. */
-export const hasPartialCopy = ({ lastIndex, snapshot, incomingCopy }: State): boolean =>
-  incomingCopy !== null || lastIndex < snapshot.readableIndex;
+/** Whether only a part of a snapshot has arrived, so that committed entries are missing here. */
+export const hasPartialSnapshot = ({ lastIndex, snapshot, incomingSnapshot }: State): boolean =>
+  incomingSnapshot !== null || lastIndex < snapshot.consistentIndex;
 
 /** Adds entries to the end of the log; a configuration among them is in force immediately. */
 export function appendToLog(state: State, entries: readonly Entry[]): void {

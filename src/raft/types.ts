@@ -49,12 +49,12 @@ export interface SnapshotMetadata {
   readonly index: Index;
   /** The term of that entry. */
   readonly term: Term;
-  /** The E of the last copy that this node has received. Its map is not right before that (`copy.ts`). */
-  readonly readableIndex: Index;
+  /** The map is only right from this index on, if it came from a snapshot (`snapshot.ts`). Otherwise 0. */
+  readonly consistentIndex: Index;
 }
 
 /** The metadata of a log that was never compacted. */
-export const noSnapshot: SnapshotMetadata = { index: toIndex(0), term: 0, readableIndex: toIndex(0) };
+export const noSnapshot: SnapshotMetadata = { index: toIndex(0), term: 0, consistentIndex: toIndex(0) };
 
 /**
  * What a node writes when it falls asleep. The stored copy is only valid while the node sleeps: a node that

@@ -138,20 +138,20 @@ export async function startPrepared(nodes: Nodes, member: NodeAddress): Promise<
   throw new ProblemError("node-lost", detail, { members: { nodes: [member.id] } });
 }
 
-/** How long to wait for a former member, or for the bootstrap record, when leaving tombstones. */
+/** How long to wait for a former member, or for the bootstrap record, when leaving redirectors. */
 const LOST_NODE_MS = 1_000;
 
 /**
  * Keeps a shard easy to find after a membership change.
  *
  * A new isolate knows only the shard's original nodes. If all of them had been removed and had lost their
- * storage, it would need a slow `search`. So each such node is set up again as a tombstone, which points to
- * the current members. A tombstone takes no part in consensus (`isTombstone`), so this is also safe in a
+ * storage, it would need a slow `search`. So each such node is set up again as a redirector, which points to
+ * the current members. A redirector takes no part in consensus (`isRedirector`), so this is also safe in a
  * shard that was split off.
  *
  * The bootstrap record is updated with the highest node id, including the nodes that are being `added`.
  */
-export async function leaveTombstones(
+export async function leaveRedirectors(
   nodes: Nodes,
   shard: Shard,
   indexed: Pick<Identity, "configuration" | "configurationIndex">,

@@ -1,7 +1,7 @@
-/** The one scan behind all copies of the map. `raft/copy.ts` says why the map may change meanwhile. */
+/** The one scan behind all copies of the map. `raft/snapshot.ts` says why the map may change meanwhile. */
 
 import { pack, toBytes, toList, toText, unpack } from "../base/packed.ts";
-import type { Chunk } from "../raft/copy.ts";
+import type { Chunk } from "../raft/snapshot.ts";
 import type { Entry, Index } from "../raft/types.ts";
 import { AFTER_KEYS, type KeyValue, type MapView } from "./map/keys.ts";
 import { itemBytes } from "./page.ts";

@@ -38,8 +38,8 @@ export interface Bookmark {
 export interface StoredComparison {
   readonly progress: PassProgress;
   readonly bookmark: Bookmark;
-  /** The E of this node's last copy after which a fast pass has begun. */
-  readonly checkedCopy: Index;
+  /** The consistent index of this node's last snapshot after which a fast pass has begun. */
+  readonly checkedSnapshot: Index;
 }
 
 /** Two nodes that have had different maps at the same index. `low` is the smaller id. */
@@ -51,7 +51,7 @@ export interface Difference {
 export const firstComparison: StoredComparison = {
   progress: { pass: 1, isFast: false, bytes: 0, missed: [], rangeAt: 0, last: null },
   bookmark: { prefix: "", page: null },
-  checkedCopy: toIndex(0),
+  checkedSnapshot: toIndex(0),
 };
 
 const nodeIds = listOf<NodeId>({ read: toNatural, write: (id) => id });
@@ -66,7 +66,7 @@ export const comparisonCodec = tuple<StoredComparison>({
     last: nullable(tuple<EndedPass>({ pass: toNatural, missed: nodeIds, endedAt: toNatural })),
   }),
   bookmark: tuple<Bookmark>({ prefix: toText, page: nullable(toNatural) }),
-  checkedCopy: toRaftIndex,
+  checkedSnapshot: toRaftIndex,
 });
 
 export const differencesCodec = listOf(tuple<Difference>({ low: toNatural, high: toNatural }));

@@ -2,10 +2,10 @@
  * Which entries a node keeps for the members that lack them (decision 53).
  *
  * Only the leader knows what each member has. Suppose that one is down for hours, and the leader fails just
- * as it returns. If no other node had kept the entries, nothing could commit until a whole copy had ended. So
- * the leader announces the slowest member's index, and each node stores that with its log's rows.
+ * as it returns. If no other node had kept the entries, nothing could commit until a whole snapshot had
+ * ended. So the leader announces the slowest member's index, and each node stores that with its log's rows.
  *
- * No safety rule depends on this. A wrong index costs a copy, or some space.
+ * No safety rule depends on this. A wrong index costs a snapshot, or some space.
  */
 
 import type { State } from "../raft/state.ts";
@@ -27,7 +27,7 @@ export class LaggingMembers {
     this.#stored = stored;
   }
 
-  /** The other members, without those that need a copy or a replacement anyway. */
+  /** The other members, without those that need a snapshot or a replacement anyway. */
   members(state: State): readonly Member[] {
     return this.#allMembers(state).filter(({ index }) => this.#store.canCatchUp(index));
   }

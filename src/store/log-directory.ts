@@ -18,7 +18,7 @@ interface Run {
   readonly count: number;
 }
 
-/** A row that begins at a lower index than the row before it. Only a new leader or a copy causes one. */
+/** A row that begins at a lower index than the row before it. Only a new leader or a snapshot causes one. */
 export interface Rewind {
   readonly number: number;
   readonly from: Index;

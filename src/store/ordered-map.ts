@@ -23,7 +23,7 @@ import { Memtable } from "./map/memtable.ts";
 import type { StoreMemory } from "./memory.ts";
 import { paginate, SMALL_SHARE } from "./page.ts";
 import { PageMerge, type PageUpdate } from "./page-merge.ts";
-import { type CopyTarget, PageTable } from "./page-table.ts";
+import { PageTable, type SnapshotTarget } from "./page-table.ts";
 import type { RowCounter } from "./row-counter.ts";
 
 /** The pages have all changes up to `complete`, some up to `begun`, and no later one. */
@@ -237,18 +237,20 @@ export class OrderedMap implements MapView {
     };
   }
 
-  get copyTarget(): CopyTarget {
+  get snapshotTarget(): SnapshotTarget {
     const pages = this.#pages;
     return {
       isEmpty: () => pages.isEmpty(),
       append: (items, pageBytes) => pages.append(items, pageBytes),
-      // The blobs go first, because the copy begins as soon as the pages are gone.
+      // The blobs go first, because the snapshot begins as soon as the pages are gone.
       dropSome: (bytesMax) =>
         this.#blobs.dropSome(this.#log.firstBlobId, bytesMax) || pages.dropSome(bytesMax),
     };
   }
 
-  /** Forgets all changes in memory, because a copy has replaced the pages. They have all up to `index`. */
+  /**
+   * Forgets all changes in memory, because a snapshot has replaced the pages. They have all up to `index`.
+   */
   restartAt(index: Index): void {
     this.#checkpoint = null;
     this.#recent = new Memtable(this.#deferred);

@@ -15,8 +15,8 @@ import { AFTER_KEYS, type KeyValue, type MapView } from "./map/keys.ts";
 import type { StoreMemory } from "./memory.ts";
 import { MapPage, type PageItem, pageCodec, paginate } from "./page.ts";
 
-/** What the receiver of a copy does with its pages. */
-export type CopyTarget = Pick<PageTable, "isEmpty" | "dropSome" | "append">;
+/** What the receiver of a snapshot does with its pages. */
+export type SnapshotTarget = Pick<PageTable, "isEmpty" | "dropSome" | "append">;
 
 /** A larger range counts as this many pages, so that measuring it stays short. */
 const MEASURED_PAGES_MAX = 4_096;

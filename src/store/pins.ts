@@ -53,7 +53,7 @@ export class Pins {
 
   /**
    * Adds the pin of splits. Copies to members begin there too. Otherwise the held entries could be lost, as
-   * each member in turn got a copy.
+   * each member in turn got a snapshot.
    */
   holdFrom(index: () => Index | null): void {
     this.#heldIndex = index;

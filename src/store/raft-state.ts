@@ -14,7 +14,7 @@ import {
   unpack,
   unpackEntry,
 } from "../base/packed.ts";
-import type { IncomingCopy } from "../raft/copy.ts";
+import type { IncomingSnapshot } from "../raft/snapshot.ts";
 import type { Entry, HardState, Index, SleepState } from "../raft/types.ts";
 import { readSingleRow } from "./checksums.ts";
 import {
@@ -89,16 +89,16 @@ export function decodeRowState(bytes: Uint8Array): RowState {
   };
 }
 
-/** What changes only with the members, during a copy, or if replicas differ. It has a row of its own. */
+/** What changes only with the members, during a snapshot, or if replicas differ. It has a row of its own. */
 export interface RaftMetadata {
   /**
    * The configurations in the log, after the newest compacted one. Raft needs that one for ever, and a wake
    * must not search the log for the others.
    */
   readonly configurations: readonly Entry[];
-  readonly incomingCopy: IncomingCopy | null;
-  /** The E of the last copy that this node received, or 0. */
-  readonly readableIndex: Index;
+  readonly incomingSnapshot: IncomingSnapshot | null;
+  /** The consistent index of the last snapshot that this node received, or 0. */
+  readonly consistentIndex: Index;
   readonly pins: StoredPins;
   readonly differences: readonly Difference[];
 }
@@ -111,10 +111,10 @@ export interface StoredPins {
 
 export const raftMetadataCodec = tuple<RaftMetadata>({
   configurations: listOf({ write: packEntry, read: unpackEntry }),
-  incomingCopy: nullable(
-    tuple<IncomingCopy>({ baseIndex: toRaftIndex, next: toText, readableIndex: toRaftIndex }),
+  incomingSnapshot: nullable(
+    tuple<IncomingSnapshot>({ baseIndex: toRaftIndex, next: toText, consistentIndex: toRaftIndex }),
   ),
-  readableIndex: toRaftIndex,
+  consistentIndex: toRaftIndex,
   pins: tuple<StoredPins>({ snapshot: nullable(toRaftIndex), backup: nullable(toRaftIndex) }),
   differences: differencesCodec,
 });

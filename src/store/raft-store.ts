@@ -1,5 +1,5 @@
 /**
- * Connects the Raft core to the store, and does the I/O at both ends of a copy (`raft/copy.ts`).
+ * Connects the Raft core to the store, and does the I/O at both ends of a snapshot (`raft/snapshot.ts`).
  *
  * The host starts the core with `boot`. It passes each `Persist` to `write`, and the commit index to
  * `commit`. In the background, it calls `step`. If one of them throws, it opens this and the core again.
@@ -7,9 +7,9 @@
 
 import { defaultStoreOptions, type StoreOptions } from "../base/store-options.ts";
 import type { RaftInit } from "../raft/boot.ts";
-import { type CopyWrite, type MapReader, SCAN_START } from "../raft/copy.ts";
 import { Raft } from "../raft/raft.ts";
 import type { Persist } from "../raft/ready.ts";
+import { type MapReader, SCAN_START, type SnapshotWrite } from "../raft/snapshot.ts";
 import { type Entry, type Index, type LogReader, toIndex } from "../raft/types.ts";
 import { withChecksum } from "./checksums.ts";
 import { firstEntries, itemsOfChunk, scanChunk } from "./chunks.ts";
@@ -33,7 +33,7 @@ import { type ErasureWait, type StateMachine, Store } from "./store.ts";
 
 /** What a node knows about Raft when it starts. */
 export interface StoredRaft extends RowState, Pick<RaftInit, "lastIndex" | "lastTerm" | "snapshot"> {
-  readonly incomingCopy: RaftMetadata["incomingCopy"];
+  readonly incomingSnapshot: RaftMetadata["incomingSnapshot"];
 }
 
 /** The writes that consensus asks for, and the hints that the node keeps with a sleep state. */
@@ -44,7 +44,7 @@ export interface Write extends Persist {
 /** How many rows of a table one `deleteSome` deletes. Each may hold a megabyte. */
 const DELETED_ROWS_MAX = 500;
 
-/** What the core needs besides its storage. A tombstone overrides the stored `hardState`. */
+/** What the core needs besides its storage. A redirector overrides the stored `hardState`. */
 type RaftSettings = Pick<
   RaftInit,
   "id" | "options" | "base" | "continues" | "random" | "trace" | "mayCampaignEarly"
@@ -79,8 +79,8 @@ export class RaftStore {
     const pins = { snapshot: null, backup: null };
     const metadata = {
       configurations: [],
-      incomingCopy: null,
-      readableIndex: toIndex(0),
+      incomingSnapshot: null,
+      consistentIndex: toIndex(0),
       pins,
       differences: [],
     };
@@ -105,13 +105,13 @@ export class RaftStore {
 
   get stored(): StoredRaft {
     const { log } = this.#store;
-    const { incomingCopy, readableIndex } = this.#metadata;
+    const { incomingSnapshot, consistentIndex } = this.#metadata;
     return {
       ...decodeRowState(log.state),
       lastIndex: log.lastIndex,
       lastTerm: log.term(log.lastIndex) ?? 0,
-      snapshot: { ...log.compacted, readableIndex },
-      incomingCopy,
+      snapshot: { ...log.compacted, consistentIndex },
+      incomingSnapshot,
     };
   }
 
@@ -123,33 +123,42 @@ export class RaftStore {
     return new Raft({ ...stored, ...settings, pinnedIndex: pins.snapshot, log, map: this.#mapReader() }, now);
   }
 
-  /** Like `map`, for a reader who applies the rest of the log on top. So the log only has to reach E. */
+  /**
+   * The map for a reader who applies the rest of the log on top of it. After a snapshot, `map` is null until
+   * the consistent index is applied. This reader applies that entry itself, so it only has to be in the log.
+   */
   get baseMap(): MapView | null {
-    const { incomingCopy, readableIndex } = this.#metadata;
-    return incomingCopy === null && this.#store.log.lastIndex >= readableIndex ? this.#store.map : null;
+    const { incomingSnapshot, consistentIndex } = this.#metadata;
+    return incomingSnapshot === null && this.#store.log.lastIndex >= consistentIndex ? this.#store.map : null;
   }
 
-  /** Null from the first chunk of a copy until E is applied. No read and no task may run meanwhile. */
+  /**
+   * Null from the first chunk of a snapshot until the consistent index is applied. No read and no task may
+   * run meanwhile.
+   */
   get map(): MapView | null {
-    const { incomingCopy, readableIndex } = this.#metadata;
-    return incomingCopy === null && this.#store.appliedIndex >= readableIndex ? this.#store.map : null;
+    const { incomingSnapshot, consistentIndex } = this.#metadata;
+    return incomingSnapshot === null && this.#store.appliedIndex >= consistentIndex ? this.#store.map : null;
   }
 
   /** Whether new entries must wait for a checkpoint. A scan has none, and its chunks need no memory. */
   get lacksMemory(): boolean {
-    return this.#metadata.incomingCopy === null && this.#store.lacksMemory;
+    return this.#metadata.incomingSnapshot === null && this.#store.lacksMemory;
   }
 
   get isBacklogged(): boolean {
-    return this.#metadata.incomingCopy === null && this.#store.isBacklogged;
+    return this.#metadata.incomingSnapshot === null && this.#store.isBacklogged;
   }
 
   /** A map that is half dropped has gaps. */
   scrub(pages: number, rows: number, seed: number): void {
-    if (this.#metadata.incomingCopy === null) this.#store.scrub(pages, rows, seed);
+    if (this.#metadata.incomingSnapshot === null) this.#store.scrub(pages, rows, seed);
   }
 
-  /** See `Store.watch`. `read` is skipped before a copy's E, when the map still mixes several indexes. */
+  /**
+   * See `Store.watch`. `read` is skipped before a snapshot's consistent index, when the map still mixes
+   * several indexes.
+   */
   watch(index: Index, read: (map: MapView) => void): void {
     this.#store.watch(index, () => {
       const exact = this.map;
@@ -157,9 +166,9 @@ export class RaftStore {
     });
   }
 
-  /** The E of the last copy that this node received, or 0. */
-  get lastCopyEnd(): Index {
-    return this.#metadata.readableIndex;
+  /** The consistent index of the last snapshot that this node received, or 0. */
+  get consistentIndex(): Index {
+    return this.#metadata.consistentIndex;
   }
 
   get comparison(): StoredComparison {
@@ -178,7 +187,7 @@ export class RaftStore {
     this.#writeMetadata({ differences });
   }
 
-  // These are the same as in `Store`, even during a copy.
+  // These are the same as in `Store`, even during a snapshot.
 
   get pages(): Store["pages"] {
     return this.#store.pages;
@@ -225,22 +234,24 @@ export class RaftStore {
 
   /** Stores all of it or none of it. */
   write(persist: Write): void {
-    const { copy } = persist;
+    const { snapshot } = persist;
     const configurations = this.#configurationsAfter(persist);
-    if (copy === undefined && configurations === null) {
+    if (snapshot === undefined && configurations === null) {
       this.#writeLog(persist);
       return;
     }
     this.#database.transactionSync(() => {
       this.#writeLog(persist);
       if (configurations !== null) this.#writeMetadata({ configurations });
-      if (copy !== undefined) this.#writeCopy(copy);
+      if (snapshot !== undefined) this.#writeSnapshot(snapshot);
     });
   }
 
-  /** Applies the entries up to `index`. Those of the old log have no map to go to while a copy comes in. */
+  /**
+   * Applies the entries up to `index`. Those of the old log have no map to go to while a snapshot comes in.
+   */
   commit(index: Index): void {
-    if (this.#metadata.incomingCopy === null) this.#store.commit(index);
+    if (this.#metadata.incomingSnapshot === null) this.#store.commit(index);
   }
 
   /**
@@ -251,11 +262,11 @@ export class RaftStore {
     const pinned = this.pins.review(raft.state, now);
     const pins = this.pins.changeOf(this.#metadata.pins, raft.state);
     if (pins !== null) this.#writeMetadata({ pins });
-    const { incomingCopy } = this.#metadata;
+    const { incomingSnapshot } = this.#metadata;
     const { stepBytes } = this.#options;
     // No checkpoint may run during a scan. It would write changes of the old map into the new one.
-    if (incomingCopy !== null)
-      return incomingCopy.next === SCAN_START && this.#store.copyTarget.dropSome(stepBytes);
+    if (incomingSnapshot !== null)
+      return incomingSnapshot.next === SCAN_START && this.#store.snapshotTarget.dropSome(stepBytes);
     const members = this.lagging.members(raft.state);
     const copy = toIndex(Math.min(this.#store.appliedIndex, pinned));
     const hasWorked = this.#store.step({ copy, members, erasureWaitsFor });
@@ -263,7 +274,7 @@ export class RaftStore {
     return hasWorked;
   }
 
-  /** Like `step`, for a node that has a copy but is no member yet. Nobody needs its entries. */
+  /** Like `step`, for a node that has a snapshot but is no member yet. Nobody needs its entries. */
   stepAlone(): void {
     this.#store.step();
   }
@@ -301,16 +312,17 @@ export class RaftStore {
     return this.#metadata.configurations.findLast(({ index }) => index <= upTo) ?? null;
   }
 
-  #writeCopy(write: CopyWrite): void {
-    if (write.data !== null) this.#store.copyTarget.append(itemsOfChunk(write.data), this.#options.pageBytes);
+  #writeSnapshot(write: SnapshotWrite): void {
+    if (write.data !== null)
+      this.#store.snapshotTarget.append(itemsOfChunk(write.data), this.#options.pageBytes);
     if (write.kind === "progress") {
-      this.#writeMetadata({ incomingCopy: write.copy });
+      this.#writeMetadata({ incomingSnapshot: write.incoming });
       return;
     }
     const { index, term, configuration } = write.base;
     const configurations = configuration === null ? [] : [configuration];
     this.#store.restartAt({ index, term });
-    this.#writeMetadata({ configurations, incomingCopy: null, readableIndex: write.readableIndex });
+    this.#writeMetadata({ configurations, incomingSnapshot: null, consistentIndex: write.consistentIndex });
   }
 
   #writeMetadata(change: Partial<RaftMetadata>): void {
@@ -333,7 +345,7 @@ export class RaftStore {
     return {
       appliedIndex: () => this.#store.appliedIndex,
       baseIndex: () => toIndex(Math.min(this.#store.appliedIndex, this.pins.held)),
-      isEmpty: () => this.#store.copyTarget.isEmpty(),
+      isEmpty: () => this.#store.snapshotTarget.isEmpty(),
       chunkAt: (start) => scanChunk(this.#store, start, this.#options.chunkBytes),
     };
   }

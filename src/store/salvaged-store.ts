@@ -31,7 +31,7 @@ export class SalvagedStore {
   readonly lastTerm: Term;
   /** Whether damage hides entries after `lastIndex`. */
   readonly hasDamagedEnd: boolean;
-  /** Whether the node was receiving a copy, so that its keys do not fit together. */
+  /** Whether the node was receiving a snapshot, so that its keys do not fit together. */
   readonly isPartial: boolean;
   readonly #sql: Sql;
   readonly #table: PageTable;
@@ -41,18 +41,21 @@ export class SalvagedStore {
   #lastRead: { readonly number: number; readonly data: RowData | null } | null = null;
 
   constructor(sql: Sql, machine: StateMachine) {
-    const { incomingCopy = null, readableIndex = 0 } = ifIntact(() => readRaftMetadata(sql)) ?? {};
+    const { incomingSnapshot = null, consistentIndex = 0 } = ifIntact(() => readRaftMetadata(sql)) ?? {};
     this.#sql = sql;
     this.apply = machine.apply;
     const memory = new StoreMemory();
     const checkpoint = ifIntact(() => readCheckpoint(sql));
     this.#large = new LargeEntries(new Blobs(sql, memory), memory);
     this.#table = new PageTable(sql, memory);
-    // Once a copy has begun, the deferred ranges are those of the old map.
-    this.#live = new DeferredRanges(this.#table, incomingCopy === null ? (checkpoint?.deferred ?? []) : []);
+    // Once a snapshot has begun, the deferred ranges are those of the old map.
+    this.#live = new DeferredRanges(
+      this.#table,
+      incomingSnapshot === null ? (checkpoint?.deferred ?? []) : [],
+    );
     this.pages = this.#large.blobs.resolving(() => this.#live);
     // During a scan, the log is older than the pages. Its entries would bring back old values.
-    this.#rows = incomingCopy === null ? ifIntact(() => new LogRows(sql)) : null;
+    this.#rows = incomingSnapshot === null ? ifIntact(() => new LogRows(sql)) : null;
     const compacted = this.#rows?.compacted ?? { index: toIndex(0), term: 0 };
     const lastRow = ifIntact(() => this.#rows?.last ?? null);
     const end = toIndex(lastRow === null ? compacted.index : lastRow.from + lastRow.count - 1);
@@ -61,9 +64,9 @@ export class SalvagedStore {
     this.mapIndex = checkpoint?.complete ?? compacted.index;
     this.lastIndex = toIndex(Math.max(last.index, this.mapIndex));
     this.lastTerm = last.term;
-    this.isPartial = incomingCopy !== null || this.lastIndex < readableIndex;
+    this.isPartial = incomingSnapshot !== null || this.lastIndex < consistentIndex;
     const rest = [...this.entries(toIndex(this.lastIndex + 1), end)];
-    this.hasDamagedEnd = lastRow === null ? incomingCopy === null : this.lastIndex + rest.length < end;
+    this.hasDamagedEnd = lastRow === null ? incomingSnapshot === null : this.lastIndex + rest.length < end;
   }
 
   /** Leaves out the entries of damaged rows. */

@@ -21,7 +21,7 @@ import type { CompactionPoint } from "./log-directory.ts";
 import type { MapView } from "./map/keys.ts";
 import type { StoreMemory } from "./memory.ts";
 import { OrderedMap } from "./ordered-map.ts";
-import type { CopyTarget } from "./page-table.ts";
+import type { SnapshotTarget } from "./page-table.ts";
 import { RowCounter } from "./row-counter.ts";
 import { LargeEntries } from "./row-data.ts";
 import { type LogWrite, WriteAheadLog } from "./write-ahead-log.ts";
@@ -39,7 +39,7 @@ export interface StateMachine {
 export interface LogPins {
   /** Where the oldest running copy began. The log always waits for it, so the copy must limit itself. */
   readonly copy?: Index;
-  /** The other members. One that is too far behind needs a copy instead. */
+  /** The other members. One that is too far behind needs a snapshot instead. */
   readonly members?: readonly MemberPin[];
   readonly erasureWaitsFor?: ErasureWait;
 }
@@ -160,7 +160,9 @@ export class Store {
     return this.#counter.total;
   }
 
-  /** Whether the log is kept for a member that has the entries up to `index`. Otherwise it needs a copy. */
+  /**
+   * Whether the log is kept for a member that has the entries up to `index`. Otherwise it needs a snapshot.
+   */
   canCatchUp(index: Index): boolean {
     if (index < this.#log.compacted.index) return false;
     return !reaches(this.#log.sizeOf(index, this.#map.indexes.complete), this.#options.catchUpMax);
@@ -289,8 +291,8 @@ export class Store {
   }
 
   /** Whoever changes these pages must not read the map, commit or step until `restartAt`. */
-  get copyTarget(): CopyTarget {
-    return this.#map.copyTarget;
+  get snapshotTarget(): SnapshotTarget {
+    return this.#map.snapshotTarget;
   }
 
   /** Begins an empty log after `base`, for the copy that the pages now hold. It needs a transaction. */
@@ -376,7 +378,7 @@ export class Store {
 
   /**
    * Every node keeps a few entries that its pages have. Suppose that a follower kept none, and is elected
-   * while the third member lacks one entry. Nothing could commit until that member had a whole copy.
+   * while the third member lacks one entry. Nothing could commit until that member had a whole snapshot.
    */
   get #trailingStart(): Index {
     const { rows, bytes } = this.#options.catchUpMax;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { afterAll, describe, expect, test } from "vitest";
 import { lockDataDirectory } from "../../src/tools/local/data-lock.ts";
-import { holdsEntries } from "../node/storage/files.ts";
+import { holdsEntries } from "../node/database/files.ts";
 import { type Ended, entry, Program, Run } from "../tools/cli/program.ts";
 import { holdUsualPort } from "./usual-port.ts";
 

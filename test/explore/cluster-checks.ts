@@ -31,7 +31,7 @@ export class ClusterChecks {
     );
   }
 
-  /** A node that waits for the rest of a copy can't lead. So each majority needs a newer member. */
+  /** A node that waits for the rest of a snapshot can't lead. So each majority needs a newer member. */
   #checkNewestIsComplete(facts: readonly NodeFacts[]): void {
     const endOf = (log: number): number => {
       const last = this.#outcomes.logs.value(log).at(-1);

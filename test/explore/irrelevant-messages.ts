@@ -30,7 +30,7 @@ function isTooLate(message: Message, { core, durable }: NodeState): boolean {
     case "RequestVoteResponse":
     case "AppendEntriesAccepted":
     case "AppendEntriesRejected":
-    case "CopyProgress":
+    case "SnapshotProgress":
       return core.role.name !== "candidate";
     default:
       return false;

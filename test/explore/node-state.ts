@@ -10,7 +10,7 @@ import { mayTrail } from "../../src/raft/ready.ts";
 import { type NodeId, toIndex } from "../../src/raft/types.ts";
 import { both, Disk, type Image, type Outputs } from "../raft/harness/disk.ts";
 import { bytesOf } from "../raft/harness/entries.ts";
-import { compactAll } from "./copies.ts";
+import { compactAll } from "./snapshots.ts";
 import { atOnce, type Core, electionDue, heartbeatDue, options, rebase, silentFor } from "./time.ts";
 import { proposeTransaction } from "./transactions.ts";
 

@@ -5,11 +5,11 @@
 
 import type { Message } from "../../src/raft/messages.ts";
 import type { Entry } from "../../src/raft/types.ts";
-import { isComplete } from "./copies.ts";
 import { type History, recorded } from "./history.ts";
 import { Interned, Shapes } from "./interned.ts";
 import { type Applied, apply, applyDurably, type Input, localKinds, type NodeState } from "./node-state.ts";
 import type { Permutation } from "./permutations.ts";
+import { isComplete } from "./snapshots.ts";
 import { checkStep } from "./step-checks.ts";
 import { textOf } from "./text.ts";
 

@@ -109,23 +109,23 @@ export const scenarios: readonly Scenario[] = [
     bounds: { ...none, terms: 2, timeouts: 1, transactions: 1, crashes: 1 },
   },
   {
-    name: "a copy while the map changes and the log is compacted",
-    start: "needs-copy",
+    name: "a snapshot while the map changes and the log is compacted",
+    start: "needs-snapshot",
     bounds: { ...none, terms: 1, timeouts: 0, proposals: 2, compactions: 1 },
   },
   {
-    name: "a copy whose receiver becomes absent, so that a second one overtakes it",
-    start: "needs-copy",
+    name: "a snapshot whose receiver becomes absent, so that a second one overtakes it",
+    start: "needs-snapshot",
     bounds: { ...none, terms: 1, timeouts: 0, heartbeats: 2, rests: 1, compactions: 1 },
   },
   {
     name: "half a map under a new leader, and a crash",
-    start: "half-copied",
+    start: "half-installed",
     bounds: { ...none, terms: 2, timeouts: 1, crashes: 1 },
   },
   {
-    name: "a copy while another leader is elected",
-    start: "needs-copy",
+    name: "a snapshot while another leader is elected",
+    start: "needs-snapshot",
     bounds: { ...none, terms: 2, timeouts: 1, proposals: 1 },
   },
   {

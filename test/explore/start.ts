@@ -1,6 +1,6 @@
 import { toIndex } from "../../src/raft/types.ts";
 import { compactedTo, type Image, imageOf } from "../raft/harness/disk.ts";
-import { withHalfMap } from "./copies.ts";
+import { withHalfMap } from "./snapshots.ts";
 import { withTransaction } from "./transactions.ts";
 
 /** Each node's disk at the start, by `id - 1`. */
@@ -39,9 +39,12 @@ export const starts: Readonly<Record<string, Start>> = {
     { ...imageOf([1], 1, 1), sleepState: { ...sleep, index: toIndex(1), round: 0 } },
   ],
   /** Node 3 lacks entry 2, which its leader has compacted. Node 2 could still send it. */
-  "needs-copy": [compactedTo(leaderWithoutThird, 2), asleep, imageOf([1], 1, 1)],
-  /** All have restarted during a copy from node 1 to node 3. Node 2 does not know that B is committed. */
-  "half-copied": [
+  "needs-snapshot": [compactedTo(leaderWithoutThird, 2), asleep, imageOf([1], 1, 1)],
+  /**
+   * All have restarted during a snapshot from node 1 to node 3. Node 2 does not know that the base is
+   * committed.
+   */
+  "half-installed": [
     compactedTo(imageOf([1, 1, 1], 1, 1), 3),
     imageOf([1, 1, 1], 1, 1),
     withHalfMap(imageOf([1], 1, 1), { baseIndex: 2, asOf: 3 }),

@@ -1,7 +1,7 @@
 import { continues } from "../raft/harness/disk.ts";
-import { checkCopy } from "./copies.ts";
 import { isSame } from "./history.ts";
 import type { Input, NodeState } from "./node-state.ts";
+import { checkSnapshot } from "./snapshots.ts";
 import { demand } from "./violation.ts";
 
 /** Invariants of one step of one node, regardless of the others. Throws `Violation`. */
@@ -15,7 +15,7 @@ export function checkStep(before: NodeState, input: Input, after: NodeState): vo
     () => `node ${id} sleeps with entries after its sleep index or its commit`,
   );
   checkTransactions(after);
-  checkCopy(after.core, after.written);
+  checkSnapshot(after.core, after.written);
   if (input.kind === "crash") return;
   demand(currentTerm >= before.core.currentTerm, () => `node ${id} goes back to term ${currentTerm}`);
   demand(commitIndex >= before.core.commitIndex, () => `node ${id} goes back to commit index ${commitIndex}`);

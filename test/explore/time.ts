@@ -44,14 +44,14 @@ export function rebase(core: Core, now: number): void {
     progress.ackedAt = recent(progress.ackedAt);
     // Only a change of members asks for it.
     progress.answeredAt = progress.ackedAt;
-    const { copy, backlog } = progress;
+    const { snapshot, backlog } = progress;
     // To ignore a rejection during a burst is the same as to lose it. The size is only for the status.
     if (backlog !== null) Object.assign(backlog, { sentAt: longAgo, sentBytes: 0 });
     // Only the host reads it.
     progress.lastBase = toIndex(0);
-    if (copy === null) continue;
+    if (snapshot === null) continue;
     // A pin does not expire, but `rest` ends that of an absent peer. After `silence`, a chunk counts as lost.
-    copy.advancedAt = 0;
-    if (copy.sent !== null) copy.sent.at = recent(copy.sent.at);
+    snapshot.advancedAt = 0;
+    if (snapshot.sent !== null) snapshot.sent.at = recent(snapshot.sent.at);
   }
 }

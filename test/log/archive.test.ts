@@ -4,7 +4,7 @@ import type { ArchiveRule } from "../../src/log/settings.ts";
 import { createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command, Segment } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { forkOf } from "../node/storage/fixture.ts";
+import { forkOf } from "../node/database/fixture.ts";
 import { archive, batchBytes, filled, segmentOf } from "./state-machine/archived.ts";
 import { type Machine, run } from "./state-machine/machine.ts";
 

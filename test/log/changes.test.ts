@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { createCommand, plainSettings } from "../../src/log/state.ts";
 import { type Command, type ProducerTuple, toSeq } from "../../src/log/types.ts";
-import { appendTo } from "../node/storage/fixture.ts";
+import { appendTo } from "../node/database/fixture.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
 
 const create = createCommand("a");

@@ -5,7 +5,7 @@ import type { Settings } from "../../src/log/settings.ts";
 import { slotOf } from "../../src/log/slot.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
 import type { Command, CreateCommand } from "../../src/log/types.ts";
-import { appendTo, forkOf } from "../node/storage/fixture.ts";
+import { appendTo, forkOf } from "../node/database/fixture.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
 import { Machine, run } from "./state-machine/machine.ts";
 

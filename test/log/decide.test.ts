@@ -12,7 +12,7 @@ import {
   toSeq,
 } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { appendTo, forkOf, madeLog } from "../node/storage/fixture.ts";
+import { appendTo, forkOf, madeLog } from "../node/database/fixture.ts";
 import { decideAfter, refused } from "./deciding.ts";
 import { Machine, run } from "./state-machine/machine.ts";
 

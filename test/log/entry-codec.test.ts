@@ -13,7 +13,7 @@ import { type LogEntry, type LogState, toSeq } from "../../src/log/types.ts";
 import { NEWEST_FORMAT } from "../../src/raft/format.ts";
 import { createEntry } from "../../src/raft/messages.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { madeLog } from "../node/storage/fixture.ts";
+import { madeLog } from "../node/database/fixture.ts";
 
 const natural = fc.maxSafeNat();
 const seq = natural.map(toSeq);

@@ -4,7 +4,7 @@ import { FINGERPRINT_PATTERN, fingerprintOf, withFingerprint } from "../../src/l
 import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { AppendCommand, Command, ProducerTuple } from "../../src/log/types.ts";
-import { appendTo, forkOf } from "../node/storage/fixture.ts";
+import { appendTo, forkOf } from "../node/database/fixture.ts";
 import { Machine, run } from "./state-machine/machine.ts";
 
 test.each([

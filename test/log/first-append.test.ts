@@ -4,7 +4,7 @@ import { ALIASES_LOG } from "../../src/log/limits.ts";
 import { aliasCommand, slotOf } from "../../src/log/slot.ts";
 import { createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
-import { appendTo } from "../node/storage/fixture.ts";
+import { appendTo } from "../node/database/fixture.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
 import { Machine, run } from "./state-machine/machine.ts";
 

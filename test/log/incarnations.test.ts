@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { decide } from "../../src/log/decide.ts";
 import { createCommand, incarnationTag } from "../../src/log/state.ts";
 import { type Command, toSeq } from "../../src/log/types.ts";
-import { appendTo } from "../node/storage/fixture.ts";
+import { appendTo } from "../node/database/fixture.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
 import { Machine, run } from "./state-machine/machine.ts";
 

@@ -4,7 +4,7 @@ import { ENTRY_BYTES_MAX } from "../../src/log/limits.ts";
 import { APP_SNAPSHOT_KEY, decodeConsumer, encodeConsumer } from "../../src/log/metadata.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { type Command, type ConsumerCommand, type MetadataCommand, toSeq } from "../../src/log/types.ts";
-import { appendTo, snapshotOf } from "../node/storage/fixture.ts";
+import { appendTo, snapshotOf } from "../node/database/fixture.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
 import { Machine, run } from "./state-machine/machine.ts";
 

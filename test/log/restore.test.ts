@@ -13,7 +13,7 @@ import {
   toSeq,
 } from "../../src/log/types.ts";
 import { evaluate } from "../../src/node/reading/queries.ts";
-import { appendTo, forkOf } from "../node/storage/fixture.ts";
+import { appendTo, forkOf } from "../node/database/fixture.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
 import { Machine, run } from "./state-machine/machine.ts";
 

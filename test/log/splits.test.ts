@@ -13,7 +13,7 @@ import {
 import { toSeq } from "../../src/log/types.ts";
 import type { MetadataEntry } from "../../src/log/view.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { madeLog } from "../node/storage/fixture.ts";
+import { madeLog } from "../node/database/fixture.ts";
 
 const regions = ["weur", "enam", "apac"];
 const planned = { regions, voters: [2, 3, 4] };

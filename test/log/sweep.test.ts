@@ -5,7 +5,7 @@ import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
 import { seek, sweep, sweepTime } from "../../src/log/sweep.ts";
 import type { Command, LogEntry } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { appendTo, forkOf } from "../node/storage/fixture.ts";
+import { appendTo, forkOf } from "../node/database/fixture.ts";
 import { Machine, run } from "./state-machine/machine.ts";
 
 const createWith = (parts: Partial<Settings>): Command =>

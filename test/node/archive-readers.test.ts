@@ -2,10 +2,10 @@ import { expect, it, vi } from "vitest";
 import { costMs } from "../../src/isolate/rate-limiter.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
+import { appendTo } from "./database/fixture.ts";
 import { Listener } from "./follower.ts";
 import { Leader, page } from "./leader.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
-import { appendTo } from "./storage/fixture.ts";
 
 const blockBytes = 200_000;
 

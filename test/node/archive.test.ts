@@ -12,10 +12,10 @@ import { Raft } from "../../src/raft/raft.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { eagerStore } from "../simulation/scripted/world.ts";
+import { appendTo, forkOf } from "./database/fixture.ts";
+import { storedBatches } from "./database/stored.ts";
 import { Leader, options as plainOptions } from "./leader.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
-import { appendTo, forkOf } from "./storage/fixture.ts";
-import { storedBatches } from "./storage/stored.ts";
 
 const archive: ArchiveOptions = {
   rule: { afterBytes: 40, afterAgeMs: null },

@@ -6,10 +6,10 @@
 import { describe, expect, test } from "vitest";
 import { defaultStoreOptions } from "../../src/base/store-options.ts";
 import { isNightly, searchSize } from "../suite/nightly.ts";
-import { hasHadCopy, ids, storeAt } from "./compacting.ts";
+import { hasHadSnapshot, ids, storeAt } from "./compacting.ts";
+import { appendTo } from "./database/fixture.ts";
 import { DistantShard, MB, MIB } from "./distant-shard.ts";
 import { asking } from "./splitting.ts";
-import { appendTo } from "./storage/fixture.ts";
 
 const timeout = searchSize({ usual: 120_000, nightly: 1_200_000 });
 
@@ -38,7 +38,7 @@ describe("a member gets 12 MiB/s over a round trip of 148 ms", { timeout }, () =
     const shard = new DistantShard();
     shard.leaveBehind(bytes);
     expectSpeed(shard, bytes);
-    expect(hasHadCopy(shard, 3)).toBe(true);
+    expect(hasHadSnapshot(shard, 3)).toBe(true);
   });
 
   test("of large entries", () => {
@@ -47,7 +47,7 @@ describe("a member gets 12 MiB/s over a round trip of 148 ms", { timeout }, () =
     shard.fill(bytes);
     shard.restart(3);
     expectSpeed(shard, bytes);
-    expect(hasHadCopy(shard, 3)).toBe(false);
+    expect(hasHadSnapshot(shard, 3)).toBe(false);
   });
 
   test.runIf(isNightly)("of 240,000 small entries", () => {
@@ -64,7 +64,7 @@ describe("a member gets 12 MiB/s over a round trip of 148 ms", { timeout }, () =
     expect(log.lastIndex).toBeGreaterThan(240_000);
     shard.restart(3);
     expectSpeed(shard, log.sizeOf(before, log.lastIndex).bytes);
-    expect(hasHadCopy(shard, 3)).toBe(false);
+    expect(hasHadSnapshot(shard, 3)).toBe(false);
   });
 });
 
@@ -79,12 +79,12 @@ test("a node is replaced while clients write 1 MB/s, and no append is refused", 
     return shard.status?.configuration.voters.includes(4) === true;
   });
   console.log(`${bytes / MB} MB in ${seconds} s: ${(bytes / MIB / seconds).toFixed(1)} MiB/s`);
-  expect([shard.outcomes(), hasHadCopy(shard, 4)]).toEqual([["appended"], true]);
+  expect([shard.outcomes(), hasHadSnapshot(shard, 4)]).toEqual([["appended"], true]);
 });
 
 describe("a snapshot goes on where it was", { timeout }, () => {
   /** Node 3 has a part of a snapshot, and the others have taken a checkpoint since its base. */
-  function halfCopied(catchUpMax = defaultStoreOptions.catchUpMax) {
+  function halfInstalled(catchUpMax = defaultStoreOptions.catchUpMax) {
     const replayMax = { rows: 4, bytes: MB };
     const store = { ...defaultStoreOptions, chunkBytes: 100_000, replayMax, catchUpMax };
     const shard = new DistantShard({ store });
@@ -95,10 +95,11 @@ describe("a snapshot goes on where it was", { timeout }, () => {
   }
 
   function expectToGoOn(shard: DistantShard, fault: () => void): void {
-    const { baseIndex = Infinity, next } = storeAt(shard, 3).stored.incomingCopy ?? {};
+    const { baseIndex = Infinity, next } = storeAt(shard, 3).stored.incomingSnapshot ?? {};
     const starts: string[] = [];
     shard.network.passes = (_from, _to, messages) => {
-      for (const message of messages) if (message.type === "CopyChunk") starts.push(message.chunk.start);
+      for (const message of messages)
+        if (message.type === "InstallSnapshot") starts.push(message.chunk.start);
       return true;
     };
     fault();
@@ -108,7 +109,7 @@ describe("a snapshot goes on where it was", { timeout }, () => {
 
   test.each([1, 2])("after all nodes restart, if node %i leads next", (leader) => {
     // Only the pin keeps the log.
-    const shard = halfCopied({ rows: 1, bytes: 1 });
+    const shard = halfInstalled({ rows: 1, bytes: 1 });
     expectToGoOn(shard, () => {
       shard.stop(3);
       shard.pass(500);
@@ -126,7 +127,7 @@ describe("a snapshot goes on where it was", { timeout }, () => {
   });
 
   test("after its receiver was down for a minute", () => {
-    const shard = halfCopied();
+    const shard = halfInstalled();
     expectToGoOn(shard, () => {
       shard.stop(3);
       shard.pass(60_000);

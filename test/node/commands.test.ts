@@ -2,8 +2,8 @@ import { describe, expect, it } from "vitest";
 import { type RestoreCommand, type RestoreStep, toSeq } from "../../src/log/types.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { appendTo } from "./database/fixture.ts";
 import { append, create, Leader } from "./leader.ts";
-import { appendTo } from "./storage/fixture.ts";
 
 /** Appends to the log "a", each only where its tail is the number given. */
 const appends = (...expected: readonly number[]): Request => ({

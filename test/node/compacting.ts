@@ -29,5 +29,5 @@ export const storeAt = (cluster: ScriptedCluster, id: number): RaftStore => clus
 
 export const sizeAt = (cluster: ScriptedCluster, id: number): number => cluster.machine(id).storage.size();
 
-export const hasHadCopy = (cluster: ScriptedCluster, id: number): boolean =>
-  storeAt(cluster, id).stored.snapshot.readableIndex > 0;
+export const hasHadSnapshot = (cluster: ScriptedCluster, id: number): boolean =>
+  storeAt(cluster, id).stored.snapshot.consistentIndex > 0;

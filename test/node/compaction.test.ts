@@ -4,11 +4,11 @@ import { createCommand } from "../../src/log/state.ts";
 import { OrderedMap } from "../../src/store/ordered-map.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { eagerStore } from "../simulation/scripted/world.ts";
-import { hasHadCopy, ids, run, shardWith, storeAt, times } from "./compacting.ts";
+import { hasHadSnapshot, ids, run, shardWith, storeAt, times } from "./compacting.ts";
+import { appendTo, forkOf } from "./database/fixture.ts";
+import { isPage, storedEntries, storedRows } from "./database/stored.ts";
 import { page } from "./leader.ts";
 import { asking, doing } from "./splitting.ts";
-import { appendTo, forkOf } from "./storage/fixture.ts";
-import { isPage, storedEntries, storedRows } from "./storage/stored.ts";
 
 it.each([
   ["rows", 300, 4, 80],
@@ -39,14 +39,14 @@ it("a lone append pays for no checkpoint, and yet a wake replays little", () => 
   checkpoints.mockRestore();
 });
 
-describe("a short outage costs no copy", () => {
+describe("a short outage costs no snapshot", () => {
   const store = { ...eagerStore, catchUpMax: { rows: 100, bytes: 1_000_000 } };
 
   function expectToCatchUp(cluster: ScriptedCluster): void {
     cluster.pass(12_000);
     cluster.isolate(1);
     cluster.until(() => storeAt(cluster, 3).appliedIndex > storeAt(cluster, 1).log.lastIndex);
-    expect(hasHadCopy(cluster, 3)).toBe(false);
+    expect(hasHadSnapshot(cluster, 3)).toBe(false);
   }
 
   it("if the leader is lost when it ends", () => {
@@ -65,8 +65,8 @@ describe("a short outage costs no copy", () => {
   });
 });
 
-/** Node 3 misses that "a" is made again, and that "b" is forked and deleted. It gets half of a copy. */
-function halfCopied(cluster: ScriptedCluster): void {
+/** Node 3 misses that "a" is made again, and that "b" is forked and deleted. It gets half of a snapshot. */
+function halfInstalled(cluster: ScriptedCluster): void {
   cluster.isolate(3);
   run(cluster, appendTo("a", { count: 7 }), ...times(9, appendTo("b", { bytes: 500 })), forkOf("b", "f"));
   run(cluster, { kind: "delete", name: "a" }, { kind: "delete", name: "b" }, createCommand("a"));
@@ -74,13 +74,13 @@ function halfCopied(cluster: ScriptedCluster): void {
   cluster.heal();
   cluster.until(() => storedRows(cluster.machine(3).database, isPage).length > 3);
   cluster.isolate(3);
-  expect(storeAt(cluster, 3).stored.incomingCopy).not.toBeNull();
+  expect(storeAt(cluster, 3).stored.incomingSnapshot).not.toBeNull();
 }
 
-describe("a reader is never shown half of a copy", () => {
+describe("a reader is never shown half of a snapshot", () => {
   it.each([false, true])("and waits until all of it is there. The node restarts: %s", (restarts) => {
     const cluster = shardWith({ store: eagerStore });
-    halfCopied(cluster);
+    halfInstalled(cluster);
     if (restarts) cluster.restart(3);
     const described = cluster.send(3, asking({ kind: "describe", name: "a" }, "local"));
     const whole = {
@@ -103,7 +103,7 @@ describe("a reader is never shown half of a copy", () => {
     const cluster = shardWith({ store: eagerStore });
     cluster.pass(200);
     const answers = cluster.send(3, { ...page({ at: "tail" }, 30_000), consistency: "local" });
-    halfCopied(cluster);
+    halfInstalled(cluster);
     expect(answers).toEqual([]);
     cluster.heal();
     cluster.pass(3_000);
@@ -111,7 +111,7 @@ describe("a reader is never shown half of a copy", () => {
   });
 });
 
-it("a deposed leader can't tell what became of its entry, once a copy covers it", () => {
+it("a deposed leader can't tell what became of its entry, once a snapshot covers it", () => {
   const cluster = shardWith({ checkQuorum: false });
   cluster.isolate(1);
   const answers = cluster.send(1, doing(appendTo("a")));
@@ -120,7 +120,7 @@ it("a deposed leader can't tell what became of its entry, once a copy covers it"
   cluster.compact(2);
   cluster.heal();
   cluster.pass(3_000);
-  expect([hasHadCopy(cluster, 1), answers]).toMatchObject([true, [{ reason: "outcome-unknown" }]]);
+  expect([hasHadSnapshot(cluster, 1), answers]).toMatchObject([true, [{ reason: "outcome-unknown" }]]);
 });
 
 it("a backup that is abandoned loses its pin, even in a sleep", () => {
@@ -149,7 +149,7 @@ describe("while a checkpoint takes very long,", () => {
     expect(unapplied(cluster, 3)).toBeLessThanOrEqual(4);
     stall.mockRestore();
     cluster.until(() => storeAt(cluster, 3).appliedIndex === storeAt(cluster, 1).log.lastIndex);
-    expect(hasHadCopy(cluster, 3)).toBe(false);
+    expect(hasHadSnapshot(cluster, 3)).toBe(false);
   });
 
   it("followers that take no entries still hold no election", () => {

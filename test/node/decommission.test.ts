@@ -4,8 +4,8 @@ import type { Request } from "../../src/protocol/transport/requests.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { NodeName, ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { extraByte, filledRows } from "./database/stored.ts";
 import { batch, damageAt, described, filled, grow, low, options, splitWithout, stepOf } from "./splitting.ts";
-import { extraByte, filledRows } from "./storage/stored.ts";
 
 beforeEach(() => void vi.spyOn(console, "error").mockReturnValue());
 

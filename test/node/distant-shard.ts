@@ -8,8 +8,8 @@ import type { Message } from "../../src/raft/messages.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { Random } from "../simulation/world/random.ts";
 import { run, storeAt } from "./compacting.ts";
+import { appendTo } from "./database/fixture.ts";
 import { doing } from "./splitting.ts";
-import { appendTo } from "./storage/fixture.ts";
 
 export const MB = 1_000_000;
 export const MIB = 1_048_576;
@@ -18,7 +18,7 @@ const BATCH_BYTES = 100_000;
 const batch = appendTo("a", { bytes: BATCH_BYTES });
 
 function payloadOf(message: Message): number {
-  if (message.type === "CopyChunk") return message.chunk.data.length;
+  if (message.type === "InstallSnapshot") return message.chunk.data.length;
   const entries = message.type === "AppendEntries" ? message.entries : [];
   return entries.reduce((sum, { data }) => sum + data.length, 0);
 }

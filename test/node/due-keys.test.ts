@@ -5,8 +5,8 @@ import { MapReads } from "../../src/log/state-machine/reads.ts";
 import { schema } from "../../src/log/state-machine/schema.ts";
 import type { Command } from "../../src/log/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
-import { appendTo } from "./storage/fixture.ts";
-import { storedRows, storedView } from "./storage/stored.ts";
+import { appendTo } from "./database/fixture.ts";
+import { storedRows, storedView } from "./database/stored.ts";
 
 const DAY_MS = 86_400_000;
 const roomy = { uncommittedBytesMax: 1_000_000, appendBytesMax: 500_000 };

@@ -6,8 +6,8 @@ import { schema } from "../../src/log/state-machine/schema.ts";
 import { invariant } from "../../src/raft/types.ts";
 import { HandlerApp, nameIn } from "../handlers/leader/handler-app.ts";
 import { range } from "../handlers/rules/records.ts";
+import { storedKeys } from "./database/stored.ts";
 import { filled, low, newNodes } from "./splitting.ts";
-import { storedKeys } from "./storage/stored.ts";
 
 it("an entry that no node could store is refused before it is proposed", () => {
   const { deps } = filled().node(1);

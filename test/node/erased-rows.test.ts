@@ -1,20 +1,23 @@
 /** When deleted bytes leave the rows of the nodes: see docs/guides/erasure.md. */
 import { describe, expect, it } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
-import { hasHadCopy, ids, run, shardWith, storeAt } from "./compacting.ts";
+import { hasHadSnapshot, ids, run, shardWith, storeAt } from "./compacting.ts";
+import { appendTo } from "./database/fixture.ts";
+import { isPage, storedRows } from "./database/stored.ts";
 import { dayMs, erase, holders, plant, planted, secretRecord, stayBusy } from "./erasing.ts";
 import { high, split } from "./splitting.ts";
-import { appendTo } from "./storage/fixture.ts";
-import { isPage, storedRows } from "./storage/stored.ts";
 
 describe("an erased log leaves all rows", () => {
-  it.each([false, true])("within ten seconds, and costs no copy. It was deleted before: %s", (isDeleted) => {
-    const cluster = planted();
-    if (isDeleted) run(cluster, { kind: "delete", name: "a" });
-    erase(cluster);
-    stayBusy(cluster, 9_000);
-    expect([holders(cluster), ids.filter((id) => hasHadCopy(cluster, id))]).toEqual([[], []]);
-  });
+  it.each([false, true])(
+    "within ten seconds, and costs no snapshot. It was deleted before: %s",
+    (isDeleted) => {
+      const cluster = planted();
+      if (isDeleted) run(cluster, { kind: "delete", name: "a" });
+      erase(cluster);
+      stayBusy(cluster, 9_000);
+      expect([holders(cluster), ids.filter((id) => hasHadSnapshot(cluster, id))]).toEqual([[], []]);
+    },
+  );
 
   it("of the leader before it sleeps, and of its followers a moment later", () => {
     // The shard wants to sleep sooner than the erasure can end.
@@ -62,7 +65,7 @@ describe("an erased log leaves all rows", () => {
   });
 });
 
-describe("an erasure costs a member that lags no copy,", () => {
+describe("an erasure costs a member that lags no snapshot,", () => {
   it.each([
     ["even if the leader fails", 1_000, [1]],
     ["if it catches up within ten seconds", 8_000, []],
@@ -77,7 +80,7 @@ describe("an erasure costs a member that lags no copy,", () => {
     // A new leader can't tell what the old one has, so it waits for that one too.
     cluster.heal();
     cluster.pass(1_000);
-    expect([holders(cluster), hasHadCopy(cluster, 3)]).toEqual([[], false]);
+    expect([holders(cluster), hasHadSnapshot(cluster, 3)]).toEqual([[], false]);
   });
 });
 

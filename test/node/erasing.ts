@@ -5,8 +5,8 @@ import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
 import type { ErasurePosition } from "../../src/protocol/transport/erasure.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { ids, run, shardWith, storeAt, times } from "./compacting.ts";
-import { appendTo, snapshotOf } from "./storage/fixture.ts";
-import { isPage, rowsContaining, storedRows } from "./storage/stored.ts";
+import { appendTo, snapshotOf } from "./database/fixture.ts";
+import { isPage, rowsContaining, storedRows } from "./database/stored.ts";
 
 const SECRET = "s".repeat(12);
 export const dayMs = 86_400_000;

@@ -7,9 +7,9 @@ import type { PageResult } from "../../src/protocol/transport/requests.ts";
 import { type NodeId, toIndex } from "../../src/raft/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { searchSize } from "../suite/nightly.ts";
+import { appendTo, forkOf } from "./database/fixture.ts";
 import { Listener, recordsIn, upTo } from "./follower.ts";
 import { options } from "./leader.ts";
-import { appendTo, forkOf } from "./storage/fixture.ts";
 
 /** A node that lags behind soon gets a snapshot, and obsolete rows are removed bit by bit. */
 const compacting = {

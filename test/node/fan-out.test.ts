@@ -6,9 +6,9 @@ import type { Replica } from "../../src/node/reading/replica.ts";
 import type { ReaderPosition } from "../../src/protocol/sessions/protocol.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { StorageError } from "../../src/store/errors.ts";
+import { appendTo } from "./database/fixture.ts";
 import { Listener, upTo } from "./follower.ts";
 import { Leader } from "./leader.ts";
-import { appendTo } from "./storage/fixture.ts";
 
 const options = { pageRecords: 10, pageBytes: 200, roundBytes: 2_000, stallMs: 5_000 };
 

@@ -8,10 +8,10 @@ import type { Command } from "../../src/log/types.ts";
 import { defaultForgetting } from "../../src/protocol/platform/node-options.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { pageQuery } from "../simulation/splits/answers.ts";
+import { appendTo } from "./database/fixture.ts";
+import { storedKeys } from "./database/stored.ts";
 import { A_WEEK_MS, age, tombstonesAt } from "./forgetting.ts";
 import { asking, described, doing, forkOf, high, low, options, split } from "./splitting.ts";
-import { appendTo } from "./storage/fixture.ts";
-import { storedKeys } from "./storage/stored.ts";
 
 const deletion = (name: string): Command => ({ kind: "delete", name });
 const setKey = (name: string, key: string, value: Uint8Array | null = Uint8Array.of(1)): Command => ({

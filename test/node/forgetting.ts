@@ -1,7 +1,7 @@
 import { schema } from "../../src/log/state-machine/schema.ts";
 import { defaultForgetting } from "../../src/protocol/platform/node-options.ts";
 import type { NodeName, ScriptedCluster } from "../simulation/scripted/cluster.ts";
-import { storedView } from "./storage/stored.ts";
+import { storedView } from "./database/stored.ts";
 
 /** Long enough for each tombstone to be due. */
 export const A_WEEK_MS = defaultForgetting.afterMs + 1;

@@ -3,9 +3,9 @@ import { noLimits } from "../../src/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import type { Answer, RequestHeader } from "../../src/protocol/transport/requests.ts";
+import { appendTo } from "./database/fixture.ts";
+import { storedView } from "./database/stored.ts";
 import { Leader, options } from "./leader.ts";
-import { appendTo } from "./storage/fixture.ts";
-import { storedView } from "./storage/stored.ts";
 
 const drowsy = { ...options, sleepAfterMs: 500 };
 const names = Array.from({ length: 120 }, (_, at) => `log-${at}`);

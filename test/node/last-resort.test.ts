@@ -1,13 +1,13 @@
 import { describe, expect, it, vi } from "vitest";
 import type { Command } from "../../src/log/types.ts";
-import { Ballast, isFullError } from "../../src/node/storage/ballast.ts";
+import { Ballast, isFullError } from "../../src/node/database/ballast.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { SoloNode } from "../simulation/scripted/solo-node.ts";
+import { appendTo, begun, persist, storageOn } from "./database/fixture.ts";
+import { NodeDatabase } from "./database/node-database.ts";
 import { append, create, Leader, page } from "./leader.ts";
 import { doing } from "./splitting.ts";
-import { appendTo, begun, persist, storageOn } from "./storage/fixture.ts";
-import { NodeDatabase } from "./storage/node-database.ts";
 
 /** A node that leads alone, and has taken appends until SQLite itself had no room. */
 function refused(storageBytesMax = 2_097_152, pages = 200, bytes = 5_000) {

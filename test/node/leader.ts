@@ -5,7 +5,7 @@ import { NEWEST_FORMAT } from "../../src/raft/format.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { SoloNode, type SoloSetup } from "../simulation/scripted/solo-node.ts";
 import { testOptions as plainOptions } from "../simulation/scripted/world.ts";
-import { appendTo } from "./storage/fixture.ts";
+import { appendTo } from "./database/fixture.ts";
 
 export { plainOptions as options };
 export const create: Request = { kind: "command", command: createCommand("a") };

@@ -3,7 +3,7 @@ import { createCommand } from "../../src/log/state.ts";
 import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { run } from "./compacting.ts";
-import { appendTo } from "./storage/fixture.ts";
+import { appendTo } from "./database/fixture.ts";
 
 const create = { kind: "command", command: createCommand("a") } as const;
 const hourMs = 3_600_000;

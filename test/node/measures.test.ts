@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import type { MemberMeasures } from "../../src/protocol/transport/status.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { searchSize } from "../suite/nightly.ts";
+import { appendTo } from "./database/fixture.ts";
 import { append, create, Leader, once, page } from "./leader.ts";
-import { appendTo } from "./storage/fixture.ts";
 
 function measuresOf({ node }: Pick<Leader, "node">): MemberMeasures {
   const { measures } = node;

@@ -5,8 +5,8 @@ import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { NEWEST_FORMAT } from "../../src/raft/format.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { between } from "../raft/harness/messages.ts";
+import { appendTo } from "./database/fixture.ts";
 import { append, create, Leader, page } from "./leader.ts";
-import { appendTo } from "./storage/fixture.ts";
 
 /** Of node 2, which leads with an empty log. */
 const heartbeat = between(2, 1).in(2).append({ round: 1 });

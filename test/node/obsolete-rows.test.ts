@@ -3,8 +3,8 @@ import { BACKUPS_LOG } from "../../src/log/limits.ts";
 import { APP_SNAPSHOT_KEY } from "../../src/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
+import { appendTo, snapshotOf } from "./database/fixture.ts";
 import { Leader, options as leaderOptions } from "./leader.ts";
-import { appendTo, snapshotOf } from "./storage/fixture.ts";
 
 /** A node that keeps a 128th of the usual log. */
 const size = { rows: 32, bytes: 65_536 };

@@ -7,11 +7,11 @@ import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { testOptions } from "../simulation/scripted/world.ts";
 import { Random } from "../simulation/world/random.ts";
 import { searchSize } from "../suite/nightly.ts";
-import { hasHadCopy, ids, run, shardWith, sizeAt, storeAt, times } from "./compacting.ts";
+import { hasHadSnapshot, ids, run, shardWith, sizeAt, storeAt, times } from "./compacting.ts";
+import { appendTo } from "./database/fixture.ts";
 import { dayMs, erase, hasSecretInPages, holders, planted, secretRecord, stayBusy } from "./erasing.ts";
 import { ClientSocket } from "./sessions/client-socket.ts";
 import { doing } from "./splitting.ts";
-import { appendTo } from "./storage/fixture.ts";
 
 const hourMs = 3_600_000;
 
@@ -27,7 +27,7 @@ function expectToCatchUp(cluster: ScriptedCluster): void {
   cluster.restart(3);
   cluster.until(() => storeAt(cluster, 3).appliedIndex >= lastIndex);
   cluster.pass(2_000);
-  expect(ids.filter((id) => hasHadCopy(cluster, id))).toEqual([]);
+  expect(ids.filter((id) => hasHadSnapshot(cluster, id))).toEqual([]);
   expect(holders(cluster)).toEqual([]);
 }
 
@@ -174,7 +174,7 @@ describe("the log for a member that is down", () => {
     cluster.stop(3);
     erase(cluster);
     churn(cluster, 20);
-    expect([holders(cluster), hasHadCopy(cluster, 2)]).toEqual([["main/3"], false]);
+    expect([holders(cluster), hasHadSnapshot(cluster, 2)]).toEqual([["main/3"], false]);
   });
 
   it("is no reason to split the shard", () => {

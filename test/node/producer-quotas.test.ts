@@ -4,9 +4,9 @@ import { ITEM_BYTES, noLimits } from "../../src/log/metadata.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { usageOf } from "../../src/node/reading/usage.ts";
+import { appendTo } from "./database/fixture.ts";
+import { storedView } from "./database/stored.ts";
 import { Leader } from "./leader.ts";
-import { appendTo } from "./storage/fixture.ts";
-import { storedView } from "./storage/stored.ts";
 
 const quotaBytes = 20 * ITEM_BYTES;
 

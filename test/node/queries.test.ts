@@ -5,7 +5,7 @@ import type { Command } from "../../src/log/types.ts";
 import { evaluate } from "../../src/node/reading/queries.ts";
 import type { PageQuery, PageResult, QueryResult } from "../../src/protocol/transport/requests.ts";
 import { Machine, run } from "../log/state-machine/machine.ts";
-import { appendTo, forkOf } from "./storage/fixture.ts";
+import { appendTo, forkOf } from "./database/fixture.ts";
 
 const remove = (name: string): Command => ({ kind: "delete", name });
 

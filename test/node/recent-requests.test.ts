@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { RecentRequests } from "../../src/node/requests/recent-requests.ts";
 import { PendingRequest } from "../../src/node/requests/waiting.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
+import { appendTo } from "./database/fixture.ts";
 import { filled, low } from "./splitting.ts";
-import { appendTo } from "./storage/fixture.ts";
 
 test("two copies of an append get one answer, whether the first is in flight or answered", () => {
   const cluster = filled();

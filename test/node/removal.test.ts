@@ -3,8 +3,8 @@ import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { ids, run, shardWith, sizeAt, times } from "./compacting.ts";
+import { appendTo } from "./database/fixture.ts";
 import { append, options } from "./leader.ts";
-import { appendTo } from "./storage/fixture.ts";
 
 const removals: readonly Command[] = [
   { kind: "trim", name: "a", before: 3 },

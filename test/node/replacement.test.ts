@@ -4,6 +4,15 @@ import type { Request } from "../../src/protocol/transport/requests.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import {
+  extraByte,
+  isPage,
+  lostRow,
+  mendPages,
+  storedBatches,
+  wipedData,
+  withKey,
+} from "./database/stored.ts";
+import {
   asking,
   batch,
   damageAt,
@@ -17,15 +26,6 @@ import {
   splitWithout,
   stepOf,
 } from "./splitting.ts";
-import {
-  extraByte,
-  isPage,
-  lostRow,
-  mendPages,
-  storedBatches,
-  wipedData,
-  withKey,
-} from "./storage/stored.ts";
 
 beforeEach(() => void vi.spyOn(console, "error").mockReturnValue());
 

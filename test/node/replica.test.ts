@@ -2,14 +2,14 @@ import { describe, expect, it } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
 import { type LogId, toSeq } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
-import { copyChecksum, type Message } from "../../src/raft/messages.ts";
+import { type Message, snapshotChecksum } from "../../src/raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../../src/raft/types.ts";
 import { scanChunk } from "../../src/store/chunks.ts";
 import { Machine, run } from "../log/state-machine/machine.ts";
 import { between } from "../raft/harness/messages.ts";
 import { SoloNode } from "../simulation/scripted/solo-node.ts";
+import { appendTo, command, configuration, madeLog } from "./database/fixture.ts";
 import { Listener } from "./follower.ts";
-import { appendTo, command, configuration, madeLog } from "./storage/fixture.ts";
 
 const fanOutOptions = {
   pageRecords: 10,
@@ -65,19 +65,25 @@ function appended(index: number, start: number): Entry {
   return command(index, { ...entry, log, producer: null });
 }
 
-/** The two chunks of a copy of a log with four records, as of entry 5. */
-function copyAfter(index: number): readonly Message[] {
+/** The two chunks of a snapshot of a log with four records, as of entry 5. */
+function snapshotAfter(index: number): readonly Message[] {
   const machine = new Machine();
   run(machine, [createCommand("a"), ...Array(4).fill(appendTo("a"))]);
   const source = { map: machine.map, appliedIndex: machine.lastIndex };
   const first = scanChunk(source, "", 100);
   const base = { index: toIndex(index), term: 1, configuration: null };
-  const header = { type: "CopyChunk", from: 1, to: 2, term: 1, configurationIndex: toIndex(0) } as const;
+  const header = {
+    type: "InstallSnapshot",
+    from: 1,
+    to: 2,
+    term: 1,
+    configurationIndex: toIndex(0),
+  } as const;
   return [first, scanChunk(source, first.next ?? "", Infinity)].map((chunk) => ({
     ...header,
     base,
     chunk,
-    checksum: copyChecksum(base, chunk),
+    checksum: snapshotChecksum(base, chunk),
   }));
 }
 
@@ -101,11 +107,11 @@ describe("a node shows what is committed, and all of it", () => {
     expect(listener.seqs).toEqual([0]);
   });
 
-  it("nothing of half a copy, and then what that brought in", () => {
+  it("nothing of half a snapshot, and then what that brought in", () => {
     const follower = new Follower();
     follower.hear(from.append({ entries: [made, appended(2, 0)], commitIndex: 2 }));
     const listener = follower.listen();
-    for (const chunk of copyAfter(4)) {
+    for (const chunk of snapshotAfter(4)) {
       follower.hear(chunk);
       expect([listener.seqs, follower.readableIndex]).toEqual([[0], null]);
     }

@@ -3,9 +3,9 @@ import { defaultStoreOptions } from "../../src/base/store-options.ts";
 import { AFTER_KEYS } from "../../src/store/map/keys.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { ids, run, shardWith, times } from "./compacting.ts";
+import { appendTo } from "./database/fixture.ts";
+import { atIndex, damageRows, extraByte, lostRow, type Which } from "./database/stored.ts";
 import { options } from "./leader.ts";
-import { appendTo } from "./storage/fixture.ts";
-import { atIndex, damageRows, extraByte, lostRow, type Which } from "./storage/stored.ts";
 
 beforeEach(() => void vi.spyOn(console, "error").mockClear().mockReturnValue());
 

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { servedLine } from "../../src/node/measures.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { appendTo } from "./database/fixture.ts";
 import { append, create, Leader, page } from "./leader.ts";
-import { appendTo } from "./storage/fixture.ts";
 
 const traceparent = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 const ids = { trace_id: "4bf92f3577b34da6a3ce929d0e0e4736", request_id: "00f067aa0ba902b7" };

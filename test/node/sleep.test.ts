@@ -5,10 +5,10 @@ import { toIndex } from "../../src/raft/types.ts";
 import { defaultMemoryLimits } from "../../src/store/memory.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { SoloNode } from "../simulation/scripted/solo-node.ts";
+import { appendTo, command, madeLog, noop } from "./database/fixture.ts";
+import { rowsContaining } from "./database/stored.ts";
 import { options as leaderOptions, once } from "./leader.ts";
 import { doing } from "./splitting.ts";
-import { appendTo, command, madeLog, noop } from "./storage/fixture.ts";
-import { rowsContaining } from "./storage/stored.ts";
 
 const options = { ...leaderOptions, sleepAfterMs: 2_000 };
 

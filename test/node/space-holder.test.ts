@@ -4,7 +4,7 @@ import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { range } from "../handlers/rules/records.ts";
 import { Harness, newNodes, oneRegion } from "../worker/api/harness.ts";
-import { appendTo, snapshotOf } from "./storage/fixture.ts";
+import { appendTo, snapshotOf } from "./database/fixture.ts";
 
 /** A shard of 1 MB that has run these commands until it was full. */
 async function filledBy(commandsAt: (at: number) => readonly Command[]): Promise<Harness> {

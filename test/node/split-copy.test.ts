@@ -4,6 +4,8 @@ import { createCommand } from "../../src/log/state.ts";
 import { defaultMemoryLimits } from "../../src/store/memory.ts";
 import { EqualMaps } from "../simulation/checks/equal-maps.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { appendTo } from "./database/fixture.ts";
+import { rowsContaining, storedBatches } from "./database/stored.ts";
 import {
   batch,
   described,
@@ -20,8 +22,6 @@ import {
   splitWithout,
   stepOf,
 } from "./splitting.ts";
-import { appendTo } from "./storage/fixture.ts";
-import { rowsContaining, storedBatches } from "./storage/stored.ts";
 
 const patient = { ...options, split: { ...options.split, afterMs: 600_000 } };
 const storeOf = (cluster: ScriptedCluster, node: string) => cluster.machine(node).storage.store;
@@ -67,7 +67,7 @@ test("new nodes that scan at different times start with equal maps, without the 
 test("a scan goes on where it was, after restarts at both ends", () => {
   const cluster = filled();
   cluster.ask("main/1", { kind: "split" });
-  const scannedTo = () => cluster.machine("main~8/2").storage.load()?.incomingCopy?.next;
+  const scannedTo = () => cluster.machine("main~8/2").storage.load()?.incomingSnapshot?.next;
   cluster.until(() => scannedTo() !== undefined);
   cluster.isolate("main~8/2");
   cluster.pass(50);
@@ -122,7 +122,7 @@ describe("after the step `split`, the new nodes get their last entries", () => {
     expectServed(cluster);
   });
 
-  test("although all old members were replaced by ones that got a copy", () => {
+  test("although all old members were replaced by ones that got a snapshot", () => {
     const cluster = filled();
     cluster.compact(1, 2, 3);
     splitWithout(cluster, newNodes);

@@ -4,6 +4,8 @@ import { schema } from "../../src/log/state-machine/schema.ts";
 import type { PulledPart, Request } from "../../src/protocol/transport/requests.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { appendTo } from "./database/fixture.ts";
+import { type Change, containing, lostRow, storedBatches, withKey, wrongBit } from "./database/stored.ts";
 import {
   asking,
   batch,
@@ -22,8 +24,6 @@ import {
   splitWithout,
   stepOf,
 } from "./splitting.ts";
-import { appendTo } from "./storage/fixture.ts";
-import { type Change, containing, lostRow, storedBatches, withKey, wrongBit } from "./storage/stored.ts";
 
 beforeEach(() => void vi.spyOn(console, "error").mockReturnValue());
 
@@ -194,7 +194,7 @@ describe.each(damages)("a leader with %s where its steps are", (_, change) => {
   });
 });
 
-test("a member in the middle of a copy knows no split, and still serves no log that has moved", () => {
+test("a member in the middle of a snapshot knows no split, and still serves no log that has moved", () => {
   const cluster = filled();
   split(cluster);
   cluster.isolate(3);

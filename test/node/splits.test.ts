@@ -7,6 +7,8 @@ import { NEVER } from "../../src/log/splits.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { appendTo } from "./database/fixture.ts";
+import { storedBatches, storedKeys } from "./database/stored.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
 import {
   asking,
@@ -27,8 +29,6 @@ import {
   splitWithout,
   stepOf,
 } from "./splitting.ts";
-import { appendTo } from "./storage/fixture.ts";
-import { storedBatches, storedKeys } from "./storage/stored.ts";
 
 describe("a split", () => {
   test("moves the upper half to a shard that is initialized asleep, and needs no election", () => {

@@ -7,8 +7,8 @@ import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { eagerStore } from "../simulation/scripted/world.ts";
+import { appendTo } from "./database/fixture.ts";
 import { options as plain } from "./leader.ts";
-import { appendTo } from "./storage/fixture.ts";
 
 export const options = {
   ...plain,

@@ -3,8 +3,8 @@ import { BACKUPS_LOG, TENANTS_LOG } from "../../src/log/limits.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import type { Answer } from "../../src/protocol/transport/requests.ts";
+import { appendTo, snapshotOf } from "./database/fixture.ts";
 import { append, create, Leader, options } from "./leader.ts";
-import { appendTo, snapshotOf } from "./storage/fixture.ts";
 
 const highWaterMark = options.storageBytesMax - 250_000_000;
 const full = { kind: "failure", reason: "storage-full" };

@@ -6,10 +6,10 @@ import { toSeq } from "../../src/log/types.ts";
 import type { Incarnation } from "../../src/log/view.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { appendTo } from "./database/fixture.ts";
+import { storedView } from "./database/stored.ts";
 import { Leader, options } from "./leader.ts";
 import { described } from "./splitting.ts";
-import { appendTo } from "./storage/fixture.ts";
-import { storedView } from "./storage/stored.ts";
 
 const createWith = (name: string, parts: Partial<Settings>): Request => ({
   kind: "command",

@@ -18,10 +18,10 @@ import { COUNTERS_MAX, usageOf } from "../../src/node/reading/usage.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { appendTo, forkOf, snapshotOf } from "./database/fixture.ts";
+import { storedView } from "./database/stored.ts";
 import { Listener } from "./follower.ts";
 import { Leader, options, page } from "./leader.ts";
-import { appendTo, forkOf, snapshotOf } from "./storage/fixture.ts";
-import { storedView } from "./storage/stored.ts";
 
 const roomy = { ...options, requestsMax: 4_096, readersMax: 2_048, uncommittedBytesMax: 16_777_216 };
 

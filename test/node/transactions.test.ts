@@ -6,7 +6,7 @@ import type { Command } from "../../src/log/types.ts";
 import type { MemberDeps } from "../../src/node/wiring.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { SoloNode } from "../simulation/scripted/solo-node.ts";
-import { appendTo, lastIndex } from "./storage/fixture.ts";
+import { appendTo, lastIndex } from "./database/fixture.ts";
 
 /** A leader whose Raft log holds its no-op and the creation of the log "a". One entry fills its cap. */
 function leading(): { solo: SoloNode; deps: MemberDeps } {

@@ -3,8 +3,8 @@ import { encodeRecords } from "../../src/log/records.ts";
 import { appendCommand, createCommand, plainSettings } from "../../src/log/state.ts";
 import { appending, HandlerApp } from "../handlers/leader/handler-app.ts";
 import { ids, run, shardWith, sizeAt } from "./compacting.ts";
-import { appendTo, forkOf } from "./storage/fixture.ts";
-import { rowsContaining } from "./storage/stored.ts";
+import { appendTo, forkOf } from "./database/fixture.ts";
+import { rowsContaining } from "./database/stored.ts";
 
 it("a fork of one record does not make its source fill the shard", () => {
   const cluster = shardWith({ storageBytesMax: 3_200_000, sleepAfterMs: 200 });

@@ -8,9 +8,9 @@ import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { testOptions } from "../simulation/scripted/world.ts";
 import { noBlobs } from "../store/changes.ts";
 import { run, shardWith, storeAt, times } from "./compacting.ts";
+import { appendTo } from "./database/fixture.ts";
 import { DistantShard, MB } from "./distant-shard.ts";
 import { asking, doing, stepOf } from "./splitting.ts";
-import { appendTo } from "./storage/fixture.ts";
 
 describe("while writers are faster than a snapshot,", () => {
   /** Node 3 gets 0.6 MB/s. */

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { appendTo } from "./database/fixture.ts";
 import { asking, described, doing, filled, low, options } from "./splitting.ts";
-import { appendTo } from "./storage/fixture.ts";
 
 const writing = { ...options, writesForReads: true, sleepAfterMs: 0, readersMax: 100, requestsMax: 100 };
 

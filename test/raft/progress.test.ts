@@ -24,7 +24,7 @@ test("an unknown peer is probed at once", () => {
     nextIndex: 8,
     paused: false,
     inflight: [],
-    copy: null,
+    snapshot: null,
     backlog: null,
     lastBase: 0,
     stalledBase: 0,

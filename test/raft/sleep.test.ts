@@ -413,7 +413,7 @@ describe("late and repeated messages", () => {
     return { cluster, late };
   }
 
-  test("a node that a late heartbeat put to sleep wakes for a copy that it needs, and for no other", () => {
+  test("a node that a late heartbeat put to sleep wakes for a snapshot that it needs, and for no other", () => {
     const sleep = { term: 3, leader: 3, index: toIndex(35), round: 15 };
     const chunk = (lastIndex: number): Message =>
       between(3, 1)

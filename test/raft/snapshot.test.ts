@@ -38,9 +38,9 @@ function sending(): ReturnType<typeof behind> {
 }
 
 /** Like `behind`, after node 2 has stored the first chunk. */
-function halfCopied(): ReturnType<typeof behind> {
+function halfInstalled(): ReturnType<typeof behind> {
   const all = sending();
-  all.cluster.deliver(...all.cluster.take("CopyChunk"));
+  all.cluster.deliver(...all.cluster.take("InstallSnapshot"));
   all.cluster.loseAll();
   return all;
 }
@@ -48,7 +48,7 @@ function halfCopied(): ReturnType<typeof behind> {
 /** Where the chunks began that a node has sent. */
 const startsFrom = ({ sent }: Cluster, from: number): readonly string[] =>
   sent.flatMap((message) =>
-    message.type === "CopyChunk" && message.from === from ? message.chunk.start : [],
+    message.type === "InstallSnapshot" && message.from === from ? message.chunk.start : [],
   );
 
 /**
@@ -63,15 +63,15 @@ function follower(terms: readonly number[], commitIndex: number): TestNode {
 
 const { chunk } = between(1, 2).in(3);
 
-/** All chunks of the copy that stands for these entries. */
-const copyOf = (entries: readonly Entry[]) => partStarts.map((start) => chunk(entries, start));
+/** All chunks of the snapshot that stands for these entries. */
+const chunksFor = (entries: readonly Entry[]) => partStarts.map((start) => chunk(entries, start));
 
 describe("a follower that lacks compacted entries", () => {
-  test("gets a copy, and then entries", () => {
+  test("gets a snapshot, and then entries", () => {
     const { cluster, leader, peer } = behind();
     cluster.heartbeat();
     expect(peer.state).toMatchObject({ lastIndex: 10, commitIndex: 10, snapshot: { index: 10, term: 2 } });
-    expect(leader.progressOf(2)).toMatchObject({ mode: "replicate", matchIndex: 10, copy: null });
+    expect(leader.progressOf(2)).toMatchObject({ mode: "replicate", matchIndex: 10, snapshot: null });
     leader.propose("more");
     cluster.run();
     expect(peer.log).toEqual(leader.log);
@@ -134,26 +134,29 @@ describe("a follower that lacks compacted entries", () => {
     cluster.run();
     cluster.heartbeat();
     expect(cluster.node(4).log).toEqual(leader.log);
-    expect(cluster.sent.some(({ type, to }) => type === "CopyChunk" && to === 4)).toBe(true);
+    expect(cluster.sent.some(({ type, to }) => type === "InstallSnapshot" && to === 4)).toBe(true);
     expect(leader.state.configuration).toMatchObject({ voters: [1, 2, 3, 4], outgoing: [], learners: [] });
   });
 });
 
 describe("an older snapshot never rewinds", () => {
-  test.each([2, 3, 4])("a copy whose base %i is committed, or even compacted, changes nothing", (base) => {
-    const node = follower([1, 1, 1, 2, 2], 4);
-    node.compact(3);
-    const writes = [...node.writes];
-    node.step(...copyOf(node.log.slice(0, base)));
-    expect(node.state).toMatchObject({ lastIndex: 5, commitIndex: 4, snapshot: { index: 3 } });
-    expect(node.writes).toEqual(writes);
-  });
+  test.each([2, 3, 4])(
+    "a snapshot whose base %i is committed, or even compacted, changes nothing",
+    (base) => {
+      const node = follower([1, 1, 1, 2, 2], 4);
+      node.compact(3);
+      const writes = [...node.writes];
+      node.step(...chunksFor(node.log.slice(0, base)));
+      expect(node.state).toMatchObject({ lastIndex: 5, commitIndex: 4, snapshot: { index: 3 } });
+      expect(node.writes).toEqual(writes);
+    },
+  );
 
   test("nor does a repeated or late chunk", () => {
     const { cluster, peer } = behind();
     cluster.heartbeat();
     const writes = [...peer.writes];
-    cluster.deliver(...cluster.sent.filter(({ type }) => type === "CopyChunk"));
+    cluster.deliver(...cluster.sent.filter(({ type }) => type === "InstallSnapshot"));
     expect([peer.writes, peer.state.commitIndex]).toEqual([writes, 10]);
   });
 
@@ -171,7 +174,7 @@ describe("a conflicting suffix is dropped, a matching one kept", () => {
     const entries = entriesOf([1, 1, 1, 3]);
     node.step(chunk(entries));
     expect(node.state).toMatchObject({ lastIndex: 5, lastTerm: 2, commitIndex: 2 });
-    node.step(...copyOf(entries).slice(1));
+    node.step(...chunksFor(entries).slice(1));
     expect(node.state).toMatchObject({ lastIndex: 4, lastTerm: 3, commitIndex: 4 });
     expect(node.log).toEqual(entries);
   });
@@ -189,7 +192,7 @@ test("a chunk that does not continue the scan is refused, with the place where o
   const cluster = new Cluster({ size: 3, currentTerms: { 2: 3 } });
   cluster.node(2).step(chunk(entriesOf([1, 1]), SECOND_PART));
   expect(cluster.node(2).durable).toMatchObject({ log: [], parts: [] });
-  expect(cluster.pool).toMatchObject([{ type: "CopyProgress", baseIndex: 2, next: "" }]);
+  expect(cluster.pool).toMatchObject([{ type: "SnapshotProgress", baseIndex: 2, next: "" }]);
 });
 
 describe("loss and crashes during a snapshot", () => {
@@ -204,10 +207,10 @@ describe("loss and crashes during a snapshot", () => {
 
   test("a chunk that overtakes another is refused, and sent again", () => {
     const { cluster, leader, peer } = sending();
-    cluster.deliver(...cluster.take("CopyChunk"));
-    cluster.deliver(...cluster.take("CopyProgress"));
-    cluster.deliver(...cluster.take("CopyChunk").toReversed());
-    expect(peer.state.incomingCopy?.next).toBe(THIRD_PART);
+    cluster.deliver(...cluster.take("InstallSnapshot"));
+    cluster.deliver(...cluster.take("SnapshotProgress"));
+    cluster.deliver(...cluster.take("InstallSnapshot").toReversed());
+    expect(peer.state.incomingSnapshot?.next).toBe(THIRD_PART);
     cluster.pass(2 * cluster.options.electionTimeoutMs);
     expect([startsFrom(cluster, 1), peer.log]).toEqual([[...partStarts, THIRD_PART], leader.log]);
   });
@@ -224,7 +227,7 @@ describe("loss and crashes during a snapshot", () => {
   });
 
   test("a follower continues after a restart from what it had stored", () => {
-    const { cluster, leader, peer } = halfCopied();
+    const { cluster, leader, peer } = halfInstalled();
     peer.restart();
     cluster.heartbeat();
     expect(peer.log).toEqual(leader.log);
@@ -235,9 +238,9 @@ describe("loss and crashes during a snapshot", () => {
     const { cluster, peer } = sending();
     peer.holdWrites = true;
     cluster.run();
-    expect(cluster.sent.some(({ type }) => type === "CopyProgress")).toBe(false);
+    expect(cluster.sent.some(({ type }) => type === "SnapshotProgress")).toBe(false);
     peer.restart();
-    expect(peer.state).toMatchObject({ lastIndex: 0, incomingCopy: null });
+    expect(peer.state).toMatchObject({ lastIndex: 0, incomingSnapshot: null });
   });
 
   test("a damaged chunk is dropped and counted", () => {
@@ -262,7 +265,7 @@ describe("a new leader completes a snapshot that the old one began", () => {
     ["with the rest, if its log goes back to the base", 10, 10, [SECOND_PART, THIRD_PART]],
     ["from the start, if it has compacted more", 11, 11, partStarts],
   ])("%s", (_, compacted, index, starts) => {
-    const { cluster, leader, peer } = halfCopied();
+    const { cluster, leader, peer } = halfInstalled();
     cluster.partition([1, 3]);
     leader.propose("more");
     cluster.run();
@@ -272,14 +275,14 @@ describe("a new leader completes a snapshot that the old one began", () => {
     cluster.node(3).compact(compacted);
     cluster.elect(3);
     cluster.heartbeat();
-    expect(peer.state).toMatchObject({ commitIndex: 12, snapshot: { index, readableIndex: 11 } });
+    expect(peer.state).toMatchObject({ commitIndex: 12, snapshot: { index, consistentIndex: 11 } });
     expect(startsFrom(cluster, 3)).toEqual(starts);
   });
 });
 
 describe("a node with half of a snapshot", () => {
   test("does not campaign, not even when asked to, and votes", () => {
-    const { cluster, peer } = halfCopied();
+    const { cluster, peer } = halfInstalled();
     expect(peer.raft.wakeAt()).toBeNull();
     cluster.clock.now += 10 * cluster.options.electionTimeoutMs;
     peer.wake();
@@ -290,17 +293,17 @@ describe("a node with half of a snapshot", () => {
   });
 });
 
-describe("the configuration in force after a copy", () => {
+describe("the configuration in force after a snapshot", () => {
   const configuration = initialConfiguration(["weur", "weur", "weur", "weur"]);
   const second = createEntry(toIndex(2), 1, "configuration", encodeConfiguration(configuration));
 
   test("is the one at its base", () => {
     const node = follower([1], 1);
-    node.step(...copyOf(entriesOf([1, 1, 2]).with(1, second)));
+    node.step(...chunksFor(entriesOf([1, 1, 2]).with(1, second)));
     expect(node.state).toMatchObject({ configurationIndex: 2, configuration: { voters: [1, 2, 3, 4] } });
   });
 
-  test("is an older one, if the copy replaced a newer one that was never committed", () => {
+  test("is an older one, if the snapshot replaced a newer one that was never committed", () => {
     const node = follower([1], 1);
     node.step(
       between(1, 2)
@@ -308,7 +311,7 @@ describe("the configuration in force after a copy", () => {
         .append({ prevIndex: 1, prevTerm: 1, entries: [second] }),
     );
     expect(node.state.configurationIndex).toBe(2);
-    node.step(...copyOf(entriesOf([1, 2, 2])));
+    node.step(...chunksFor(entriesOf([1, 2, 2])));
     expect(node.state).toMatchObject({ configurationIndex: 0, configuration: { voters: [1, 2, 3] } });
   });
 });

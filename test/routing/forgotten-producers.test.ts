@@ -2,9 +2,9 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { Connection } from "../../src/client/connection.ts";
 import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
 import { appendBatches } from "../../src/tools/cli/files/append-batches.ts";
+import { storedKeys } from "../node/database/stored.ts";
 import { options } from "../node/leader.ts";
 import { MemoryBucket } from "../node/memory-bucket.ts";
-import { storedKeys } from "../node/storage/stored.ts";
 import type { ScriptedNodes } from "../simulation/scripted/nodes.ts";
 import { newIsolate, runningNodes } from "./running-nodes.ts";
 

@@ -5,9 +5,9 @@ import type { Command } from "../../src/log/types.ts";
 import { AppendQueue } from "../../src/node/sessions/appends.ts";
 import type { AskableNode } from "../../src/node/sessions/ask.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
+import { appendTo } from "../node/database/fixture.ts";
+import { isRead } from "../node/database/node-database.ts";
 import { Leader } from "../node/leader.ts";
-import { appendTo } from "../node/storage/fixture.ts";
-import { isRead } from "../node/storage/node-database.ts";
 
 const tuple = (seq: number) => ({ id: "p", epoch: 0, seq });
 const batch = (seq: number) => appendTo("a", { producer: tuple(seq) });

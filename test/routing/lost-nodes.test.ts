@@ -82,7 +82,7 @@ describe.each([
     expect(Math.max(...status.mock.calls.map(([to]) => to.id))).toBe(6);
   });
 
-  test("a new Worker finds it through a tombstone that was never started", async () => {
+  test("a new Worker finds it through a redirector that was never started", async () => {
     wipe(shard);
     vi.spyOn(nodes, "start").mockImplementation(
       async (to) => to.id <= 3 || nodes.cluster.node(`${shard}/${to.id}`).start(),
@@ -235,8 +235,8 @@ test("a split ends if only an added node knows that a lost new node was replaced
   nodes.cluster.network.passes = (from, to) => !(from.startsWith("main/") && to === "main~8/3");
   nodes.cluster.pass(1_000);
   for (const id of [1, 2]) await replace("8", id);
-  // Its own shard can't reach it. Otherwise the leader would leave a tombstone there, which names the members
-  // too.
+  // Its own shard can't reach it. Otherwise the leader would leave a redirector there, which names the
+  // members too.
   nodes.cluster.network.passes = (from, to) => !(from.startsWith("main~8/") && to === "main~8/3");
   nodes.cluster.wipe("main~8/3");
   nodes.cluster.pass(3_000);

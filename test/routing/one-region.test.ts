@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { wrongBit } from "../node/storage/stored.ts";
+import { wrongBit } from "../node/database/stored.ts";
 import type { ScriptedNodes } from "../simulation/scripted/nodes.ts";
 import { newIsolate, runningNodes, splitShard } from "./running-nodes.ts";
 import { high, low, members } from "./split-scene.ts";

@@ -8,8 +8,8 @@ import { ProblemError } from "../../src/protocol/http/problem.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { createApi } from "../../src/routing/context.ts";
 import { firstShard } from "../../src/routing/shard.ts";
-import { appendTo } from "../node/storage/fixture.ts";
-import { storedMap } from "../node/storage/stored.ts";
+import { appendTo } from "../node/database/fixture.ts";
+import { storedMap } from "../node/database/stored.ts";
 import type { ScriptedNodes } from "../simulation/scripted/nodes.ts";
 import { namesIn, newIsolate, runningNodes, splitShard } from "./running-nodes.ts";
 

@@ -67,7 +67,7 @@ test("fixed seeds of the handlers and the bank find nothing, and replay to the s
       "handlers: an input has a letter",
       "handlers: an output for another shard, duplicate",
       "handlers: an election between a cursor and its outputs",
-      "handlers: a new leader has unread logs",
+      "handlers: a new leader has unprocessed logs",
     ]),
   );
 });

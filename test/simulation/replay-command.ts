@@ -9,7 +9,7 @@ export const simulations = {
   core: { flag: "", events: defaultEvents, program: "search-worker.ts" },
   splits: { flag: " --splits", events: splitEvents, program: "splits/search-worker.ts" },
   cluster: { flag: " --cluster", events: 2_000, program: "cluster/search-worker.ts" },
-  copy: { flag: " --copy", events: 3_000, program: "copy/search-worker.ts" },
+  snapshots: { flag: " --snapshots", events: 3_000, program: "snapshots/search-worker.ts" },
   handlers: { flag: " --handlers", events: 1_000, program: "cluster/handlers/search-worker.ts" },
 };
 

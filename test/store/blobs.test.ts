@@ -84,11 +84,11 @@ test("a deletion counts its own blobs, and not those of its neighbors", () => {
   expect(store.obsoleteBytes).toBe(large("").length);
 });
 
-test("a copy frees the blobs of the old map, and those of the old log once it has ended", () => {
+test("a snapshot frees the blobs of the old map, and those of the old log once it has ended", () => {
   const { disk, store } = filled(tiny);
   erase(store);
   change(store, put("recent", large("")));
-  while (!store.copyTarget.isEmpty()) store.copyTarget.dropSome(tiny.stepBytes);
+  while (!store.snapshotTarget.isEmpty()) store.snapshotTarget.dropSome(tiny.stepBytes);
   expect([disk.rows("blobs").length, entriesOf(disk.open()).length]).toEqual([1, 1]);
   store.restartAt({ index: toIndex(50), term: 1 });
   settle(store);

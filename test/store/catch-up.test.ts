@@ -5,8 +5,8 @@ import { column } from "../../src/store/database.ts";
 import { put } from "./changes.ts";
 import { StoreShard } from "./shard.ts";
 
-const copiesOf = ({ sent }: StoreShard): number =>
-  new Set(sent.flatMap((message) => (message.type === "CopyChunk" ? message.base.index : []))).size;
+const snapshotsOf = ({ sent }: StoreShard): number =>
+  new Set(sent.flatMap((message) => (message.type === "InstallSnapshot" ? message.base.index : []))).size;
 
 function writeRows(shard: StoreShard, count: number): void {
   for (let at = 0; at < count; at += 1) shard.write(put(`k${at}`, "v"));
@@ -19,7 +19,7 @@ function takeCheckpoints(shard: StoreShard): void {
   }
 }
 
-test("a member that lacks one entry needs no copy from the next leader", () => {
+test("a member that lacks one entry needs no snapshot from the next leader", () => {
   const shard = new StoreShard();
   writeRows(shard, 70);
   shard.isolate(3);
@@ -28,7 +28,7 @@ test("a member that lacks one entry needs no copy from the next leader", () => {
   shard.isolate(1);
   shard.pass(5_000);
   expect(shard.nodes[2].contents).toEqual(shard.nodes[1].contents);
-  expect(copiesOf(shard)).toBe(0);
+  expect(snapshotsOf(shard)).toBe(0);
 });
 
 test("a leader that is evicted in its sleep still keeps the log for an absent member", () => {
@@ -44,16 +44,16 @@ test("a leader that is evicted in its sleep still keeps the log for an absent me
   shard.write(put("z", "v"));
   shard.pass(5_000);
   expect(absent.contents).toEqual(leader.contents);
-  expect(copiesOf(shard)).toBe(0);
+  expect(snapshotsOf(shard)).toBe(0);
 });
 
-test("a lost message after the scan costs no second copy", () => {
+test("a lost message after the scan costs no second snapshot", () => {
   const shard = new StoreShard();
   const [leader, , receiver] = shard.nodes;
   shard.isolate(3);
   writeRows(shard, 200);
   leader.compact();
-  shard.isLost = (message) => message.type === "CopyChunk" && message.chunk.start > "";
+  shard.isLost = (message) => message.type === "InstallSnapshot" && message.chunk.start > "";
   shard.pass(1_500);
   shard.write(put("z", "v"));
   leader.compact();
@@ -62,7 +62,7 @@ test("a lost message after the scan costs no second copy", () => {
     one.type === "AppendEntries" && one.to === 3 && one.entries.length > 0 && ++sent === 1;
   shard.pass(5_000);
   expect(receiver.contents).toEqual(leader.contents);
-  expect(copiesOf(shard)).toBe(1);
+  expect(snapshotsOf(shard)).toBe(1);
 });
 
 test("the log of a shard that only wakes and sleeps does not grow", () => {

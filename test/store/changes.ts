@@ -75,7 +75,7 @@ export const tiny: StoreOptions = {
 /** A log with these options keeps nothing that its pages have. */
 export const shortLog: StoreOptions = { ...tiny, catchUpMax: { rows: 0, bytes: 0 } };
 
-/** Large values then go into pages, as states do, and all that a copy brings. */
+/** Large values then go into pages, as states do, and all that a snapshot brings. */
 export const noBlobs = { blobBytesMin: Number.POSITIVE_INFINITY };
 
 /** Takes a checkpoint, and drops the whole log. */

@@ -82,10 +82,10 @@ describe.each([
     expect(store.isErasing).toBe(false);
   });
 
-  test("hides nothing of a copy that replaces the map", () => {
+  test("hides nothing of a snapshot that replaces the map", () => {
     const { disk, store } = deleting(options);
-    while (store.copyTarget.dropSome(options.stepBytes));
-    store.copyTarget.append([["log/1190", bytesOf("copied")]], options.pageBytes);
+    while (store.snapshotTarget.dropSome(options.stepBytes));
+    store.snapshotTarget.append([["log/1190", bytesOf("copied")]], options.pageBytes);
     store.restartAt({ index: toIndex(500), term: 1 });
     expect(contents(disk.open().map)).toEqual([["log/1190", "copied"]]);
   });

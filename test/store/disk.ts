@@ -1,7 +1,7 @@
 import type { Binding } from "../../src/store/database.ts";
 import { StoreMemory } from "../../src/store/memory.ts";
 import { Store } from "../../src/store/store.ts";
-import { isRead, NodeDatabase, type Rows } from "../node/storage/node-database.ts";
+import { isRead, NodeDatabase, type Rows } from "../node/database/node-database.ts";
 import { bytesOf, machine, tiny } from "./changes.ts";
 
 /** A database with an empty store, whose statements a test can watch and fail. */

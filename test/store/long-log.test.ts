@@ -6,7 +6,7 @@ import { type Binding, firstValue } from "../../src/store/database.ts";
 import { extentAt, nextExtent, withExtent, withoutFirst } from "../../src/store/log-directory.ts";
 import { SalvagedStore } from "../../src/store/salvaged-store.ts";
 import { range } from "../handlers/rules/records.ts";
-import type { Rows } from "../node/storage/node-database.ts";
+import type { Rows } from "../node/database/node-database.ts";
 import { Random } from "../simulation/world/random.ts";
 import { searchSize } from "../suite/nightly.ts";
 import { change, checkpoint, entryOf, machine, put, settle, shortLog, tiny } from "./changes.ts";

@@ -3,14 +3,14 @@ import { deepStrictEqual, ok } from "node:assert";
 import { expect, test } from "vitest";
 import type { MapChange } from "../../src/base/map-change.ts";
 import type { StoreOptions } from "../../src/base/store-options.ts";
-import { isFullError } from "../../src/node/storage/ballast.ts";
+import { isFullError } from "../../src/node/database/ballast.ts";
 import { type Entry, toIndex } from "../../src/raft/types.ts";
 import { AFTER_KEYS } from "../../src/store/map/keys.ts";
 import { StoreMemory } from "../../src/store/memory.ts";
 import { readCheckpoint } from "../../src/store/ordered-map.ts";
 import { type LogPins, Store } from "../../src/store/store.ts";
 import { range } from "../handlers/rules/records.ts";
-import { strayBlobs } from "../node/storage/stored.ts";
+import { strayBlobs } from "../node/database/stored.ts";
 import { Random } from "../simulation/world/random.ts";
 import { isNightly } from "../suite/nightly.ts";
 import {

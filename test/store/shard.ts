@@ -9,7 +9,7 @@ import { type NodeId, toIndex } from "../../src/raft/types.ts";
 import { StoreMemory } from "../../src/store/memory.ts";
 import { RaftStore } from "../../src/store/raft-store.ts";
 import type { StateMachine } from "../../src/store/store.ts";
-import { NodeDatabase } from "../node/storage/node-database.ts";
+import { NodeDatabase } from "../node/database/node-database.ts";
 import { defaults } from "../raft/harness/cluster.ts";
 import { changesIn, contents, tiny } from "./changes.ts";
 
@@ -65,7 +65,7 @@ class StoreNode {
     return hasWorked;
   }
 
-  /** Compacts all that no copy needs. */
+  /** Compacts all that no snapshot needs. */
   compact(): void {
     this.storage.requestErasure();
     while (this.step());

@@ -9,5 +9,5 @@ it("only the storage's own tests use the SQL of its pages and its log", () => {
   const files = globSync("**/*.{ts,tsx}", { cwd: tests, exclude: ["**/node_modules"] });
   const users = files.filter((file) => usesTable.test(readFileSync(join(tests, file), "utf8")));
   const folders = new Set(users.map((file) => dirname(file)));
-  expect(folders).toEqual(new Set([join("node", "storage"), "store"]));
+  expect(folders).toEqual(new Set([join("node", "database"), "store"]));
 });

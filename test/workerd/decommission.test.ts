@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { rowsContaining } from "../node/storage/stored.ts";
+import { rowsContaining } from "../node/database/stored.ts";
 import { TestCluster } from "./cluster.ts";
 
-it("a removed object deletes its rows, and restarts as a tombstone", async () => {
+it("a removed object deletes its rows, and restarts as a redirector", async () => {
   const cluster = await new TestCluster(3).bootstrap();
   await cluster.create("a");
   await cluster.append("a", "secret", { id: "p", epoch: 0, seq: 0 });

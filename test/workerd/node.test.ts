@@ -7,7 +7,7 @@ import { prepareNode, requestAbort } from "../../src/protocol/transport/calls.ts
 import type { PageResult } from "../../src/protocol/transport/requests.ts";
 import { WIRE_FORMAT } from "../../src/protocol/transport/wire-format.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
-import { openStore } from "../node/storage/stored.ts";
+import { openStore } from "../node/database/stored.ts";
 import { appendOf, orLost, TestCluster } from "./cluster.ts";
 import { faults } from "./worker.ts";
 

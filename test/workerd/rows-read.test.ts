@@ -5,10 +5,10 @@ import { CONSUMER_PREFIX, noLimits } from "../../src/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
 import { MapReads } from "../../src/log/state-machine/reads.ts";
 import { type Command, toSeq } from "../../src/log/types.ts";
+import { NodeTables } from "../../src/node/database/node-tables.ts";
 import { NodeHistory } from "../../src/node/history.ts";
 import type { HandlerHost, Host } from "../../src/node/host.ts";
 import { Node } from "../../src/node/node.ts";
-import { Storage } from "../../src/node/storage/storage.ts";
 import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import type { Answer, Query, Request } from "../../src/protocol/transport/requests.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
@@ -17,9 +17,9 @@ import { EXTENT_ROWS } from "../../src/store/log-rows.ts";
 import { StoreMemory } from "../../src/store/memory.ts";
 import { handler } from "../handlers/rules/context.ts";
 import { range } from "../handlers/rules/records.ts";
+import { appendTo } from "../node/database/fixture.ts";
+import { openStore, storedView } from "../node/database/stored.ts";
 import { noHandlers } from "../node/no-handlers.ts";
-import { appendTo } from "../node/storage/fixture.ts";
-import { openStore, storedView } from "../node/storage/stored.ts";
 import { inObject } from "./bare.ts";
 
 /**
@@ -62,7 +62,7 @@ class Metered {
       wakeAt: nothing,
       trace: null,
       handlers: this.handlers,
-      storage: new Storage(this.#disk, new StoreMemory(), this.#options.store),
+      storage: new NodeTables(this.#disk, new StoreMemory(), this.#options.store),
       ballast: null,
       history: new NodeHistory(),
       archive: this.hasArchive

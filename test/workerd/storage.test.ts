@@ -4,8 +4,8 @@ import { env } from "cloudflare:workers";
 import { expect, it } from "vitest";
 import { MapReads } from "../../src/log/state-machine/reads.ts";
 import { toSeq } from "../../src/log/types.ts";
-import { SCHEMA_VERSION } from "../../src/node/storage/node-row.ts";
-import type { Storage } from "../../src/node/storage/storage.ts";
+import { SCHEMA_VERSION } from "../../src/node/database/node-row.ts";
+import type { NodeTables } from "../../src/node/database/node-tables.ts";
 import { requestAbort } from "../../src/protocol/transport/calls.ts";
 import { OTHER_FORMAT } from "../../src/protocol/transport/classes.ts";
 import { toIndex } from "../../src/raft/types.ts";
@@ -13,8 +13,8 @@ import type { Database } from "../../src/store/database.ts";
 import { account } from "../../src/tools/strict/account.ts";
 import { type StorageAccess, strictStorage } from "../../src/tools/strict/storage.ts";
 import worker from "../../src/worker.ts";
-import { begun, command, deletedLog, madeLog, noop, persist, storageOn } from "../node/storage/fixture.ts";
-import { atIndex, damageRows, isPage, lostRow, wrongBit } from "../node/storage/stored.ts";
+import { begun, command, deletedLog, madeLog, noop, persist, storageOn } from "../node/database/fixture.ts";
+import { atIndex, damageRows, isPage, lostRow, wrongBit } from "../node/database/stored.ts";
 import { inObject } from "./bare.ts";
 
 /** Texts that SQLite would cut, or give back in another form. */
@@ -22,7 +22,7 @@ const keys = ["k", "k\u0000x", "b\ufffdc", "é😀"];
 const log = toIndex(1);
 
 /** Writes a log with these metadata keys, and a no-op at index 6. Each key gets a page of its own. */
-function filled(database: Database): Storage {
+function filled(database: Database): NodeTables {
   const storage = begun(storageOn(database), 3);
   const position = { log, start: toSeq(0), bytes: 0, timestamp: 0 };
   const value = new Uint8Array(40_000);
@@ -33,7 +33,7 @@ function filled(database: Database): Storage {
   return storage;
 }
 
-function checkpoint({ store }: Storage): void {
+function checkpoint({ store }: NodeTables): void {
   store.commit(store.log.lastIndex);
   store.requestCheckpoint();
   for (let steps = 0; steps < 10; steps += 1) store.stepAlone();

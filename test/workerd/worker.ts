@@ -1,7 +1,7 @@
 import { DurableObject } from "cloudflare:workers";
 import { TimberlineRunner as Runner } from "../../src/handlers/runner/timberline-runner.ts";
+import { NodeTables } from "../../src/node/database/node-tables.ts";
 import type { FanOutOptions } from "../../src/node/reading/fan-out.ts";
-import { Storage } from "../../src/node/storage/storage.ts";
 import type { NodeEnv } from "../../src/node/timberline-node.ts";
 import { TimberlineNode as Node } from "../../src/node/timberline-node.ts";
 import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
@@ -22,7 +22,7 @@ export class BareObject extends DurableObject {}
 /** How many of the next writes of a `FragileNode` fail. */
 export const faults = { writes: 0 };
 
-class FailingStorage extends Storage {
+class FailingStorage extends NodeTables {
   override write(persist: Persist): void {
     super.write(persist);
     if (faults.writes === 0) return;
@@ -33,7 +33,7 @@ class FailingStorage extends Storage {
 
 /** A node whose disk fails when it is told to. */
 class Fragile extends Node {
-  protected override openStorage({ store }: NodeOptions): Storage {
+  protected override openStorage({ store }: NodeOptions): NodeTables {
     return new FailingStorage(this.ctx.storage, new StoreMemory(), store);
   }
 }

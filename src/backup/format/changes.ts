@@ -7,7 +7,7 @@
 import type { MapChange } from "../../base/map-change.ts";
 import { pack, unpack } from "../../base/packed.ts";
 import { mapChangeCodec } from "../../log/entry-codec.ts";
-import { SCAN_START } from "../../raft/copy.ts";
+import { SCAN_START } from "../../raft/snapshot.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 
 /** How far a copy has got. Its changes so far add up to the keys before `key`, as of `index`. */

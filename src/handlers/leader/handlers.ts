@@ -34,12 +34,12 @@ import { handlerKeys } from "../rules/keys.ts";
 import type { Delay } from "../rules/state.ts";
 import { proposeWithHandlers } from "./cursors/lifecycle.ts";
 import type { RetentionHints } from "./cursors/retention.ts";
-import { proposeListing } from "./cursors/unread.ts";
+import { proposeListing } from "./cursors/unprocessed.ts";
+import type { HandlerDeps } from "./metadata/metadata.ts";
+import type { HandlerStore } from "./metadata/store.ts";
 import type { Calls } from "./requests/calls.ts";
 import { operate } from "./requests/operations.ts";
 import { setState } from "./requests/states.ts";
-import type { HandlerDeps } from "./stored/metadata.ts";
-import type { HandlerStore } from "./stored/store.ts";
 import { HandlerTerm, type TermHints } from "./term.ts";
 
 /**

@@ -1,8 +1,8 @@
 import type { PermitPool } from "../../isolate/rate-limiter.ts";
+import type { HandlerDeps } from "./metadata/metadata.ts";
+import type { HandlerStore } from "./metadata/store.ts";
 import type { Hold } from "./outputs/hold.ts";
 import type { Relay } from "./outputs/relay.ts";
-import type { HandlerDeps } from "./stored/metadata.ts";
-import type { HandlerStore } from "./stored/store.ts";
 
 /** What the turns of all handlers share in one term. */
 export interface TermContext {

@@ -1,5 +1,9 @@
 import { PermitPool } from "../../isolate/rate-limiter.ts";
 import type { Declaration } from "../rules/invocation.ts";
+import { expireResults } from "./metadata/app-state.ts";
+import { Cleanup } from "./metadata/cleanup.ts";
+import type { HandlerDeps } from "./metadata/metadata.ts";
+import { HandlerStore, type StoreHints } from "./metadata/store.ts";
 import { Hold } from "./outputs/hold.ts";
 import { OverdueTimers, type PostponedTimers } from "./outputs/overdue-timers.ts";
 import { Relay } from "./outputs/relay.ts";
@@ -7,10 +11,6 @@ import { Timers } from "./outputs/timers.ts";
 import { Calls } from "./requests/calls.ts";
 import { Erasures } from "./requests/erasure.ts";
 import { Reporter } from "./requests/report.ts";
-import { expireResults } from "./stored/app-state.ts";
-import { Cleanup } from "./stored/cleanup.ts";
-import type { HandlerDeps } from "./stored/metadata.ts";
-import { HandlerStore, type StoreHints } from "./stored/store.ts";
 import type { TermContext } from "./term-context.ts";
 import { Scheduler } from "./turns/scheduler.ts";
 

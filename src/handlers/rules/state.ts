@@ -150,7 +150,7 @@ export interface Pending extends Obligations {
 }
 
 /** The records from `start` to `end` await a handler. Only a status relies on these numbers. */
-export interface UnreadRecords {
+export interface UnprocessedRecords {
   readonly start: number;
   readonly end: number;
   /** About when the first one was appended. */

@@ -20,7 +20,7 @@ import {
   tuple,
 } from "../../base/packed.ts";
 import { logCursorCodec } from "../../handlers/rules/keys.ts";
-import type { UnreadRecords } from "../../handlers/rules/state.ts";
+import type { UnprocessedRecords } from "../../handlers/rules/state.ts";
 import { sortable } from "../../handlers/rules/state.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import { batchCodec, segmentCodec } from "../entry-codec.ts";
@@ -55,7 +55,9 @@ export const schema = {
   incarnation: (log: LogId) => new TypedKey(`${inLog(log)}i`, incarnation),
   /** Where each handler is in it. */
   cursors: (log: LogId) => new KeyFamily(`${inLog(log)}k/`, escapedText, logCursorCodec),
-  /** Its consumers, its snapshot, and the keys of `handlers/rules/keys.ts`. System logs have only metadata. */
+  /**
+   * Its consumers, its snapshot, and the keys of `handlers/rules/keys.ts`. System logs have only metadata.
+   */
   metadata: (log: LogId) => new KeyFamily(`${inLog(log)}m/`, escapedText, metadata),
   /** Each producer's last batch in each zone of the log, the newest first: see `producers.ts`. */
   producers: (log: LogId) => new KeyFamily(`${inLog(log)}p/`, producerAndZone, producerBatch),
@@ -73,8 +75,10 @@ export const schema = {
   sweeps: () => new KeyFamily("t/", timeAndLog, nothing),
   /** What each name uses: see `usage.ts`. */
   usage: () => new KeyFamily("v/", escapedText, usage),
-  /** The names of the logs that have new records for a handler: see `handlers/leader/cursors/unread.ts`. */
-  unread: (handler: string) => new KeyFamily(`w/${handler}/`, escapedText, unread),
+  /**
+   * The names of the logs that have new records for a handler: see `handlers/leader/cursors/unprocessed.ts`.
+   */
+  unprocessed: (handler: string) => new KeyFamily(`w/${handler}/`, escapedText, unprocessed),
 } as const;
 
 const LOGS = "l/";
@@ -143,7 +147,7 @@ const nothing: Codec<null> = { write: () => null, read: () => null };
 const time: Codec<number> = { write: (ms) => ms, read: toNatural };
 const logId: Codec<LogId> = { write: (log) => log, read: toRaftIndex };
 const dueTarget = tuple({ log: toRaftIndex, key: toText });
-const unread = tuple<UnreadRecords>({ start: toNatural, end: toNatural, timestamp: toNatural });
+const unprocessed = tuple<UnprocessedRecords>({ start: toNatural, end: toNatural, timestamp: toNatural });
 const tail = tuple<Tail>({ seq: toPosition, bytes: toNatural, timestamp: toNatural });
 
 const usage = tuple<NameUsage>({

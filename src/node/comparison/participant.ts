@@ -29,10 +29,10 @@ export class Participant {
     return start?.startsWith(prefix) ? start : prefix;
   }
 
-  /** Whether this node's map came from a copy, and no fast pass has begun on it yet. */
+  /** Whether this node's map came from a snapshot, and no fast pass has begun on it yet. */
   get wantsPass(): boolean {
-    const { comparison, lastCopyEnd, map } = this.#store;
-    return comparison.checkedCopy < lastCopyEnd && map !== null;
+    const { comparison, consistentIndex, map } = this.#store;
+    return comparison.checkedSnapshot < consistentIndex && map !== null;
   }
 
   moveTo(progress: PassProgress, next: string): void {
@@ -58,7 +58,7 @@ export class Participant {
       // Suppose that a page has gone back to an older version. The cache would hide that until a restart.
       current.result = store.pages.pastCache(() => hashRange(map, range));
       if (progress.isFast && range.from === "")
-        store.comparison = { ...store.comparison, checkedCopy: store.lastCopyEnd };
+        store.comparison = { ...store.comparison, checkedSnapshot: store.consistentIndex };
     });
   }
 }

@@ -1,5 +1,5 @@
-// What a member of the old shard gives to a node of the new one (decision 25): a copy (`raft/copy.ts`)
-// whose base is the step `planned`, and then the entries up to the step `split`.
+// What a member of the old shard gives to a node of the new one (decision 25): a snapshot
+// (`raft/snapshot.ts`) whose base is the step `planned`, and then the entries up to the step `split`.
 //
 // A source keeps nothing in memory. Every member holds its log from that base on (`Splits.heldIndex`), so
 // any of them can answer any pull.
@@ -9,7 +9,7 @@ import { isInheritedBy } from "../../log/state-machine/split.ts";
 import type { PulledPart, PullQuery } from "../../protocol/transport/requests.ts";
 import { decodeConfiguration } from "../../raft/configuration.ts";
 import { FIRST_FORMAT } from "../../raft/format.ts";
-import { copyChecksum } from "../../raft/messages.ts";
+import { snapshotChecksum } from "../../raft/messages.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import { scanChunk } from "../../store/chunks.ts";
 import type { NodeDeps } from "../host.ts";
@@ -44,7 +44,7 @@ function chunkAt({ storage, splits, options }: Deps, { at, steps }: Split, start
   const isInherited = isInheritedBy({ from: at, until: splits.slotsAt(steps.planned).until }, map);
   const chunk = scanChunk({ map, appliedIndex }, start, options.store.chunkBytes, isInherited);
   const base = { index: steps.planned, term, configuration: null };
-  return { kind: "chunk", base, chunk, checksum: copyChecksum(base, chunk) };
+  return { kind: "chunk", base, chunk, checksum: snapshotChecksum(base, chunk) };
 }
 
 function entriesAfter({ storage, options }: Deps, { steps, leader }: Split, after: Index): PulledPart {

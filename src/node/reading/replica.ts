@@ -53,7 +53,7 @@ export class Replica {
     return isRemoved || (role.name !== "leader" && !isMember(configuration, id));
   }
 
-  /** See `MemberStorage.readableIndex`. The methods that read need it not to be null. */
+  /** See `BufferedStore.readableIndex`. The methods that read need it not to be null. */
   get readableIndex(): Index | null {
     return this.#deps.storage.readableIndex;
   }

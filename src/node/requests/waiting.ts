@@ -121,7 +121,7 @@ export class Waiting {
     for (const wait of waits) wait.run(null);
   }
 
-  /** Resumes the long polls whose logs have changed. After a copy or a split, that may be any of them. */
+  /** Resumes the long polls whose logs have changed. After a snapshot or a split, that may be any of them. */
   #notifyTails(index: Index): void {
     const notified = this.#notifiedIndex;
     if (index <= notified) return;

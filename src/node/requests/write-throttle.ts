@@ -8,8 +8,8 @@
 import { BACKUPS_LOG } from "../../log/limits.ts";
 import type { Command } from "../../log/types.ts";
 import type { Request } from "../../protocol/transport/requests.ts";
-import { STALLED_AFTER_TIMEOUTS } from "../../raft/copy-sender.ts";
 import type { AppendEntriesAccepted } from "../../raft/messages.ts";
+import { STALLED_AFTER_TIMEOUTS } from "../../raft/snapshot-sender.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import { commandBytesOf } from "./load.ts";

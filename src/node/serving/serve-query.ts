@@ -80,8 +80,8 @@ export function serveQuery(deps: QueryDeps, request: ReadRequest, context: Serve
 }
 
 /**
- * Answers once `index` is applied and the map is readable, which it is not in the middle of a copy. A copy
- * can start during any wait, so every attempt checks again.
+ * Answers once `index` is applied and the map is readable, which it is not in the middle of a snapshot. A
+ * snapshot can start during any wait, so every attempt checks again.
  */
 function answerQuery(
   deps: QueryDeps,

@@ -249,7 +249,7 @@ export class SicknessMonitor {
   #isCatchingUp(id: NodeId): boolean {
     const { role } = this.#deps.raft.state;
     const progress = role.name === "leader" ? role.peers.get(id) : undefined;
-    return progress?.isAbsent === false && (progress.copy !== null || isCatchingUp(progress));
+    return progress?.isAbsent === false && (progress.snapshot !== null || isCatchingUp(progress));
   }
 
   #measurements(): Measurements {

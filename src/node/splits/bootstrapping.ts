@@ -1,5 +1,5 @@
-// The new shard's side of a split (decision 25). Each new node pulls a copy of the old shard's state, and the
-// entries up to the `split` step (`reading/pulls.ts`). It is then initialized as a sleeping member in the
+// The new shard's side of a split (decision 25). Each new node pulls a snapshot of the old shard's state, and
+// the entries up to the `split` step (`reading/pulls.ts`). It is then initialized as a sleeping member in the
 // next term, with the leader that the step names, so no election is needed.
 //
 // Invariants:
@@ -17,13 +17,13 @@ import type {
   Request,
 } from "../../protocol/transport/requests.ts";
 import { encodeConfiguration, type Identity, type Origin } from "../../raft/configuration.ts";
-import { type CopyWrite, SCAN_START } from "../../raft/copy.ts";
-import { copyChecksum, createEntry, isIntact } from "../../raft/messages.ts";
+import { createEntry, isIntact, snapshotChecksum } from "../../raft/messages.ts";
+import { SCAN_START, type SnapshotWrite } from "../../raft/snapshot.ts";
 import { type Entry, type Index, type NodeId, type Term, toIndex } from "../../raft/types.ts";
 import type { Write } from "../../store/raft-store.ts";
+import type { Boot } from "../database/node-tables.ts";
 import type { Host } from "../host.ts";
 import { Load } from "../requests/load.ts";
-import type { Boot } from "../storage/storage.ts";
 
 /**
  * A node that gets no calls still pulls at this interval, in election timeouts. That is how it finds out that
@@ -81,7 +81,7 @@ export class Bootstrapping {
   /** Where the scan goes on, or null if it is over. */
   get scannedTo(): string | null {
     if (this.state !== "pulling" || this.upTo > 0) return null;
-    return this.#host.storage.store.stored.incomingCopy?.next ?? SCAN_START;
+    return this.#host.storage.store.stored.incomingSnapshot?.next ?? SCAN_START;
   }
 
   /**
@@ -202,15 +202,17 @@ export class Bootstrapping {
 
   /** Returns false if the chunk was damaged on its way. */
   #storeChunk({ base, chunk, checksum }: Extract<PulledPart, { kind: "chunk" }>): boolean {
-    if (checksum !== copyChecksum(base, chunk)) return false;
+    if (checksum !== snapshotChecksum(base, chunk)) return false;
     const { storage } = this.#host;
     const { next, asOf, data } = chunk;
-    const readableIndex = toIndex(Math.max(asOf, storage.store.stored.incomingCopy?.readableIndex ?? 0));
-    const copy: CopyWrite =
+    const consistentIndex = toIndex(
+      Math.max(asOf, storage.store.stored.incomingSnapshot?.consistentIndex ?? 0),
+    );
+    const snapshot: SnapshotWrite =
       next === null
-        ? { kind: "end", base, readableIndex, data }
-        : { kind: "progress", copy: { baseIndex: base.index, next, readableIndex }, data };
-    storage.write({ ...noWrite, copy });
+        ? { kind: "end", base, consistentIndex, data }
+        : { kind: "progress", incoming: { baseIndex: base.index, next, consistentIndex }, data };
+    storage.write({ ...noWrite, snapshot });
     return true;
   }
 

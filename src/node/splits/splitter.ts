@@ -1,6 +1,6 @@
 // The leader's side of a split (decision 25). The leader writes these steps to its log:
 //
-// 1. `planned`: the new shard's nodes start to pull a copy, while this shard still serves everything.
+// 1. `planned`: the new shard's nodes start to pull a snapshot, while this shard still serves everything.
 // 2. `split`: they have caught up, and own the upper half of the slots from this entry on.
 // 3. `released`: they are initialized, so this shard may compact its log again.
 // 4. `cleared`: the logs that belong to the other shard have been deleted here.
@@ -18,7 +18,7 @@ import type { Command } from "../../log/types.ts";
 import type { BootstrapAnswer, BootstrapRequest, SplitRefusal } from "../../protocol/transport/requests.ts";
 import type { SplitStatus } from "../../protocol/transport/status.ts";
 import { bootstrapIdentity, isJoint, votersIn } from "../../raft/configuration.ts";
-import { STALLED_AFTER_TIMEOUTS } from "../../raft/copy-sender.ts";
+import { STALLED_AFTER_TIMEOUTS } from "../../raft/snapshot-sender.ts";
 import type { Leader } from "../../raft/state.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { ERASURE } from "../../store/deletions.ts";

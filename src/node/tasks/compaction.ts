@@ -10,7 +10,7 @@
 // - otherwise a day after a trim or a deletion.
 //
 // An erasure clears the pages at once. The log's rows wait for a member that lacks them, which has the old
-// bytes anyway and would otherwise need a whole copy. They wait at most a day (decision 53).
+// bytes anyway and would otherwise need a whole snapshot. They wait at most a day (decision 53).
 
 import type { Status } from "../../protocol/transport/status.ts";
 import type { Index } from "../../raft/types.ts";
@@ -123,8 +123,8 @@ export class Compaction implements BackgroundTask {
     const spareBytes = deletions.bytes - LARGE_BYTES;
     const isLarge =
       spareBytes >= 0 && (isIdle || spareBytes >= LARGE_BYTES_PER_ROW * store.space.replaySize.rows);
-    // A checkpoint frees the pages. The log's own bytes are not worth a whole copy for a member that is down
-    // for a few seconds. So they wait until all members have every entry.
+    // A checkpoint frees the pages. The log's own bytes are not worth a whole snapshot for a member that is
+    // down for a few seconds. So they wait until all members have every entry.
     if (isLarge) store.requestCheckpoint();
     this.#hasLargeDeletion ||= isLarge;
     const freesSpace =
@@ -143,7 +143,7 @@ export class Compaction implements BackgroundTask {
     if (host.now() >= (this.#deadline ?? Infinity)) return "nobody";
     if (this.#erasure === null || !this.#limit.needsErasure) return "everybody";
     // The slower follower is always a few entries behind. If a node that needs room did not even wait for
-    // that one, each erasure would cost it a copy.
+    // that one, each erasure would cost it a snapshot.
     return now() - this.#erasure.since < LAG_MS_MAX ? "members-up" : "nobody";
   }
 

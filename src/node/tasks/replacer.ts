@@ -23,8 +23,8 @@ export class Replacer implements BackgroundTask {
   #attempts = 0;
   /** When the next attempt may start, on Raft's clock. */
   #dueAt = Number.NEGATIVE_INFINITY;
-  /** Whether this leader has seen a replacement in flight, and has not left tombstones since. */
-  #owesTombstones = false;
+  /** Whether this leader has seen a replacement in flight, and has not left redirectors since. */
+  #owesRedirectors = false;
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -39,9 +39,9 @@ export class Replacer implements BackgroundTask {
       // A faulty learner never catches up, and would block all other membership changes. Call its change off.
       this.#change({ add: [], remove: learners, expectedIndex: configurationIndex });
     } else if (learners.length > 0 || isJoint(configuration)) {
-      this.#owesTombstones ||= replacement !== undefined;
+      this.#owesRedirectors ||= replacement !== undefined;
     } else {
-      if (this.#owesTombstones) this.#leaveTombstones();
+      if (this.#owesRedirectors) this.#leaveRedirectors();
       if (this.#due() !== null && this.#deps.now() >= this.#dueAt) this.#attempt(configuration.nextId);
     }
   }
@@ -83,17 +83,17 @@ export class Replacer implements BackgroundTask {
       const count = (configuration.replacement?.count ?? 0) + 1;
       const replacement = { ...due, by: id, timestamp: host.now(), count };
       this.#change({ add: [{ id, region }], remove: [due.member], expectedIndex, replacement });
-      this.#owesTombstones = true;
+      this.#owesRedirectors = true;
     });
   }
 
   /**
    * A Worker that has just started knows only the shard's original nodes. If they were wiped and replaced, it
-   * could not find the shard. So each becomes a tombstone that points to the current members.
+   * could not find the shard. So each becomes a redirector that points to the current members.
    */
-  #leaveTombstones(): void {
+  #leaveRedirectors(): void {
     const { raft, identity } = this.#deps;
-    this.#owesTombstones = false;
+    this.#owesRedirectors = false;
     for (const [at, region] of identity.regions.entries())
       if (!isMember(raft.state.configuration, at + 1))
         this.#join(identityFor(this.#deps, at + 1, region), () => true);

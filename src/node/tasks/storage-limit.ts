@@ -14,9 +14,9 @@ import type { Raft } from "../../raft/raft.ts";
 import type { Persist } from "../../raft/ready.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftStore } from "../../store/raft-store.ts";
+import { BallastKeeper, ballastBytesMax } from "../database/ballast.ts";
+import type { NodeTables } from "../database/node-tables.ts";
 import type { NodeDeps } from "../host.ts";
-import { BallastKeeper, ballastBytesMax } from "../storage/ballast.ts";
-import type { Storage } from "../storage/storage.ts";
 import type { BackgroundTask } from "./task.ts";
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "options">;
@@ -222,7 +222,7 @@ export class StorageLimit implements BackgroundTask {
   get usedBytes(): number {
     const { role } = this.#raft.state;
     const peers = role.name === "leader" ? [...role.peers] : [];
-    // Ignore peers that aren't keeping up. A member that is silent, or is receiving a copy, must not stop
+    // Ignore peers that aren't keeping up. A member that is silent, or is receiving a snapshot, must not stop
     // the others from accepting records (decision 14).
     const present = peers.filter(([, { mode }]) => mode === "replicate");
     return Math.max(
@@ -271,14 +271,14 @@ function isGrowth(entry: LogEntry, logs: LogView): boolean {
  * The size of this node's storage. Reading it costs an SQL statement, so it is estimated between two reads.
  */
 class Gauge {
-  readonly #storage: Pick<Storage, "size">;
+  readonly #storage: Pick<NodeTables, "size">;
   readonly #stepBytes: number;
   #readBytes: number;
   #writtenBytes = 0;
   #isStale = false;
 
   /** The real size is read again each time `stepBytes` have been written. */
-  constructor(storage: Pick<Storage, "size">, stepBytes: number) {
+  constructor(storage: Pick<NodeTables, "size">, stepBytes: number) {
     this.#storage = storage;
     this.#stepBytes = stepBytes;
     this.#readBytes = storage.size();
@@ -289,8 +289,8 @@ class Gauge {
   }
 
   /** Called with each write. */
-  written({ copy, append }: Persist): void {
-    if (copy !== undefined) this.changed();
+  written({ snapshot, append }: Persist): void {
+    if (snapshot !== undefined) this.changed();
     for (const { data } of append) this.#writtenBytes += data.byteLength + FRAMING_BYTES;
   }
 

@@ -17,8 +17,8 @@ import {
   tuple,
   unpackEntry,
 } from "../../base/packed.ts";
-import type { Chunk, CopyBase } from "../../raft/copy.ts";
 import type { Message } from "../../raft/messages.ts";
+import type { Chunk, SnapshotBase } from "../../raft/snapshot.ts";
 import type { Fault } from "../../raft/types.ts";
 import { packWire, unpackWire } from "./wire-format.ts";
 
@@ -87,13 +87,13 @@ const layouts: Layouts = {
   Removed: {},
   Faulty: { fault },
   LeaderDurable: { index },
-  CopyChunk: {
+  InstallSnapshot: {
     configurationIndex: index,
-    base: tuple<CopyBase>({ index, term: number, configuration: nullable(entry) }),
+    base: tuple<SnapshotBase>({ index, term: number, configuration: nullable(entry) }),
     chunk: tuple<Chunk>({ start: toText, next: nullable(toText), asOf: index, data: toBytes }),
     checksum: number,
   },
-  CopyProgress: { round: number, baseIndex: index, next: toText, storageBytes: number },
+  SnapshotProgress: { round: number, baseIndex: index, next: toText, storageBytes: number },
 };
 
 const types = Object.keys(layouts) as Message["type"][];

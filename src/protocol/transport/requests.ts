@@ -12,7 +12,7 @@ import type { Command, LogId, LogState, ProducerTuple, Seq, StoredBatch } from "
 import type { MetadataEntry } from "../../log/view.ts";
 import type { Configuration, Identity, Members, Origin } from "../../raft/configuration.ts";
 import type { ChangeRefusal, ConfigurationChange } from "../../raft/membership.ts";
-import type { CopyChunk, LeaderDurable } from "../../raft/messages.ts";
+import type { InstallSnapshot, LeaderDurable } from "../../raft/messages.ts";
 import type { Asker } from "../../raft/state.ts";
 import type { Entry, Index, NodeId, Term } from "../../raft/types.ts";
 import type { AccountLimitName } from "./account-limit.ts";
@@ -572,7 +572,7 @@ export interface Pulled {
 }
 
 export type PulledPart =
-  | ({ readonly kind: "chunk" } & Pick<CopyChunk, "base" | "chunk" | "checksum">)
+  | ({ readonly kind: "chunk" } & Pick<InstallSnapshot, "base" | "chunk" | "checksum">)
   /**
    * There may be none yet. If the last is the step `split`, `leader` is the new shard's first leader, and
    * `format` is the format that the old shard had at that step.

@@ -7,7 +7,7 @@ import naive, * as ofNaive from "../../../scripts/bench/worker/naive.ts";
 import skeleton, * as ofSkeleton from "../../../scripts/bench/worker/skeleton.ts";
 import { serveOwn } from "../../../src/worker/own-client.ts";
 import timberline, * as ofTimberline from "../../../src/worker.ts";
-import { addsLogRow } from "../../node/storage/tables.ts";
+import { addsLogRow } from "../../node/database/tables.ts";
 import { type Counts, countsPath, noCounts, payloadBytes } from "../counts.ts";
 
 export { TimberlineCache, TimberlineRunner } from "../../../src/worker.ts";

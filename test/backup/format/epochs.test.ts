@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { allLogs, type Contents, oneLog } from "../../../src/backup/format/contents.ts";
 import { epochBefore, hasOtherEpoch } from "../../../src/log/epochs.ts";
 import { createCommand } from "../../../src/log/state.ts";
-import { appendTo } from "../../node/storage/fixture.ts";
+import { appendTo } from "../../node/database/fixture.ts";
 import { backUp, stepsFrom, take } from "./rounds.ts";
 import { SmallShard } from "./small-shard.ts";
 

@@ -5,7 +5,7 @@ import { expect, it } from "vitest";
 import { decodeRecords, encodeRecords } from "../../../src/log/records.ts";
 import { appendCommand, createCommand } from "../../../src/log/state.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
-import { forkOf } from "../../node/storage/fixture.ts";
+import { forkOf } from "../../node/database/fixture.ts";
 import { checkBookkeeping } from "../../simulation/checks/recount.ts";
 import { searchSize } from "../../suite/nightly.ts";
 import { backUp, stepsFrom, take } from "./rounds.ts";

@@ -19,7 +19,7 @@ import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { sendSteps } from "../../../src/tools/cli/backup/send-steps.ts";
 import { run } from "../../log/state-machine/machine.ts";
-import { appendTo } from "../../node/storage/fixture.ts";
+import { appendTo } from "../../node/database/fixture.ts";
 import { fileOf, nameIn, stepsIn } from "./files.ts";
 import { backUp, inPieces, stepsFrom } from "./rounds.ts";
 import { SmallShard } from "./small-shard.ts";

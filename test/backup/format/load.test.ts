@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { isCopyStart } from "../../../src/backup/format/changes.ts";
 import { contentsOf } from "../../../src/backup/format/contents.ts";
 import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
-import { appendTo } from "../../node/storage/fixture.ts";
+import { appendTo } from "../../node/database/fixture.ts";
 import { Harness, newNodes } from "../../worker/api/harness.ts";
 import { backedUp, done, nameIn } from "./files.ts";
 

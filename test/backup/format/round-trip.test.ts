@@ -12,7 +12,7 @@ import { schema } from "../../../src/log/state-machine/schema.ts";
 import { type Command, type CreateCommand, toSeq } from "../../../src/log/types.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { run } from "../../log/state-machine/machine.ts";
-import { appendTo, forkOf } from "../../node/storage/fixture.ts";
+import { appendTo, forkOf } from "../../node/database/fixture.ts";
 import { searchSize } from "../../suite/nightly.ts";
 import { backUp, stepsFrom, take } from "./rounds.ts";
 import { SmallShard } from "./small-shard.ts";

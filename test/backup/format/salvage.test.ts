@@ -10,11 +10,7 @@ import type { Request } from "../../../src/protocol/transport/requests.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { BackupFile } from "../../../src/tools/cli/backup/back-up.ts";
 import { reportOn } from "../../../src/tools/cli/backup/salvage.ts";
-import { options } from "../../node/leader.ts";
-import { loseDecommissions } from "../../node/lost-decommissions.ts";
-import { MemoryBucket } from "../../node/memory-bucket.ts";
-import { stepOf } from "../../node/splitting.ts";
-import { appendTo, persist } from "../../node/storage/fixture.ts";
+import { appendTo, persist } from "../../node/database/fixture.ts";
 import {
   type Change,
   containing,
@@ -22,7 +18,11 @@ import {
   storedMap,
   wipedData,
   withKey,
-} from "../../node/storage/stored.ts";
+} from "../../node/database/stored.ts";
+import { options } from "../../node/leader.ts";
+import { loseDecommissions } from "../../node/lost-decommissions.ts";
+import { MemoryBucket } from "../../node/memory-bucket.ts";
+import { stepOf } from "../../node/splitting.ts";
 import { beginSplit, loseMajority, newIsolate, splitShard } from "../../routing/running-nodes.ts";
 import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
@@ -311,14 +311,16 @@ describe("a salvage of one shard", () => {
     expect(shards[0]?.losses[0]?.logs).toContain(high);
   });
 
-  test("says if the survivor was receiving a copy, and does not apply its old log", async () => {
+  test("says if the survivor was receiving a snapshot, and does not apply its old log", async () => {
     const nodes = await lived();
     nodes.cluster.compact("main/3");
     await nodes.append(low, "only in the log");
     nodes.cluster.pass(1_000);
     nodes.wipe("main", 1, 2);
-    const copy = { baseIndex: toIndex(50), next: "z", readableIndex: toIndex(60) };
-    nodes.cluster.machine("main/3").storage.write(persist({ copy: { kind: "progress", copy, data: null } }));
+    const incoming = { baseIndex: toIndex(50), next: "z", consistentIndex: toIndex(60) };
+    nodes.cluster
+      .machine("main/3")
+      .storage.write(persist({ snapshot: { kind: "progress", incoming, data: null } }));
     nodes.cluster.restart("main/3");
     expect(await nodes.salvage()).toMatchObject({
       logs: all,

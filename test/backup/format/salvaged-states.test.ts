@@ -14,7 +14,7 @@ import { reportOn } from "../../../src/tools/cli/backup/salvage.ts";
 import { minuteMs, nameIn } from "../../handlers/leader/handler-app.ts";
 import { Ledger, returned } from "../../handlers/leader/ledger.ts";
 import { restore } from "../../handlers/leader/restoring.ts";
-import { storedMap, wipedData, withKey } from "../../node/storage/stored.ts";
+import { storedMap, wipedData, withKey } from "../../node/database/stored.ts";
 import { Program } from "../../tools/cli/program.ts";
 import { fileOf } from "./files.ts";
 import { inPieces } from "./rounds.ts";

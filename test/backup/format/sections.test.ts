@@ -5,7 +5,7 @@ import { pack } from "../../../src/base/packed.ts";
 import { createCommand } from "../../../src/log/state.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { run } from "../../log/state-machine/machine.ts";
-import { appendTo } from "../../node/storage/fixture.ts";
+import { appendTo } from "../../node/database/fixture.ts";
 import { backUp, inPieces } from "./rounds.ts";
 import { SmallShard } from "./small-shard.ts";
 

@@ -7,7 +7,7 @@ import { createCommand, plainSettings } from "../../../src/log/state.ts";
 import type { Command } from "../../../src/log/types.ts";
 import { evaluate } from "../../../src/node/reading/queries.ts";
 import { run } from "../../log/state-machine/machine.ts";
-import { appendTo, forkOf, snapshotOf } from "../../node/storage/fixture.ts";
+import { appendTo, forkOf, snapshotOf } from "../../node/database/fixture.ts";
 import { backUp, stepsFrom, take } from "./rounds.ts";
 import { SmallShard } from "./small-shard.ts";
 

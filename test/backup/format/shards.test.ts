@@ -8,7 +8,7 @@ import { createCommand } from "../../../src/log/state.ts";
 import type { Command } from "../../../src/log/types.ts";
 import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
 import { run } from "../../log/state-machine/machine.ts";
-import { appendTo, forkOf } from "../../node/storage/fixture.ts";
+import { appendTo, forkOf } from "../../node/database/fixture.ts";
 import { Program } from "../../tools/cli/program.ts";
 import { type Harness, problem } from "../../worker/api/harness.ts";
 import { backedUp, clusterWith, dataOf, done, fileOf, framesIn, nameIn, restore, resumed } from "./files.ts";

@@ -16,7 +16,7 @@ import { crc32c } from "../../../src/raft/crc32c.ts";
 import { type Entry, toIndex } from "../../../src/raft/types.ts";
 import { AFTER_KEYS } from "../../../src/store/map/keys.ts";
 import { Machine } from "../../log/state-machine/machine.ts";
-import { command } from "../../node/storage/fixture.ts";
+import { command } from "../../node/database/fixture.ts";
 
 /** A state machine with its log, and with segments in memory. */
 export class SmallShard extends Machine {

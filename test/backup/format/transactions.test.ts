@@ -3,25 +3,25 @@ import { copyStart } from "../../../src/backup/format/changes.ts";
 import { defaultStoreOptions } from "../../../src/base/store-options.ts";
 import { encodeLogEntry, markContinues } from "../../../src/log/entry-codec.ts";
 import { backupPart, readPart } from "../../../src/node/backup.ts";
-import { Storage } from "../../../src/node/storage/storage.ts";
+import { NodeTables } from "../../../src/node/database/node-tables.ts";
 import { createEntry } from "../../../src/raft/messages.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { StoreMemory } from "../../../src/store/memory.ts";
-import { begun, command, madeLog, persist } from "../../node/storage/fixture.ts";
-import { NodeDatabase } from "../../node/storage/node-database.ts";
+import { begun, command, madeLog, persist } from "../../node/database/fixture.ts";
+import { NodeDatabase } from "../../node/database/node-database.ts";
 
 const range = { from: copyStart, bytesMax: 9_999 };
 
-function backUp({ store }: Storage) {
+function backUp({ store }: NodeTables) {
   store.commit(store.log.lastIndex);
   return backupPart(store, range, 0);
 }
 
 test.each([
   ["a backup", backUp],
-  ["a salvage", (storage: Storage) => readPart(range, storage.salvage())],
+  ["a salvage", (storage: NodeTables) => readPart(range, storage.salvage())],
 ])("%s has a transaction whole or not at all", (_, read) => {
-  const storage = begun(new Storage(new NodeDatabase(), new StoreMemory(), defaultStoreOptions));
+  const storage = begun(new NodeTables(new NodeDatabase(), new StoreMemory(), defaultStoreOptions));
   const names = () =>
     ["before", "first", "second"].filter((name) =>
       Buffer.from(read(storage)?.changes.data ?? []).includes(name),

@@ -8,7 +8,7 @@ import { invoicesLog, ordersLog, producers, regions } from "../../../scripts/ben
 import { Timberline } from "../../../src/client/timberline.ts";
 import type { RegionFault } from "../../../src/tools/distance/protocol.ts";
 import { currentLeader, Platform } from "../../../src/tools/local/requests.ts";
-import { copiesOf } from "../../node/storage/files.ts";
+import { copiesOf } from "../../node/database/files.ts";
 import { Coverage, type Trace } from "../../simulation/world/trace.ts";
 import type { Outage } from "../oracle/judge-shop.ts";
 import { useDatabases } from "../world/databases.ts";

@@ -1,7 +1,7 @@
 /** A build is a folder with the sources of the chaos Worker. All use the packages that are installed now. */
 
 import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { MutatedCopy } from "../../simulation/mutants/mutated-copy.ts";
 
@@ -11,7 +11,7 @@ const sources = [
   "src",
   "test/bank",
   "test/chaos/worker",
-  "test/node/storage",
+  "test/node",
   "test/simulation/world",
 ];
 
@@ -30,16 +30,17 @@ export function buildAt(ref: string): MutatedCopy {
 /** The numbers that a build claims. It is the run that shows whether they are true. */
 export function formatsOf({ directory }: MutatedCopy): { readonly storage: number; readonly wire: number } {
   const numberIn = (file: string, name: string): number => {
-    const path = join(directory, "src", file);
+    // An earlier commit may have the file in another folder.
+    const [path] = globSync(join(directory, "src/**", file));
     // The first wire format had no file of its own.
-    if (!existsSync(path)) return 1;
+    if (path === undefined) return 1;
     const [, number] = new RegExp(`const ${name} = (\\d+);`).exec(readFileSync(path, "utf8")) ?? [];
     if (number === undefined) throw new Error(`${file} has no ${name}`);
     return Number(number);
   };
   return {
-    storage: numberIn("node/storage/node-row.ts", "SCHEMA_VERSION"),
-    wire: numberIn("protocol/transport/wire-format.ts", "WIRE_FORMAT"),
+    storage: numberIn("node-row.ts", "SCHEMA_VERSION"),
+    wire: numberIn("wire-format.ts", "WIRE_FORMAT"),
   };
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { firstSlotOf, shardNameAt } from "../../../src/log/slot.ts";
-import { readNodeRow } from "../../../src/node/storage/node-row.ts";
+import { readNodeRow } from "../../../src/node/database/node-row.ts";
 import { paths } from "../../../src/protocol/transport/calls.ts";
 import { type CallFaultCounts, type Network, OTHER_SHARDS } from "./network.ts";
 

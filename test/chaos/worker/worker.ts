@@ -6,7 +6,7 @@ import { originOf } from "../../../src/protocol/transport/boundary.ts";
 import { paths } from "../../../src/protocol/transport/calls.ts";
 import { ownRegions } from "../../../src/routing/shard.ts";
 import worker, { TimberlineNode as Node, TimberlineRunner as Runner } from "../../../src/worker.ts";
-import { type Damage, damageRow, hasDamagedRow } from "../../node/storage/object-damage.ts";
+import { type Damage, damageRow, hasDamagedRow } from "../../node/database/object-damage.ts";
 import { fireByThisClock, setClock } from "./clock.ts";
 import { reachedBucket, reachedFrom, reachedFromObject, setNetwork } from "./faulty-links.ts";
 import { declareHandlers, type RunnerBindings } from "./handlers.ts";

@@ -1,8 +1,8 @@
 import { globSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { readNodeRow } from "../../../src/node/storage/node-row.ts";
-import { diskOf, holdsEntries } from "../../node/storage/files.ts";
+import { readNodeRow } from "../../../src/node/database/node-row.ts";
+import { diskOf, holdsEntries } from "../../node/database/files.ts";
 import { shardName } from "./shards.ts";
 
 /** How long to wait for a database that a starting node has locked. */

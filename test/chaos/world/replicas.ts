@@ -1,7 +1,7 @@
-import { readNodeRow } from "../../../src/node/storage/node-row.ts";
+import { readNodeRow } from "../../../src/node/database/node-row.ts";
 import { AFTER_KEYS } from "../../../src/store/map/keys.ts";
-import { diskOf } from "../../node/storage/files.ts";
-import { openStore, storedEntries, storedMap } from "../../node/storage/stored.ts";
+import { diskOf } from "../../node/database/files.ts";
+import { openStore, storedEntries, storedMap } from "../../node/database/stored.ts";
 import type { Replica } from "../oracle/judge-replicas.ts";
 import { useDatabases } from "./databases.ts";
 

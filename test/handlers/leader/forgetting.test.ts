@@ -3,9 +3,9 @@ import { define } from "../../../src/handlers/runner/definition.ts";
 import { NAMES_PREFIX } from "../../../src/log/forgotten.ts";
 import { createCommand, plainSettings } from "../../../src/log/state.ts";
 import { defaultForgetting } from "../../../src/protocol/platform/node-options.ts";
+import { storedMap } from "../../node/database/stored.ts";
 import { A_WEEK_MS, tombstonesAt } from "../../node/forgetting.ts";
 import { asking } from "../../node/splitting.ts";
-import { storedMap } from "../../node/storage/stored.ts";
 import { batchOf, range } from "../rules/records.ts";
 import { HandlerApp, Service } from "./handler-app.ts";
 

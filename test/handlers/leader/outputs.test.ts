@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from "vitest";
-import { Cleanup } from "../../../src/handlers/leader/stored/cleanup.ts";
+import { Cleanup } from "../../../src/handlers/leader/metadata/cleanup.ts";
 import { define, type HandlerContext } from "../../../src/handlers/runner/definition.ts";
 import { NonRetryableError } from "../../../src/handlers/runner/errors.ts";
 import { EMIT_LOGS_MAX } from "../../../src/handlers/runner/outputs.ts";
@@ -12,8 +12,8 @@ import {
 } from "../../../src/log/limits.ts";
 import { createCommand, plainSettings } from "../../../src/log/state.ts";
 import { type Command, toSeq } from "../../../src/log/types.ts";
+import { appendTo } from "../../node/database/fixture.ts";
 import { asking, doing, newNodes, stepOf } from "../../node/splitting.ts";
-import { appendTo } from "../../node/storage/fixture.ts";
 import { eagerStore } from "../../simulation/scripted/world.ts";
 import { range } from "../rules/records.ts";
 import { appending, HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";

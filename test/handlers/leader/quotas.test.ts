@@ -2,8 +2,8 @@ import { expect, it } from "vitest";
 import type { HandlerContext } from "../../../src/handlers/runner/definition.ts";
 import { noLimits } from "../../../src/log/metadata.ts";
 import { usageOf } from "../../../src/node/reading/usage.ts";
+import { storedView } from "../../node/database/stored.ts";
 import { doing, newNodes } from "../../node/splitting.ts";
-import { storedView } from "../../node/storage/stored.ts";
 import { appending, HandlerApp, nameIn } from "./handler-app.ts";
 
 const source = nameIn("main", "in/a/");

@@ -8,7 +8,7 @@ import { encodeRecords } from "../../../src/log/records.ts";
 import { appendCommand } from "../../../src/log/state.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
 import { inPieces, stepsFrom } from "../../backup/format/rounds.ts";
-import { storedMap } from "../../node/storage/stored.ts";
+import { storedMap } from "../../node/database/stored.ts";
 import { range } from "../rules/records.ts";
 import { HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
 import { Ledger } from "./ledger.ts";

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
 import type { Settings } from "../../../src/log/settings.ts";
 import { createCommand, plainSettings } from "../../../src/log/state.ts";
+import { forkOf } from "../../node/database/fixture.ts";
 import { MemoryBucket } from "../../node/memory-bucket.ts";
 import { doing } from "../../node/splitting.ts";
-import { forkOf } from "../../node/storage/fixture.ts";
 import { eagerStore } from "../../simulation/scripted/world.ts";
 import { range } from "../rules/records.ts";
 import { appending, deployed, HandlerApp, minuteMs, Service } from "./handler-app.ts";

@@ -5,7 +5,7 @@ import { SOURCE_PREFIX, sourceKeys } from "../../../src/handlers/rules/keys.ts";
 import { letterId } from "../../../src/handlers/rules/letters.ts";
 import { createCommand } from "../../../src/log/state.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
-import { storedMap } from "../../node/storage/stored.ts";
+import { storedMap } from "../../node/database/stored.ts";
 import { eagerStore } from "../../simulation/scripted/world.ts";
 import { range } from "../rules/records.ts";
 import { nameIn, Service } from "./handler-app.ts";

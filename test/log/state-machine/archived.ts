@@ -3,7 +3,7 @@ import { slotOf } from "../../../src/log/slot.ts";
 import { createCommand } from "../../../src/log/state.ts";
 import { type Command, type Segment, toSeq } from "../../../src/log/types.ts";
 import { toIndex } from "../../../src/raft/types.ts";
-import { appendTo } from "../../node/storage/fixture.ts";
+import { appendTo } from "../../node/database/fixture.ts";
 import { Machine, run } from "./machine.ts";
 
 const pair = appendTo("a", { count: 2 });

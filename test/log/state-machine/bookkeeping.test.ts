@@ -8,7 +8,7 @@ import { aliasCommand } from "../../../src/log/slot.ts";
 import { createCommand, plainSettings } from "../../../src/log/state.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
 import { type Command, toSeq } from "../../../src/log/types.ts";
-import { appendTo, forkOf } from "../../node/storage/fixture.ts";
+import { appendTo, forkOf } from "../../node/database/fixture.ts";
 import { checkBookkeeping } from "../../simulation/checks/recount.ts";
 import { segmentOf } from "./archived.ts";
 import { Machine } from "./machine.ts";

@@ -1,6 +1,6 @@
 import { expect, it, vi } from "vitest";
 import { toSeq } from "../../../src/log/types.ts";
-import { appendTo, forkOf, madeLog } from "../../node/storage/fixture.ts";
+import { appendTo, forkOf, madeLog } from "../../node/database/fixture.ts";
 import { Machine } from "./machine.ts";
 
 it("the deletion of a fork does not look at all its siblings", () => {

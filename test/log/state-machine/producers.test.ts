@@ -11,7 +11,7 @@ import { descendingNumber } from "../../../src/log/state-machine/typed-keys.ts";
 import { toSeq } from "../../../src/log/types.ts";
 import { defaultForgetting } from "../../../src/protocol/platform/node-options.ts";
 import { toIndex } from "../../../src/raft/types.ts";
-import { appendTo, deletedLog, madeLog } from "../../node/storage/fixture.ts";
+import { appendTo, deletedLog, madeLog } from "../../node/database/fixture.ts";
 import { Machine } from "./machine.ts";
 
 const log = toIndex(1);

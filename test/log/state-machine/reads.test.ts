@@ -3,7 +3,7 @@ import { createCommand } from "../../../src/log/state.ts";
 import { type BatchRange, batchBytes, type NameRange } from "../../../src/log/state-machine/ranges.ts";
 import { type Command, toSeq } from "../../../src/log/types.ts";
 import { toIndex } from "../../../src/raft/types.ts";
-import { appendTo, forkOf } from "../../node/storage/fixture.ts";
+import { appendTo, forkOf } from "../../node/database/fixture.ts";
 import { archive, filled, segmentOf } from "./archived.ts";
 import { Machine, run } from "./machine.ts";
 

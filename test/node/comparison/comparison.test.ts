@@ -4,10 +4,10 @@ import { createCommand } from "../../../src/log/state.ts";
 import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import { HandlerApp } from "../../handlers/leader/handler-app.ts";
 import type { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
-import { hasHadCopy, ids, run, shardWith, storeAt, times } from "../compacting.ts";
+import { hasHadSnapshot, ids, run, shardWith, storeAt, times } from "../compacting.ts";
+import { appendTo } from "../database/fixture.ts";
+import { rowsContaining } from "../database/stored.ts";
 import { asking, doing } from "../splitting.ts";
-import { appendTo } from "../storage/fixture.ts";
-import { rowsContaining } from "../storage/stored.ts";
 import { bugs, filled, forceSnapshot, garbleRecords, store } from "./planted.ts";
 
 beforeEach(() => void vi.spyOn(console, "error").mockReturnValue());
@@ -132,7 +132,7 @@ describe("a pass", () => {
     const { pass } = progressOf(cluster);
     forceSnapshot(cluster, 3);
     cluster.pass(10_000);
-    expect(hasHadCopy(cluster, 3)).toBe(true);
+    expect(hasHadSnapshot(cluster, 3)).toBe(true);
     wakeBriefly(cluster);
     expect(progressOf(cluster).last).toMatchObject({ pass: pass + 1, missed: [] });
   });

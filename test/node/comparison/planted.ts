@@ -8,8 +8,8 @@ import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts
 import { PageTable } from "../../../src/store/page-table.ts";
 import type { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { ids, run, shardWith, times } from "../compacting.ts";
-import { appendTo } from "../storage/fixture.ts";
-import { damageRows, storedRows, withKey } from "../storage/stored.ts";
+import { appendTo } from "../database/fixture.ts";
+import { damageRows, storedRows, withKey } from "../database/stored.ts";
 
 export const store = { ...defaultStoreOptions, pageBytes: 600, chunkBytes: 1_000 };
 

@@ -37,12 +37,12 @@ it("exactly the nodes outside of an agreeing majority are blamed, whatever their
   }
 });
 
-it("a copy is not hashed before its replay has ended", () => {
+it("a snapshot is not hashed before its replay has ended", () => {
   const machine = new ScriptedCluster({ manual: true }).machine(1);
   const { store } = machine.storage;
   const write = { hardState: null, sleep: null, truncateFrom: null, append: [] };
   const base = { index: toIndex(5), term: 1, configuration: null };
-  store.write({ ...write, copy: { kind: "end", base, readableIndex: toIndex(7), data: pack([]) } });
+  store.write({ ...write, snapshot: { kind: "end", base, consistentIndex: toIndex(7), data: pack([]) } });
   const reads = [6, 7].map(toIndex).map((index) => {
     const read = vi.fn();
     store.watch(index, read);

@@ -28,7 +28,7 @@ import { applyEntry } from "../../../src/log/state-machine/apply.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
 import { ownerOfKey, schema } from "../../../src/log/state-machine/schema.ts";
 import { type KeyFamily, TypedKey } from "../../../src/log/state-machine/typed-keys.ts";
-import { nodeRowCodec } from "../../../src/node/storage/node-row.ts";
+import { nodeRowCodec } from "../../../src/node/database/node-row.ts";
 import { progressCodec } from "../../../src/node/tasks/cleaner.ts";
 import { decodeConfiguration, encodeConfiguration } from "../../../src/raft/configuration.ts";
 import { isIntact } from "../../../src/raft/messages.ts";
@@ -43,9 +43,9 @@ import { pageCodec } from "../../../src/store/page.ts";
 import { raftMetadataCodec } from "../../../src/store/raft-state.ts";
 import { decodeRow, encodeRow } from "../../../src/store/row-data.ts";
 import { inPieces } from "../../backup/format/rounds.ts";
-import { storageOn } from "../storage/fixture.ts";
-import { NodeDatabase } from "../storage/node-database.ts";
-import { storedEntries } from "../storage/stored.ts";
+import { storageOn } from "../database/fixture.ts";
+import { NodeDatabase } from "../database/node-database.ts";
+import { storedEntries } from "../database/stored.ts";
 import { base64, bytesOf } from "./files.ts";
 
 export const decoders = {
@@ -130,7 +130,7 @@ function keyLine(put: MapPut): string {
   const log = ownerOfKey(put.key) ?? toIndex(0);
   const [name, stored] = schema.metadata(log).decode(put) ?? [];
   for (const [kind, keysOf] of Object.entries(schema)) {
-    const keys = keysOf((kind === "unread" ? "bill" : log) as never) as
+    const keys = keysOf((kind === "unprocessed" ? "bill" : log) as never) as
       | TypedKey<unknown>
       | KeyFamily<unknown, unknown>;
     const [id] = keys instanceof TypedKey ? [] : (keys.decode(put) ?? []);

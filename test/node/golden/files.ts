@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { BACKUP_VERSION } from "../../../src/backup/format/sections.ts";
-import { SCHEMA_VERSION } from "../../../src/node/storage/node-row.ts";
+import { SCHEMA_VERSION } from "../../../src/node/database/node-row.ts";
 import { WIRE_FORMAT } from "../../../src/protocol/transport/wire-format.ts";
 import { NEWEST_FORMAT } from "../../../src/raft/format.ts";
 
@@ -25,7 +25,21 @@ export const HASHES = "SHA256SUMS";
 
 export const pathOf = (name: string): string => join(import.meta.dirname, "files", name);
 export const bytesOf = (kind: Kind): Uint8Array => new Uint8Array(readFileSync(pathOf(names[kind])));
-export const linesOf = (name: string): string[] => readFileSync(pathOf(name), "utf8").trimEnd().split("\n");
+
+/** What the source has renamed since the files were made. These labels are neither stored nor sent. */
+const renamed = {
+  "CopyChunk ": "InstallSnapshot ",
+  "CopyProgress ": "SnapshotProgress ",
+  '"incomingCopy":': '"incomingSnapshot":',
+  '"readableIndex":': '"consistentIndex":',
+  "key:unread ": "key:unprocessed ",
+};
+
+export function linesOf(name: string): string[] {
+  let text = readFileSync(pathOf(name), "utf8");
+  for (const [before, now] of Object.entries(renamed)) text = text.replaceAll(before, now);
+  return text.trimEnd().split("\n");
+}
 
 /** The file that says what a golden file means. */
 export const decodedName = (kind: Kind): string => `${names[kind]}.decoded`;

@@ -4,13 +4,13 @@
  */
 import { expect, it, vi } from "vitest";
 import { schema } from "../../../src/log/state-machine/schema.ts";
-import { goldenRows, misreadRows } from "../../../src/node/storage/golden-rows.ts";
+import { goldenRows, misreadRows } from "../../../src/node/database/golden-rows.ts";
 import { entryKinds } from "../../../src/raft/messages.ts";
 import { headerCodec } from "../../../src/store/log-rows.ts";
 import { clusterWith, fileOf, restore } from "../../backup/format/files.ts";
 import { valuesIn } from "../../handlers/rules/records.ts";
-import { begun, storageOn } from "../storage/fixture.ts";
-import { NodeDatabase } from "../storage/node-database.ts";
+import { begun, storageOn } from "../database/fixture.ts";
+import { NodeDatabase } from "../database/node-database.ts";
 import { decoders, goldenDatabase, metadataKinds } from "./decode.ts";
 import {
   base64,

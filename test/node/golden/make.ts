@@ -2,7 +2,7 @@
 
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type GoldenRow, goldenRows } from "../../../src/node/storage/golden-rows.ts";
+import { type GoldenRow, goldenRows } from "../../../src/node/database/golden-rows.ts";
 import { decoders } from "./decode.ts";
 import {
   base64,
@@ -50,4 +50,4 @@ for (const kind of Object.keys(names) as Kind[]) {
   appendFileSync(pathOf(HASHES), `${hashLine(kind)}\n`);
   console.log(`${names[kind]} is new.`);
 }
-writeFileSync(join(import.meta.dirname, "../../../src/node/storage/golden-bytes.ts"), sourceOfRows());
+writeFileSync(join(import.meta.dirname, "../../../src/node/database/golden-bytes.ts"), sourceOfRows());

@@ -8,7 +8,7 @@ import type { Invocation, Report } from "../../../src/handlers/rules/invocation.
 import type { Outcome } from "../../../src/log/outcome.ts";
 import { appendCommand, createCommand, plainState } from "../../../src/log/state.ts";
 import { type Command, toSeq } from "../../../src/log/types.ts";
-import type { GoldenRow } from "../../../src/node/storage/golden-rows.ts";
+import type { GoldenRow } from "../../../src/node/database/golden-rows.ts";
 import { decodeMessages, encodeMessages } from "../../../src/protocol/transport/message-codec.ts";
 import { frameOf, reportReader } from "../../../src/protocol/transport/reports.ts";
 import {
@@ -20,7 +20,7 @@ import {
 import type { Answer, Query, QueryResult, Request } from "../../../src/protocol/transport/requests.ts";
 import { packWire, unpackWire } from "../../../src/protocol/transport/wire-format.ts";
 import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
-import { copyChecksum, createEntry, type Message } from "../../../src/raft/messages.ts";
+import { createEntry, type Message, snapshotChecksum } from "../../../src/raft/messages.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 
 const [index, log, lastIndex, configurationIndex] = [toIndex(11), toIndex(12), toIndex(13), toIndex(14)];
@@ -65,8 +65,8 @@ const raft: { readonly [M in Message as M["type"]]: Required<Omit<M, "type" | "f
   Removed: {},
   Faulty: { fault: "damaged" },
   LeaderDurable: { index },
-  CopyChunk: { configurationIndex, base, chunk, checksum: copyChecksum(base, chunk) },
-  CopyProgress: { round: 8, baseIndex: index, next: "b", storageBytes: 9 },
+  InstallSnapshot: { configurationIndex, base, chunk, checksum: snapshotChecksum(base, chunk) },
+  SnapshotProgress: { round: 8, baseIndex: index, next: "b", storageBytes: 9 },
 };
 
 /** For each kind, its other fields and what it gets back. */

@@ -13,9 +13,9 @@ import { column, type Sql, type SqlValue } from "../../../src/store/database.ts"
 import { appending, deployed, HandlerApp, nameIn } from "../../handlers/leader/handler-app.ts";
 import { calling } from "../../handlers/leader/ledger.ts";
 import { fileOf } from "../../handlers/leader/restoring.ts";
+import { forkOf, snapshotOf } from "../database/fixture.ts";
 import { MemoryBucket } from "../memory-bucket.ts";
 import { doing, grow, newNodes } from "../splitting.ts";
-import { forkOf, snapshotOf } from "../storage/fixture.ts";
 
 const here = (prefix: string): string => nameIn("main", prefix);
 const DAY_MS = 86_400_000;

@@ -2,7 +2,7 @@
 import { expect, it, vi } from "vitest";
 import type * as Packed from "../../../src/base/packed.ts";
 import "../../../src/node/node.ts";
-import { misreadRows } from "../../../src/node/storage/golden-rows.ts";
+import { misreadRows } from "../../../src/node/database/golden-rows.ts";
 import { decoders } from "./decode.ts";
 import { goldenMessages } from "./messages.ts";
 

@@ -15,7 +15,7 @@ import type {
 } from "../../../src/protocol/transport/requests.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
-import { appendTo } from "../storage/fixture.ts";
+import { appendTo } from "../database/fixture.ts";
 import { settled } from "./session-leader.ts";
 
 const fails = (reason: FailureReason): Failure => ({ kind: "failure", reason, leader: null });

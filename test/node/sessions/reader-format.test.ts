@@ -3,8 +3,8 @@ import { createCommand } from "../../../src/log/state.ts";
 import { formats, messageFormat } from "../../../src/protocol/sessions/messages.ts";
 import type { PageResult } from "../../../src/protocol/transport/requests.ts";
 import { json, pageOf as pageWith, text } from "../../worker/streams/pages.ts";
+import { appendTo } from "../database/fixture.ts";
 import { Leader } from "../leader.ts";
-import { appendTo } from "../storage/fixture.ts";
 
 function pageOf(count: number): PageResult {
   const leader = new Leader();

@@ -14,7 +14,7 @@ import {
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { problem } from "../../worker/api/harness.ts";
-import { appendTo, snapshotOf } from "../storage/fixture.ts";
+import { appendTo, snapshotOf } from "../database/fixture.ts";
 import { type FakeWire, SessionLeader, settled } from "./session-leader.ts";
 
 let scene: SessionLeader;

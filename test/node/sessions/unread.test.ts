@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { Unread, unreadBytesMax } from "../../../src/node/sessions/unread.ts";
 import { closeCodes } from "../../../src/protocol/sessions/protocol.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
-import { appendTo } from "../storage/fixture.ts";
+import { appendTo } from "../database/fixture.ts";
 import { FakeBuffer, SessionLeader, settled } from "./session-leader.ts";
 
 let scene: SessionLeader;

@@ -72,7 +72,7 @@ test.each<[message: Message, packed: readonly unknown[]]>([
   [{ type: "Faulty", ...envelope, fault: "damaged" }, [9, 1, 2, 3, 1]],
   [
     {
-      type: "CopyChunk",
+      type: "InstallSnapshot",
       ...question,
       base: { index: prevIndex, term: 13, configuration: entry },
       chunk: { start: "a", next: null, asOf: commitIndex, data: entry.data },
@@ -81,7 +81,7 @@ test.each<[message: Message, packed: readonly unknown[]]>([
     [11, 1, 2, 3, 10, [14, 13, ...entries], ["a", null, 15, entry.data], 18],
   ],
   [
-    { type: "CopyProgress", ...envelope, round, baseIndex: prevIndex, next: "a", storageBytes: 17 },
+    { type: "SnapshotProgress", ...envelope, round, baseIndex: prevIndex, next: "a", storageBytes: 17 },
     [12, 1, 2, 3, 16, 14, "a", 17],
   ],
 ])("$type keeps its form on the wire", (message, packed) => {

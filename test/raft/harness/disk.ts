@@ -1,9 +1,9 @@
 import type { RaftInit } from "../../../src/raft/boot.ts";
 import type { Configuration } from "../../../src/raft/configuration.ts";
-import type { Chunk } from "../../../src/raft/copy.ts";
 import type { Message } from "../../../src/raft/messages.ts";
 import { Raft } from "../../../src/raft/raft.ts";
 import type { ConfirmedRead, Persist } from "../../../src/raft/ready.ts";
+import type { Chunk } from "../../../src/raft/snapshot.ts";
 import {
   type Entry,
   type HardState,
@@ -17,7 +17,7 @@ import {
   toIndex,
 } from "../../../src/raft/types.ts";
 import { entriesOf } from "./entries.ts";
-import { afterCopyWrite, type MapImage, scan } from "./map.ts";
+import { afterSnapshotWrite, type MapImage, scan } from "./map.ts";
 
 /** All that a node stores, as immutable values, so that the written and the durable state can differ. */
 export interface Image extends MapImage {
@@ -38,7 +38,7 @@ export function imageOf(
     sleepState: null,
     snapshot: noSnapshot,
     log: entriesOf(terms),
-    incomingCopy: null,
+    incomingSnapshot: null,
     parts: [],
   };
 }
@@ -88,14 +88,17 @@ export class Disk implements LogReader {
 
   /** Starts a core from what is written. Its map has each entry as soon as that is committed. */
   boot({ id, options, random, trace = null, configuration }: CoreSetup, now: number): Raft {
-    const { hardState, sleepState, snapshot, incomingCopy, log } = this.written;
+    const { hardState, sleepState, snapshot, incomingSnapshot, log } = this.written;
     const end = { lastIndex: toIndex(log.length), lastTerm: log.at(-1)?.term ?? 0 };
-    const stored = { hardState, sleepState, snapshot, incomingCopy, pinnedIndex: null, ...end };
+    const stored = { hardState, sleepState, snapshot, incomingSnapshot, pinnedIndex: null, ...end };
     const base = { configuration, index: toIndex(0) };
     let raft: Raft | undefined;
     const appliedIndex = (): Index => raft?.state.commitIndex ?? snapshot.index;
     const chunkAt = (start: string): Chunk => {
-      invariant(appliedIndex() >= this.written.snapshot.readableIndex, "a node gives a copy before E");
+      invariant(
+        appliedIndex() >= this.written.snapshot.consistentIndex,
+        "a node gives a snapshot before the consistent index",
+      );
       return scan(this.log.slice(0, appliedIndex()), start);
     };
     const map = { appliedIndex, baseIndex: appliedIndex, chunkAt, isEmpty: () => true };
@@ -149,14 +152,14 @@ export const both = (a: Outputs, b: Outputs): Outputs => ({
 });
 
 /** The image after a write: hard state, sleep, truncation, entries, a chunk, in that order. */
-function imageAfter(image: Image, { hardState, sleep, truncateFrom, copy, append }: Persist): Image {
+function imageAfter(image: Image, { hardState, sleep, truncateFrom, snapshot, append }: Persist): Image {
   const kept = truncateFrom === null ? image.log : image.log.filter(({ index }) => index < truncateFrom);
   return {
     ...image,
     hardState: hardState ?? image.hardState,
     sleepState: sleep === "awake" ? null : (sleep ?? image.sleepState),
     log: [...kept, ...append],
-    ...(copy && afterCopyWrite(image, copy)),
+    ...(snapshot && afterSnapshotWrite(image, snapshot)),
   };
 }
 

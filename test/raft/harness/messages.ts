@@ -1,17 +1,17 @@
-import { SCAN_START } from "../../../src/raft/copy.ts";
 import { NEWEST_FORMAT } from "../../../src/raft/format.ts";
 import {
   type AppendEntries,
   type AppendEntriesAccepted,
   type AppendEntriesRejected,
-  type CopyChunk,
-  copyChecksum,
+  type InstallSnapshot,
   type Message,
   type PreVote,
   type PreVoteResponse,
   type RequestVote,
   type RequestVoteResponse,
+  snapshotChecksum,
 } from "../../../src/raft/messages.ts";
+import { SCAN_START } from "../../../src/raft/snapshot.ts";
 import { type Entry, type NodeId, type Term, toIndex } from "../../../src/raft/types.ts";
 import { scan } from "./map.ts";
 
@@ -96,13 +96,13 @@ function craft(head: Envelope) {
       hintTerm,
       commitIndex: toIndex(commitIndex),
     }),
-    /** A chunk of the copy whose base is the last of these entries. */
-    chunk: (entries: readonly Entry[], start = SCAN_START): CopyChunk => {
+    /** A chunk of the snapshot whose base is the last of these entries. */
+    chunk: (entries: readonly Entry[], start = SCAN_START): InstallSnapshot => {
       const configuration = entries.findLast(({ kind }) => kind === "configuration") ?? null;
       const base = { index: toIndex(entries.length), term: entries.at(-1)?.term ?? 0, configuration };
       const chunk = scan(entries, start);
-      const checksum = copyChecksum(base, chunk);
-      return { type: "CopyChunk", ...head, configurationIndex: toIndex(0), base, chunk, checksum };
+      const checksum = snapshotChecksum(base, chunk);
+      return { type: "InstallSnapshot", ...head, configurationIndex: toIndex(0), base, chunk, checksum };
     },
   };
 }

@@ -160,7 +160,7 @@ const tellRefusal = (result: object | string): readonly string[] =>
 const types: readonly Message["type"][] = [
   ...(["PreVote", "PreVoteResponse", "RequestVote", "RequestVoteResponse"] as const),
   ...(["AppendEntries", "AppendEntriesAccepted", "AppendEntriesRejected", "TimeoutNow"] as const),
-  ...(["CopyChunk", "CopyProgress", "Removed"] as const),
+  ...(["InstallSnapshot", "SnapshotProgress", "Removed"] as const),
 ];
 
 /** Selects messages in flight by `1->2`, by type, by `@7`, or all without words. There must be some. */

@@ -37,9 +37,9 @@ function detailsOf(message: Message): string {
       return `: matches up to ${message.matchIndex}${message.round === 0 ? "" : `, round ${message.round}`}`;
     case "AppendEntriesRejected":
       return `: not after ${message.prevIndex}; try after ${message.hintIndex} of term ${message.hintTerm}`;
-    case "CopyChunk":
+    case "InstallSnapshot":
       return `, base ${message.base.index}, from "${message.chunk.start}" as of ${message.chunk.asOf}`;
-    case "CopyProgress":
+    case "SnapshotProgress":
       return `: base ${message.baseIndex}, next "${message.next}"`;
     case "LeaderDurable":
       return `index=${message.index}`;
@@ -52,10 +52,10 @@ function detailsOf(message: Message): string {
   }
 }
 
-function tellSnapshot({ state: { snapshot, incomingCopy, lastIndex } }: TestNode): string {
-  if (incomingCopy !== null) return `, half a copy of base ${incomingCopy.baseIndex}`;
+function tellSnapshot({ state: { snapshot, incomingSnapshot, lastIndex } }: TestNode): string {
+  if (incomingSnapshot !== null) return `, half a snapshot of base ${incomingSnapshot.baseIndex}`;
   if (snapshot.index === 0) return "";
-  const rest = lastIndex < snapshot.readableIndex ? `, right from ${snapshot.readableIndex} on` : "";
+  const rest = lastIndex < snapshot.consistentIndex ? `, right from ${snapshot.consistentIndex} on` : "";
   return `, snapshot ${snapshot.index}${rest}`;
 }
 

@@ -30,7 +30,7 @@ export class Audit {
     if (machine !== undefined) this.#review(machine);
   }
 
-  /** A part of a copy can't be compared. */
+  /** A part of a snapshot can't be compared. */
   #review({ storage }: Machine): void {
     const { map, appliedIndex } = storage.store;
     if (map === null) return;

@@ -6,18 +6,23 @@
  */
 
 import { continues } from "../../../src/log/entry-codec.ts";
-import type { AppendEntries, AppendEntriesAccepted, CopyChunk, Message } from "../../../src/raft/messages.ts";
+import type {
+  AppendEntries,
+  AppendEntriesAccepted,
+  InstallSnapshot,
+  Message,
+} from "../../../src/raft/messages.ts";
 import type { NodeId, Options, Term } from "../../../src/raft/types.ts";
 import type { Coverage } from "../world/trace.ts";
 import { type Chain, chainOf } from "./chain.ts";
 import type { CommitRegister } from "./commits.ts";
-import type { CopyRegister } from "./copies.ts";
 import type { DecisionRegister } from "./decision-register.ts";
 import { type EntryRegister, entryKey } from "./entries.ts";
 import { require } from "./finding.ts";
 import { diskOf, type ObservedNode, type ObservedNodes } from "./observed-nodes.ts";
 import { isQuorum } from "./quorums.ts";
 import type { SleepRegister } from "./sleep-register.ts";
+import type { SnapshotRegister } from "./snapshots.ts";
 import type { TermRegister } from "./terms.ts";
 import { requireWhole } from "./transactions.ts";
 
@@ -26,7 +31,7 @@ export interface Registers {
   readonly entries: EntryRegister;
   readonly terms: TermRegister;
   readonly commits: CommitRegister;
-  readonly copies: CopyRegister;
+  readonly snapshots: SnapshotRegister;
   readonly sleep: SleepRegister;
   readonly decisions: DecisionRegister;
 }
@@ -70,11 +75,11 @@ export class Departures {
       case "AppendEntriesAccepted":
         this.#acceptedLeft(message);
         break;
-      case "CopyChunk":
+      case "InstallSnapshot":
         this.#chunkLeft(message, sender);
         break;
-      case "CopyProgress":
-        this.#registers.copies.progressLeft(message);
+      case "SnapshotProgress":
+        this.#registers.snapshots.progressLeft(message);
         break;
       case "AppendEntriesRejected":
         this.#commitLeft(message.from, message.commitIndex);
@@ -130,9 +135,9 @@ export class Departures {
     this.#requireBounded(message);
   }
 
-  #chunkLeft(message: CopyChunk, { isStale, hasUnwritten }: Sender): void {
+  #chunkLeft(message: InstallSnapshot, { isStale, hasUnwritten }: Sender): void {
     const { from, term, base, chunk } = message;
-    const { terms, commits, copies } = this.#registers;
+    const { terms, commits, snapshots } = this.#registers;
     const node = this.#nodes.of(from);
     terms.lead(term, from);
     const { log } = diskOf(node).written;
@@ -140,7 +145,7 @@ export class Departures {
     const ownIndex = Math.max(chunk.asOf, log.terms.indexOf(term));
     if ((isStale || hasUnwritten) && this.#isOnQuorum(node, ownIndex, term))
       commits.committed(from, log, commits.last, chunk.asOf);
-    copies.chunkLeft(message);
+    snapshots.chunkLeft(message);
     this.#claims.set(entryKey(term, base.index), commits.chains[base.index] as Chain);
   }
 

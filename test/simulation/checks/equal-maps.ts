@@ -22,7 +22,7 @@ export class EqualMaps {
     this.check(name, store);
   }
 
-  /** A node with a part of a copy has no map, and passes. */
+  /** A node with a part of a snapshot has no map, and passes. */
   check(name: string, { map, appliedIndex }: RaftStore): void {
     if (map === null) return;
     const digest = digestOf(map);

@@ -133,7 +133,7 @@ export class FinalPhase {
       commit: (command) => this.#probe(command.name, others, command),
       compactedIndex: () => Math.min(...others.map(({ storage }) => storage.store.log.compacted.index)),
       until: (isDone) =>
-        this.#untilAsked(deadline(), electionTimeoutMs, wake, "copy, or notification of it", isDone),
+        this.#untilAsked(deadline(), electionTimeoutMs, wake, "snapshot, or notification of it", isDone),
     });
   }
 
@@ -224,11 +224,11 @@ export class FinalPhase {
     const { network, disk } = world.plan;
     const ends = machines.map((machine) => machine.disk.written.log.lastIndex);
     const lag = Math.max(...ends) - Math.min(world.oracle.commits.last, ...ends);
-    const chunks = machines.some((machine) => this.#needsCopy(machine)) ? this.#chunksOfCopy() : 0;
+    const chunks = machines.some((machine) => this.#needsSnapshot(machine)) ? this.#chunksOfSnapshot() : 0;
     return 2 * (lag + chunks) * (network.latencyMsMax + disk.syncMsMax);
   }
 
-  #chunksOfCopy(): number {
+  #chunksOfSnapshot(): number {
     const { world, machines } = this.#ground;
     const sizes = machines.map(({ storage }) =>
       [...(storage.store.map?.scan("", AFTER_KEYS) ?? [])].reduce(
@@ -250,7 +250,7 @@ export class FinalPhase {
   }
 
   /** Whether a node lacks what another one has compacted. */
-  #needsCopy({ disk }: Machine): boolean {
+  #needsSnapshot({ disk }: Machine): boolean {
     const { machines, world } = this.#ground;
     const compacted = Math.max(...machines.map(({ storage }) => storage.store.log.compacted.index));
     return disk.written.log.chains[compacted] !== world.oracle.commits.chains[compacted];

@@ -15,7 +15,6 @@ import { configurationsIn, type Disk, type DiskObserver, type Image, type Writte
 import type { Coverage } from "../world/trace.ts";
 import type { Chain, Link } from "./chain.ts";
 import { CommitRegister } from "./commits.ts";
-import { CopyRegister } from "./copies.ts";
 import { DecisionRegister } from "./decision-register.ts";
 import { Departures, type Sender } from "./departures.ts";
 import { EntryRegister, entryKey } from "./entries.ts";
@@ -25,6 +24,7 @@ import { diskOf, type ObservedNode, ObservedNodes } from "./observed-nodes.ts";
 import { areNeighbours, isQuorum } from "./quorums.ts";
 import type { Committed } from "./replay.ts";
 import { SleepRegister } from "./sleep-register.ts";
+import { SnapshotRegister } from "./snapshots.ts";
 import { TermRegister } from "./terms.ts";
 
 /**
@@ -36,7 +36,7 @@ export class Oracle {
   readonly terms = new TermRegister();
   readonly commits = new CommitRegister();
   readonly maps = new EqualMaps();
-  readonly #copies: CopyRegister;
+  readonly #snapshots: SnapshotRegister;
   readonly sleep = new SleepRegister();
   readonly #decisions = new DecisionRegister();
   readonly #nodes = new ObservedNodes();
@@ -46,9 +46,9 @@ export class Oracle {
   constructor(options: NodeOptions, coverage: Coverage) {
     this.#coverage = coverage;
     const { entries, terms, commits, sleep } = this;
-    const copies = new CopyRegister(entries, commits, options.store.chunkBytes, coverage);
-    this.#copies = copies;
-    const registers = { entries, terms, commits, copies, sleep, decisions: this.#decisions };
+    const snapshots = new SnapshotRegister(entries, commits, options.store.chunkBytes, coverage);
+    this.#snapshots = snapshots;
+    const registers = { entries, terms, commits, snapshots, sleep, decisions: this.#decisions };
     this.#departures = new Departures(registers, this.#nodes, options, coverage);
   }
 
@@ -83,7 +83,7 @@ export class Oracle {
     const node = this.#nodes.of(id);
     const disk = diskOf(node);
     require(disk.isSound(), "storage", () => `node ${id} does not read back what it wrote`);
-    this.#copies.restarted(id, disk.onDisk);
+    this.#snapshots.restarted(id, disk.onDisk);
     const { appliedIndex } = disk.storage.store;
     require(disk.onDisk.log.chains[appliedIndex] === this.commits.chains[appliedIndex], "checkpoint", () =>
       `node ${id} has one up to ${appliedIndex}, which is not committed`);
@@ -129,12 +129,13 @@ export class Oracle {
     const { id, role, commitIndex } = node;
     const { written, storage } = diskOf(node);
     const { store } = storage;
-    require(role === "follower" || written.isComplete, "no campaign before E", () => `node ${id} is ${role}`);
+    require(role === "follower" || written.isComplete, "no campaign before the consistent index", () =>
+      `node ${id} is ${role}`);
     require(store.appliedIndex <= commitIndex, "apply what is committed", () =>
       `node ${id} has applied ${store.appliedIndex} of ${commitIndex}`);
     this.maps.sample(`node ${id}`, store);
     if (store.lacksMemory) this.#coverage.count("reached: a node lacked memory");
-    if (store.log.compacted.index > Math.max(node.compactedIndex, written.readableIndex))
+    if (store.log.compacted.index > Math.max(node.compactedIndex, written.consistentIndex))
       this.#coverage.count("reached: a log was compacted");
     node.compactedIndex = store.log.compacted.index;
   }
@@ -182,8 +183,8 @@ export class Oracle {
     node.commitIndex = commitIndex;
     if (role === "leader") {
       if (isNew && isOlder) this.#coverage.count("reached: a leader committed an older term's entry");
-      // A copy proves that its B and its E are committed: see `beginCopy`.
-      const own = log.terms[commitIndex] === term || this.#copies.bounds.has(commitIndex);
+      // A snapshot proves that its base and its consistent index are committed: see `beginSnapshot`.
+      const own = log.terms[commitIndex] === term || this.#snapshots.bounds.has(commitIndex);
       require(own, "commit through the own term", () =>
         `leader ${id} of term ${term} commits ${commitIndex} of term ${log.terms[commitIndex]}`);
     }
@@ -203,7 +204,7 @@ export class Oracle {
 
   #writing(node: ObservedNode, image: Image, written: Written): void {
     const { persist, filled, chains } = written;
-    const { hardState, truncateFrom, copy, append } = persist;
+    const { hardState, truncateFrom, snapshot, append } = persist;
     const { id } = node;
     const current = image.hardState;
     if (hardState !== null) {
@@ -214,8 +215,8 @@ export class Oracle {
         currentTerm > current.currentTerm || current.votedFor === null || current.votedFor === votedFor;
       require(kept, "single vote", () => `node ${id} changes its vote of term ${currentTerm}`);
     }
-    if (copy) this.#copies.writing(id, image, copy);
-    require(image.incomingCopy === null || append.length === 0, "half a map takes no entries", () =>
+    if (snapshot) this.#snapshots.writing(id, image, snapshot);
+    require(image.incomingSnapshot === null || append.length === 0, "half a map takes no entries", () =>
       `node ${id} does`);
     if (truncateFrom !== null)
       this.#truncating(node, image, truncateFrom, (hardState ?? current).currentTerm);
@@ -233,8 +234,8 @@ export class Oracle {
    * its term. It may write another entry in that place, because no node has seen the first.
    */
   #durable({ id, votes }: ObservedNode, { persist, chains }: Written): void {
-    const { hardState, sleep, copy, append } = persist;
-    if (copy) this.#copies.durable(id, copy);
+    const { hardState, sleep, snapshot, append } = persist;
+    if (snapshot) this.#snapshots.durable(id, snapshot);
     if (sleep !== null && sleep !== "awake") this.sleep.durable(id, sleep);
     if (hardState !== null) votes.set(hardState.currentTerm, hardState.votedFor);
     for (const [i, entry] of append.entries()) this.entries.add(entry, chains[i] as Chain);

@@ -1,6 +1,6 @@
 import { createCommand } from "../../../src/log/state.ts";
 import type { Command } from "../../../src/log/types.ts";
-import { STALLED_AFTER_TIMEOUTS } from "../../../src/raft/copy-sender.ts";
+import { STALLED_AFTER_TIMEOUTS } from "../../../src/raft/snapshot-sender.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import type { Ground } from "../clients/client.ts";
 import { logName } from "../clients/log-names.ts";
@@ -35,9 +35,9 @@ function compactPast(index: number, name: string, { commit, compactedIndex }: St
 }
 
 /**
- * A member's copy is interrupted, and a later one replaces it, which random faults rarely bring about. In
+ * A member's snapshot is interrupted, and a later one replaces it, which random faults rarely bring about. In
  * between, a log is deleted and created again: the final check of the keys shows whether its first
- * incarnation is gone. A reader that waits at the member must hear what the copy brings.
+ * incarnation is gone. A reader that waits at the member must hear what the snapshot brings.
  */
 export function straggle({ world, network }: Ground, straggler: Machine, steps: Steps): void {
   const { commit, until } = steps;
@@ -70,7 +70,7 @@ export function straggle({ world, network }: Ground, straggler: Machine, steps: 
   compact();
   network.joinAll();
   const { written } = straggler.disk;
-  until(() => Boolean(written.incomingCopy?.next) || written.log.lastIndex >= firstPart);
+  until(() => Boolean(written.incomingSnapshot?.next) || written.log.lastIndex >= firstPart);
 
   network.cutOff(straggler.id);
   const unpinnedAt = world.scheduler.now + STALLED_AFTER_TIMEOUTS * world.plan.options.electionTimeoutMs;

@@ -81,7 +81,7 @@ export class WaitingReaders {
     const term = leader?.status?.currentTerm;
     if (leader === undefined) return false;
     const followers = members.filter((machine) => machine !== leader);
-    const copies = this.#copies;
+    const snapshots = this.#snapshots;
     const early = isEarly ? followers.map((machine) => this.#read(machine, { at: "tail" })) : [];
     const record = this.#ground.histories.newRecords(1)[0] as number;
     const append = this.#append(leader, record);
@@ -102,7 +102,7 @@ export class WaitingReaders {
     if (!leader.leads || leader.status?.currentTerm !== term || readers.some(hadNoRoom)) return false;
     const { network, disk, options } = this.#ground.world.plan;
     // A log that keeps only one row for its members leaves the slower follower behind at each checkpoint.
-    if (options.store.catchUpMax.rows === 1 && this.#copies > copies) return false;
+    if (options.store.catchUpMax.rows === 1 && this.#snapshots > snapshots) return false;
     const { trips, syncs } = isEarly ? notifiedBound : askedBound;
     // A ping that is shorter than a round trip can fail without a fault. The follower then ignores its leader
     // briefly (decision 31).
@@ -112,8 +112,8 @@ export class WaitingReaders {
     return true;
   }
 
-  get #copies(): number {
-    return this.#ground.world.coverage.counts.get("reached: a copy was received") ?? 0;
+  get #snapshots(): number {
+    return this.#ground.world.coverage.counts.get("reached: a snapshot was received") ?? 0;
   }
 
   /** Waits for the record at `from`. */

@@ -3,7 +3,7 @@ import type { TestedMutant } from "./mutant.ts";
 const salvaged = "src/store/salvaged-store.ts";
 const source = "src/backup/api/backup-source.ts";
 
-/** Faults in backups and salvages. Those of a backup's pin are in `copy-mutants.ts`. */
+/** Faults in backups and salvages. Those of a backup's pin are in `snapshot-mutants.ts`. */
 export const backupMutants: readonly TestedMutant[] = [
   {
     name: "salvage, rule 4: a damaged page passes for empty, which resets its states",
@@ -30,12 +30,12 @@ export const backupMutants: readonly TestedMutant[] = [
     named: "a damaged row of the log",
   },
   {
-    name: "salvage: an old log is applied to half of a copy",
+    name: "salvage: an old log is applied to half of a snapshot",
     file: salvaged,
-    original: "incomingCopy === null ? ifIntact",
+    original: "incomingSnapshot === null ? ifIntact",
     fault: "true ? ifIntact",
     tests: "test/backup/format/salvage.test.ts",
-    named: "receiving a copy",
+    named: "receiving a snapshot",
   },
   {
     name: "backup: one shard's turn outlasts the pins of the others",

@@ -23,7 +23,7 @@ export const bankMutants: readonly HandlerMutant[] = [
   },
   {
     name: "bank: a job stores only its last result",
-    file: "src/handlers/leader/stored/app-state.ts",
+    file: "src/handlers/leader/metadata/app-state.ts",
     original: "for (const result of results)",
     fault: "for (const result of results.slice(-1))",
   },
@@ -166,7 +166,7 @@ export const bankMutants: readonly HandlerMutant[] = [
 export const expiryMutants: readonly TestedMutant[] = [
   {
     name: "results: each expires in a cycle of its own",
-    file: "src/handlers/leader/stored/app-state.ts",
+    file: "src/handlers/leader/metadata/app-state.ts",
     original: "storage.hasUnwritten",
     fault: "true",
     tests: "test/handlers/leader/state.test.ts",
@@ -174,7 +174,7 @@ export const expiryMutants: readonly TestedMutant[] = [
   },
   {
     name: "results: overdue ones still wait for another write",
-    file: "src/handlers/leader/stored/app-state.ts",
+    file: "src/handlers/leader/metadata/app-state.ts",
     original: ": EXPIRY_DELAY_MS",
     fault: ": Infinity",
     tests: "test/handlers/leader/state.test.ts",

@@ -35,12 +35,12 @@ export const blobMutants: readonly TestedMutant[] = [
     named: "replaced entry",
   },
   {
-    name: "blobs: a copy leaves the old blobs",
+    name: "blobs: a snapshot leaves the old blobs",
     file: "src/store/ordered-map.ts",
     original: "dropSome(this.#log.firstBlobId,",
     fault: "dropSome(0,",
     tests: "test/store/blobs.test.ts",
-    named: "a copy",
+    named: "a snapshot",
   },
   {
     name: "blobs: a page refers to any amount",
@@ -107,11 +107,11 @@ export const blobMutants: readonly TestedMutant[] = [
     named: "under load",
   },
   {
-    name: "sweep: a deferred range hides a copy's keys",
+    name: "sweep: a deferred range hides a snapshot's keys",
     file: "src/store/ordered-map.ts",
     original: 'this.#deferred.remove({ from: "", until: AFTER_KEYS });',
     fault: "",
     tests: "test/store/deferred-ranges.test.ts",
-    named: "a copy",
+    named: "a snapshot",
   },
 ];

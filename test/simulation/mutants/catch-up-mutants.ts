@@ -1,11 +1,11 @@
 import type { TestedMutant } from "./mutant.ts";
 
-const sender = "src/raft/copy-sender.ts";
+const sender = "src/raft/snapshot-sender.ts";
 const pins = "src/store/pins.ts";
 const throttle = "src/node/requests/write-throttle.ts";
 
 const bursts = "test/raft/bursts.test.ts";
-const copies = "test/store/copy.test.ts";
+const snapshots = "test/store/snapshot.test.ts";
 const catchingUp = "test/node/catching-up.test.ts";
 const writes = "test/node/writes-during-copies.test.ts";
 
@@ -21,18 +21,18 @@ export const catchUpMutants: readonly TestedMutant[] = [
   },
   {
     name: "catch-up: a chunk that overtakes another is stored",
-    file: "src/raft/copy-receiver.ts",
-    original: "chunk.start !== copy.next",
-    fault: "chunk.start < copy.next",
-    tests: "test/explore/copies.test.ts",
+    file: "src/raft/snapshot-receiver.ts",
+    original: "chunk.start !== incoming.next",
+    fault: "chunk.start < incoming.next",
+    tests: "test/explore/snapshots.test.ts",
     named: "the map changes",
   },
   {
     name: "catch-up: a burst of chunks stays large after a loss",
     file: sender,
-    original: "  copy.burst = 1;\n",
+    original: "  snapshot.burst = 1;\n",
     fault: "",
-    tests: copies,
+    tests: snapshots,
     named: "repeats a lost chunk",
   },
   {
@@ -96,7 +96,7 @@ export const catchUpMutants: readonly TestedMutant[] = [
     file: pins,
     original: " && now - this.#ledAt < this.#idleMsMax",
     fault: "",
-    tests: copies,
+    tests: snapshots,
     named: "hears no leader",
   },
   {
@@ -104,7 +104,7 @@ export const catchUpMutants: readonly TestedMutant[] = [
     file: "src/raft/receive.ts",
     original: "state.pinnedIndex = state.sleepState === null",
     fault: "state.pinnedIndex = true",
-    tests: copies,
+    tests: snapshots,
     named: "late message",
   },
   {
@@ -112,7 +112,7 @@ export const catchUpMutants: readonly TestedMutant[] = [
     file: pins,
     original: "if (backup === null) return;",
     fault: "return;",
-    tests: copies,
+    tests: snapshots,
     named: "survives restarts",
   },
   {
@@ -120,7 +120,7 @@ export const catchUpMutants: readonly TestedMutant[] = [
     file: pins,
     original: "!isRestored && index <",
     fault: "index <",
-    tests: copies,
+    tests: snapshots,
     named: "survives restarts",
   },
   {

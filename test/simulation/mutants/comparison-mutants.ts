@@ -30,7 +30,7 @@ export const comparisonMutants: readonly TestedMutant[] = [
     named: "exactly its index",
   },
   {
-    name: "comparison: a copy is hashed while it replays",
+    name: "comparison: a snapshot is hashed while it replays",
     file: "src/store/raft-store.ts",
     original: "const exact = this.map;",
     fault: "const exact = this.#store.map;",
@@ -72,7 +72,7 @@ export const comparisonMutants: readonly TestedMutant[] = [
   {
     name: "comparison: no pass follows a snapshot",
     file: "src/node/comparison/participant.ts",
-    original: "comparison.checkedCopy < lastCopyEnd",
+    original: "comparison.checkedSnapshot < consistentIndex",
     fault: "false",
     tests,
     named: "each snapshot",

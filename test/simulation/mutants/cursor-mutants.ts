@@ -7,15 +7,15 @@ export const cursorMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/cursors/cursors.ts",
     original: "tail?.seq ?? 0);",
     fault: "item.tail);",
-    tests: "test/handlers/leader/unread.test.ts",
+    tests: "test/handlers/leader/unprocessed.test.ts",
     named: "uncommitted",
   },
   {
-    name: "cursors: a deleted log stays listed as unread",
-    file: "src/handlers/leader/cursors/unread.ts",
+    name: "cursors: a deleted log stays listed as unprocessed",
+    file: "src/handlers/leader/cursors/unprocessed.ts",
     original: 'entry.kind === "delete"',
     fault: "false",
-    tests: "test/handlers/leader/unread.test.ts",
+    tests: "test/handlers/leader/unprocessed.test.ts",
     named: "deleted log",
   },
   {
@@ -23,7 +23,7 @@ export const cursorMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/cursors/lifecycle.ts",
     original: "isChanged && saved.position < earliest",
     fault: "false",
-    tests: "test/handlers/leader/unread.test.ts",
+    tests: "test/handlers/leader/unprocessed.test.ts",
     named: "only in memory",
   },
   {

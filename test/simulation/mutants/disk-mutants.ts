@@ -43,7 +43,7 @@ export const diskMutants: readonly TestedMutant[] = [
     original: "change.key === ERASURE.key",
     fault: "false",
     tests: "test/node/erased-rows.test.ts",
-    named: "and costs no copy",
+    named: "and costs no snapshot",
   },
   {
     name: "disk: a leader sleeps in the middle of an erasure",
@@ -104,7 +104,7 @@ export const diskMutants: readonly TestedMutant[] = [
   },
   {
     name: "disk: the ballast has no room for a checkpoint",
-    file: "src/node/storage/ballast.ts",
+    file: "src/node/database/ballast.ts",
     original: "2 * roomBytes",
     fault: "0",
     tests: "test/node/last-resort.test.ts",

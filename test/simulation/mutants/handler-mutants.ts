@@ -134,8 +134,8 @@ export const handlerMutants: readonly HandlerMutant[] = [
     needs: feature("refusals"),
   },
   {
-    name: "handlers: an append does not list its log as unread",
-    file: "src/handlers/leader/cursors/unread.ts",
+    name: "handlers: an append does not list its log as unprocessed",
+    file: "src/handlers/leader/cursors/unprocessed.ts",
     original: "return waits ? []",
     fault: "return true ? []",
   },
@@ -154,7 +154,7 @@ export const handlerMutants: readonly HandlerMutant[] = [
   },
   {
     name: "handlers: the letters of a moved log still count",
-    file: "src/handlers/leader/stored/cleanup.ts",
+    file: "src/handlers/leader/metadata/cleanup.ts",
     original: "changeLetters(cursors, [[id, null]]);",
     fault: "cursors.store.delete(handlerKeys.letters(cursors.handler).at(id));",
     needs: ({ splitEveryMs }) => splitEveryMs > 0,

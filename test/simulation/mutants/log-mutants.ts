@@ -1,4 +1,4 @@
-import { hasCopies, hasForks, isLively, type Mutant } from "./mutant.ts";
+import { hasForks, hasSnapshots, isLively, type Mutant } from "./mutant.ts";
 
 /** Faults in logs, their forks, time limits and consumers, and in what a node shows of them. */
 export const logMutants: readonly Mutant[] = [
@@ -22,10 +22,10 @@ export const logMutants: readonly Mutant[] = [
     fault: "return before >= 0 ? change(",
   },
   {
-    name: "a copy counts as right at its base",
-    suits: hasCopies,
-    file: "src/raft/copy-receiver.ts",
-    original: "Math.max(copy.readableIndex, chunk.asOf)",
+    name: "a snapshot counts as right at its base",
+    suits: hasSnapshots,
+    file: "src/raft/snapshot-receiver.ts",
+    original: "Math.max(incoming.consistentIndex, chunk.asOf)",
     fault: "base.index",
   },
   {
@@ -167,7 +167,7 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     name: "the leader's view lacks its newest entries",
-    file: "src/node/storage/member-storage.ts",
+    file: "src/node/database/buffered-store.ts",
     original: "for (const entry of append) this.#latest?.add(entry);",
     fault: "",
   },
@@ -180,7 +180,7 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     name: "the leader's view outlives its term",
-    file: "src/node/storage/member-storage.ts",
+    file: "src/node/database/buffered-store.ts",
     original: "    this.#latest = null;\n",
     fault: "",
   },
@@ -192,8 +192,8 @@ export const logMutants: readonly Mutant[] = [
     fault: "  const bytesBefore",
   },
   {
-    name: "readers that wait hear nothing of what a copy brings",
-    suits: hasCopies,
+    name: "readers that wait hear nothing of what a snapshot brings",
+    suits: hasSnapshots,
     file: "src/node/reading/changes.ts",
     original: "return effects && [",
     fault: "return effects === null ? [] : [",

@@ -4,10 +4,10 @@ import { expect, test } from "vitest";
 import { mutants as chaosMutants, processMutants } from "../../chaos/mutants/mutant-list.ts";
 import { bankMutants } from "./bank-mutants.ts";
 import { clusterMutants } from "./cluster-mutants.ts";
-import { copyMutants } from "./copy-mutants.ts";
 import { handlerMutants } from "./handler-mutants.ts";
 import { loadMutants } from "./load-mutants.ts";
 import { mutants } from "./mutant-list.ts";
+import { snapshotMutants } from "./snapshot-mutants.ts";
 import { splitMutants } from "./split-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 import { verdictMutants } from "./verdict-mutants.ts";
@@ -20,7 +20,7 @@ const lists = [
   handlerMutants,
   bankMutants,
   loadMutants,
-  copyMutants,
+  snapshotMutants,
   testedMutants,
 ];
 const edits = lists

@@ -30,8 +30,8 @@ export const isLively = ({ network, options, clients }: Plan): boolean =>
 
 export const hasForks = (plan: Plan): boolean => isLively(plan) && plan.clients.forkers > 1;
 
-/** Whether nodes get copies, in many chunks. */
-export const hasCopies = (plan: Plan): boolean =>
+/** Whether nodes get snapshots, in many chunks. */
+export const hasSnapshots = (plan: Plan): boolean =>
   isLively(plan) &&
   plan.nodes > 1 &&
   plan.options.store.catchUpMax.rows <= 4 &&

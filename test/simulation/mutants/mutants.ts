@@ -19,12 +19,12 @@ import type { RunReport } from "../summary.ts";
 import { drawPlan } from "../world/draw-plan.ts";
 import { bankMutants } from "./bank-mutants.ts";
 import { clusterMutants } from "./cluster-mutants.ts";
-import { copyMutants } from "./copy-mutants.ts";
 import { type HandlerMutant, handlerMutants } from "./handler-mutants.ts";
 import { loadMutants } from "./load-mutants.ts";
 import type { Mutant, TestedMutant } from "./mutant.ts";
 import { mutants } from "./mutant-list.ts";
 import { MutatedCopy } from "./mutated-copy.ts";
+import { snapshotMutants } from "./snapshot-mutants.ts";
 import { type SplitMutant, splitMutants } from "./split-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 import { type VerdictMutant, verdictMutants } from "./verdict-mutants.ts";
@@ -51,7 +51,7 @@ const drillSimulationOf = ({ drill }: VerdictMutant) => (drill in handlerFaults 
 
 function simulationOf(mutant: Mutant): Simulation {
   if (hasDrill(mutant)) return drillSimulationOf(mutant);
-  if (copyMutants.includes(mutant)) return "copy";
+  if (snapshotMutants.includes(mutant)) return "snapshots";
   if (allHandlerMutants.includes(mutant)) return "handlers";
   if (wholePathMutants.includes(mutant)) return "cluster";
   return hasSplits(mutant) ? "splits" : "core";
@@ -147,7 +147,7 @@ await runProgram(USAGE, async () => {
     ...splitMutants,
     ...wholePathMutants,
     ...allHandlerMutants,
-    ...copyMutants,
+    ...snapshotMutants,
     ...verdictMutants,
   ];
   const [chosen, tested] = [simulated.filter(isChosen), testedMutants.filter(isChosen)];

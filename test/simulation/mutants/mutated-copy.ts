@@ -17,7 +17,7 @@ const simulated = [
   "test/explore",
   "test/raft/harness",
   "test/node/no-handlers.ts",
-  "test/node/storage",
+  "test/node/database",
 ];
 
 /** A copy of parts of the project, into which faults are put. */

@@ -1,4 +1,4 @@
-import { hasCopies, isLively, type Mutant } from "./mutant.ts";
+import { hasSnapshots, isLively, type Mutant } from "./mutant.ts";
 
 /** Faults in how nodes agree on a log of entries. */
 export const raftMutants: readonly Mutant[] = [
@@ -146,9 +146,9 @@ export const raftMutants: readonly Mutant[] = [
     fault: "if (commitIndex < leader.termStart) return;",
   },
   {
-    name: "an older copy rewinds",
-    suits: hasCopies,
-    file: "src/raft/copy-receiver.ts",
+    name: "an older snapshot rewinds",
+    suits: hasSnapshots,
+    file: "src/raft/snapshot-receiver.ts",
     original: "index > state.snapshot.index && termAt",
     fault: "termAt",
   },
@@ -203,7 +203,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a leader that wakes with an entry writes only the entry",
-    file: "src/node/storage/member-storage.ts",
+    file: "src/node/database/buffered-store.ts",
     original: 'this.#hasWoken ||= sleep === "awake";',
     fault: "",
   },
@@ -300,7 +300,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "transaction: the leader writes a long one in parts",
-    file: "src/node/storage/member-storage.ts",
+    file: "src/node/database/buffered-store.ts",
     original: "    this.#unwritten.push(...append);",
     fault: "    if (this.#unwritten.length > 1) this.flush();\n    this.#unwritten.push(...append);",
   },

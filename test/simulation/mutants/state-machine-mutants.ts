@@ -78,7 +78,7 @@ export const stateMachineMutants: readonly Mutant[] = [
   {
     name: "state machine: the leader's view loses an uncommitted entry",
     suits: isLively,
-    file: "src/node/storage/latest.ts",
+    file: "src/node/database/latest.ts",
     original: "=> index > appliedIndex",
     fault: "=> index > appliedIndex + 1",
   },

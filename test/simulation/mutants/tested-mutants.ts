@@ -3,7 +3,6 @@ import { expiryMutants } from "./bank-mutants.ts";
 import { blobMutants } from "./blob-mutants.ts";
 import { catchUpMutants } from "./catch-up-mutants.ts";
 import { comparisonMutants } from "./comparison-mutants.ts";
-import { testedCopyMutants } from "./copy-mutants.ts";
 import { cursorMutants } from "./cursor-mutants.ts";
 import { deploymentMutants } from "./deployment-mutants.ts";
 import { diskMutants } from "./disk-mutants.ts";
@@ -13,6 +12,7 @@ import type { TestedMutant } from "./mutant.ts";
 import { outageMutants } from "./outage-mutants.ts";
 import { restoreMutants } from "./restore-mutants.ts";
 import { sicknessMutants } from "./sickness-mutants.ts";
+import { testedSnapshotMutants } from "./snapshot-mutants.ts";
 import { storeMutants } from "./store-mutants.ts";
 
 export const testedMutants: readonly TestedMutant[] = [
@@ -23,7 +23,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...gapMutants,
   {
     name: "handlers: a replay runs a call that has failed",
-    file: "src/handlers/leader/stored/app-state.ts",
+    file: "src/handlers/leader/metadata/app-state.ts",
     original: 'if ("error" in result) failed',
     fault: "if (false) failed",
     tests: "test/handlers/leader/state.test.ts",
@@ -126,12 +126,12 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "while a member was absent",
   },
   {
-    name: "split: a member's copy begins after the plan",
+    name: "split: a member's snapshot begins after the plan",
     file: "src/store/raft-store.ts",
     original: "Math.min(this.#store.appliedIndex, this.pins.held)",
     fault: "this.#store.appliedIndex",
     tests: "test/node/split-copy.test.ts",
-    named: "ones that got a copy",
+    named: "ones that got a snapshot",
   },
   {
     name: "split: a node that starts behind keeps the old term",
@@ -190,9 +190,9 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "are abandoned for good",
   },
   {
-    name: "split: a tombstone takes part in consensus",
+    name: "split: a redirector takes part in consensus",
     file: "src/node/node.ts",
-    original: "stored && isTombstone(stored.identity) ? asRemoved(stored) : stored",
+    original: "stored && isRedirector(stored.identity) ? asRemoved(stored) : stored",
     fault: "stored",
     tests: "test/routing/lost-nodes.test.ts",
     named: "makes no majority",
@@ -222,14 +222,14 @@ export const testedMutants: readonly TestedMutant[] = [
     original: "message.base.index > sleep.index",
     fault: "false",
     tests: "test/raft/sleep.test.ts",
-    named: "wakes for a copy",
+    named: "wakes for a snapshot",
   },
   {
     name: "a read does not wait until its entry is applied",
     file: "src/node/serving/serve-query.ts",
     original: "index > readableIndex",
     fault: "index > deps.raft.state.commitIndex",
-    tests: "test/node/storage/member-storage.test.ts",
+    tests: "test/node/database/buffered-store.test.ts",
     named: "a read waits",
   },
   {
@@ -383,6 +383,6 @@ export const testedMutants: readonly TestedMutant[] = [
   ...outageMutants,
   ...backupMutants,
   ...restoreMutants,
-  ...testedCopyMutants,
+  ...testedSnapshotMutants,
   ...catchUpMutants,
 ];

@@ -1,7 +1,7 @@
 import type { ObjectStore } from "../../../src/node/host.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
-import type { UnsyncedDatabase } from "../../node/storage/unsynced-database.ts";
+import type { UnsyncedDatabase } from "../../node/database/unsynced-database.ts";
 import { Machine } from "../splits/machine.ts";
 
 /** The simulator's Durable Object, with what a test needs to look inside it. */

@@ -1,9 +1,9 @@
-import { hasSchema } from "../../../src/node/storage/node-row.ts";
+import { hasSchema } from "../../../src/node/database/node-row.ts";
 import { type Entry, toIndex } from "../../../src/raft/types.ts";
 import { ifIntact } from "../../../src/store/errors.ts";
 import type { Write } from "../../../src/store/raft-store.ts";
-import { damageRow } from "../../node/storage/simulated-damage.ts";
-import { logsWithBatches } from "../../node/storage/stored.ts";
+import { damageRow } from "../../node/database/simulated-damage.ts";
+import { logsWithBatches } from "../../node/database/stored.ts";
 import { BaseDisk } from "../world/base-disk.ts";
 import type { Random } from "../world/random.ts";
 
@@ -12,8 +12,8 @@ export class Disk extends BaseDisk {
   /** The entries that the node has written, by index. One step can commit an entry and compact it. */
   readonly appended = new Map<number, Entry>();
 
-  protected wrote({ truncateFrom, copy, append }: Write): void {
-    if (copy?.kind === "end") this.appended.clear();
+  protected wrote({ truncateFrom, snapshot, append }: Write): void {
+    if (snapshot?.kind === "end") this.appended.clear();
     if (truncateFrom !== null)
       for (const index of this.appended.keys()) if (index >= truncateFrom) this.appended.delete(index);
     for (const entry of append) this.appended.set(entry.index, entry);

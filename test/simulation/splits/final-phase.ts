@@ -181,5 +181,5 @@ function scrub(machine: Machine): void {
  */
 function isEmptied({ isAbandoned, hasAlarm, storage }: Machine): boolean {
   const boot = isAbandoned || !hasAlarm ? storage.load() : null;
-  return boot?.lastIndex === 0 && boot.incomingCopy === null && !boot.isEmptying;
+  return boot?.lastIndex === 0 && boot.incomingSnapshot === null && !boot.isEmptying;
 }

@@ -86,12 +86,12 @@ export class Operator {
     return true;
   }
 
-  /** Does what `leaveTombstones` does: it sets up each first node that is no member and has no storage. */
-  #leaveTombstones(shard: string, regions: readonly string[], indexed: Indexed): void {
-    for (const tombstone of regions.map((_, index) => this.#network.machine(shard, index + 1))) {
-      if (isMember(indexed.configuration, tombstone.id) || tombstone.status !== null) continue;
-      this.#world.coverage.count("reached: a tombstone was left");
-      tombstone.hire(this.#identity(shard, tombstone.id, regions, indexed));
+  /** Does what `leaveRedirectors` does: it sets up each first node that is no member and has no storage. */
+  #leaveRedirectors(shard: string, regions: readonly string[], indexed: Indexed): void {
+    for (const redirector of regions.map((_, index) => this.#network.machine(shard, index + 1))) {
+      if (isMember(indexed.configuration, redirector.id) || redirector.status !== null) continue;
+      this.#world.coverage.count("reached: a redirector was left");
+      redirector.hire(this.#identity(shard, redirector.id, regions, indexed));
     }
   }
 
@@ -117,7 +117,7 @@ export class Operator {
     const remove = length < 3 || (length === 3 && adds && random.chance(0.1)) ? [] : [old];
     const add = adds ? [{ id: this.#hire(leader.status), region: "weur" }] : [];
     if (!adds) this.#shrunk.add(leader.shard);
-    this.#leaveTombstones(leader.shard, identity.regions, leader.status);
+    this.#leaveRedirectors(leader.shard, identity.regions, leader.status);
     this.#ask(leader, { kind: "members", change: { add, remove, expectedIndex: configurationIndex } });
   }
 

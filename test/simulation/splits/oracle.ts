@@ -109,7 +109,7 @@ export class Oracle {
       this.#initialization(machine, node, ledger);
     if (status.snapshotIndex !== before?.snapshotIndex) this.#compacted(name, status.snapshotIndex, ledger);
     if (before?.phase === "started" && status.snapshotIndex > before.lastIndex)
-      this.#world.coverage.count("reached: a member got a copy");
+      this.#world.coverage.count("reached: a member got a snapshot");
   }
 
   /** Only after a step in which no write has failed, since the memory may then be wrong. */
@@ -151,7 +151,7 @@ export class Oracle {
       return;
     }
     const index = replica?.readableIndex ?? 0;
-    // Its last entries may wait for memory, or messages that waited for it may have begun a copy.
+    // Its last entries may wait for memory, or messages that waited for it may have begun a snapshot.
     if (replica === null || index < ledger.initializedAt) return;
     machine.inspect(() => {
       probe(machine, replica, toIndex(index), ledger);

@@ -16,7 +16,7 @@ export interface SplitPlan extends Plan {
   readonly ambush: number;
   /** Whether members change while one is away, and former members lose their storage (`turnover.ts`). */
   readonly hasTurnover: boolean;
-  /** Whether nodes get their copy from two leaders, and then lead (`relay.ts`). */
+  /** Whether nodes get their snapshot from two leaders, and then lead (`relay.ts`). */
   readonly hasRelays: boolean;
   /** Whether one new node of each split is cut off from the step `split` until the release. */
   readonly hasStragglers?: true;

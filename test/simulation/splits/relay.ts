@@ -12,7 +12,7 @@ import type { Operator } from "./operator.ts";
 import type { SplitWorld } from "./world.ts";
 
 /**
- * Begins a node's copy under one leader, and ends it under the next. That node then leads, and passes its
+ * Begins a node's snapshot under one leader, and ends it under the next. That node then leads, and passes its
  * state on. Random faults hardly ever get there.
  */
 export class Relay {
@@ -48,7 +48,7 @@ export class Relay {
     const end = ledger.last;
     await this.#without(sender, () => this.#until(() => (receiver.status?.commitIndex ?? 0) > end));
     if (!(await this.#leads(receiver))) return;
-    coverage.count("reached: a node leads after an interrupted copy");
+    coverage.count("reached: a node leads after an interrupted snapshot");
     const { voters } = ledger.configuration;
     const old = random.pick(voters.filter((id) => id !== receiver.id));
     if (random.chance(0.3)) this.#operator.split(receiver);

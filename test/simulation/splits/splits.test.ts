@@ -16,7 +16,7 @@ test("some seeds with splits find nothing, and their splits get to the end", asy
   expect(coverage).toContain("reached: a transaction was committed");
   expect(coverage).toContain("reached: a new node started behind");
   expect(coverage).toContain("fault: a voter is away while members change");
-  expect(coverage).toContain("reached: a node leads after an interrupted copy");
+  expect(coverage).toContain("reached: a node leads after an interrupted snapshot");
 });
 
 test("the same seed gives the same run, although the routing is asynchronous", async () => {

@@ -4,10 +4,10 @@
  */
 
 import { Alarm as NodeAlarm } from "../../../src/node/alarm.ts";
+import type { NodeTables } from "../../../src/node/database/node-tables.ts";
 import { NodeHistory } from "../../../src/node/history.ts";
 import type { Host, ObjectStore } from "../../../src/node/host.ts";
 import { Node } from "../../../src/node/node.ts";
-import type { Storage } from "../../../src/node/storage/storage.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { Identity } from "../../../src/raft/configuration.ts";
 import { describeEvent, type RaftTrace } from "../../../src/raft/trace.ts";
@@ -85,7 +85,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   protected abstract runAndCheck(input: Input): "done" | "failed";
 
   /** That of the instance that is at work now. */
-  get storage(): Storage {
+  get storage(): NodeTables {
     return this.oldInstance.storage ?? this.disk.storage;
   }
 

@@ -7,8 +7,8 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { decodeConfiguration } from "../../../src/raft/configuration.ts";
-import type { IncomingCopy } from "../../../src/raft/copy.ts";
 import type { Persist } from "../../../src/raft/ready.ts";
+import type { IncomingSnapshot } from "../../../src/raft/snapshot.ts";
 import type { IndexedConfiguration } from "../../../src/raft/state.ts";
 import type { Entry, HardState, SleepState } from "../../../src/raft/types.ts";
 import { type Chain, ChainedLog, chainOf, type Link } from "../checks/chain.ts";
@@ -20,7 +20,7 @@ import type { StorageSetup } from "./instance-storage.ts";
 /** One write, with the chains of the entries that it adds. */
 export interface Written {
   readonly persist: Persist;
-  /** If it ends the scan of a copy: all committed entries up to the base. They replace the log. */
+  /** If it ends the scan of a snapshot: all committed entries up to the base. They replace the log. */
   readonly filled: readonly Link[];
   readonly chains: readonly Chain[];
 }
@@ -35,26 +35,26 @@ export class Image {
   sleepState: SleepState | null = null;
   /** The configurations of the log, in order. */
   configurations: IndexedConfiguration[] = [];
-  incomingCopy: IncomingCopy | null = null;
-  /** The E of the last copy whose scan has ended. */
-  readableIndex = 0;
+  incomingSnapshot: IncomingSnapshot | null = null;
+  /** The consistent index of the last snapshot whose scan has ended. */
+  consistentIndex = 0;
 
-  /** False from the first chunk of a copy until the log has reached E. */
+  /** False from the first chunk of a snapshot until the log has reached the consistent index. */
   get isComplete(): boolean {
-    return this.incomingCopy === null && this.log.lastIndex >= this.readableIndex;
+    return this.incomingSnapshot === null && this.log.lastIndex >= this.consistentIndex;
   }
 
   apply({ persist, filled, chains }: Written): void {
     if (persist.hardState !== null) this.hardState = persist.hardState;
     if (persist.sleep !== null) this.sleepState = persist.sleep === "awake" ? null : persist.sleep;
-    const { copy } = persist;
-    const truncateFrom = copy?.kind === "end" ? 1 : persist.truncateFrom;
+    const { snapshot } = persist;
+    const truncateFrom = snapshot?.kind === "end" ? 1 : persist.truncateFrom;
     if (truncateFrom !== null) {
       this.log.truncate(truncateFrom);
       this.configurations = this.configurations.filter(({ index }) => index < truncateFrom);
     }
-    if (copy) this.incomingCopy = copy.kind === "progress" ? copy.copy : null;
-    if (copy?.kind === "end") this.readableIndex = copy.readableIndex;
+    if (snapshot) this.incomingSnapshot = snapshot.kind === "progress" ? snapshot.incoming : null;
+    if (snapshot?.kind === "end") this.consistentIndex = snapshot.consistentIndex;
     for (const { entry, chain } of filled) this.log.push(entry.term, chain);
     this.configurations.push(...configurationsIn(filled.map(({ entry }) => entry)));
     for (const [i, entry] of persist.append.entries()) this.log.push(entry.term, chains[i] as Chain);
@@ -63,8 +63,8 @@ export class Image {
 
   become(other: Image): void {
     this.hardState = other.hardState;
-    this.incomingCopy = other.incomingCopy;
-    this.readableIndex = other.readableIndex;
+    this.incomingSnapshot = other.incomingSnapshot;
+    this.consistentIndex = other.consistentIndex;
     this.sleepState = other.sleepState;
     this.log.become(other.log);
     this.configurations = [...other.configurations];
@@ -123,12 +123,12 @@ export class Disk extends BaseDisk {
   /** Whether a new instance reads back what was written. */
   isSound(): boolean {
     const boot = this.storage.load();
-    const { log, hardState, sleepState, incomingCopy, readableIndex } = this.onDisk;
+    const { log, hardState, sleepState, incomingSnapshot, consistentIndex } = this.onDisk;
     if (boot === null) return log.lastIndex === 0;
     return (
-      isDeepStrictEqual(boot.incomingCopy, incomingCopy) &&
+      isDeepStrictEqual(boot.incomingSnapshot, incomingSnapshot) &&
       boot.snapshot.term === log.terms[boot.snapshot.index] &&
-      boot.snapshot.readableIndex === readableIndex &&
+      boot.snapshot.consistentIndex === consistentIndex &&
       boot.hardState.currentTerm === hardState.currentTerm &&
       boot.hardState.votedFor === hardState.votedFor &&
       isSameSleep(boot.sleepState, sleepState) &&
@@ -138,11 +138,11 @@ export class Disk extends BaseDisk {
   }
 
   protected wrote(persist: Persist): void {
-    const { truncateFrom, copy, append } = persist;
+    const { truncateFrom, snapshot, append } = persist;
     requireWhole(append, "a write");
     if (append.length > 0) this.#requireRoom();
     const { log } = this.written;
-    const length = copy?.kind === "end" ? copy.base.index : 0;
+    const length = snapshot?.kind === "end" ? snapshot.base.index : 0;
     const filled = Array.from({ length }, (_, at) => this.#observer.committed(at + 1));
     let chain = log.chains[(truncateFrom ?? log.lastIndex + 1) - 1] as Chain;
     const chains = append.map((entry) => {

@@ -214,7 +214,7 @@ function withSummarizers(plan: Plan, seed: number): Plan {
   };
 }
 
-/** In half of the runs the log is so short that a node that falls behind for a moment needs a copy. */
+/** In half of the runs the log is so short that a node that falls behind for a moment needs a snapshot. */
 function drawStore(random: Random, timeoutMs: number): StoreOptions {
   const logSize = (...rows: number[]) => ({ rows: random.pick(rows), bytes: 20_000 });
   const isEager = random.chance(on);

@@ -1,12 +1,12 @@
 /** The storage of one instance of an object. Each has its own caches, and its own way to the disk. */
 
-import { hasSchema } from "../../../src/node/storage/node-row.ts";
-import { Storage } from "../../../src/node/storage/storage.ts";
+import { hasSchema } from "../../../src/node/database/node-row.ts";
+import { NodeTables } from "../../../src/node/database/node-tables.ts";
 import type { Identity } from "../../../src/raft/configuration.ts";
 import { type Database, firstValue, type Sql } from "../../../src/store/database.ts";
 import { StoreMemory } from "../../../src/store/memory.ts";
 import type { Write } from "../../../src/store/raft-store.ts";
-import { isRead } from "../../node/storage/node-database.ts";
+import { isRead } from "../../node/database/node-database.ts";
 import type { Plan } from "./plan.ts";
 
 /** A storage exception that the simulation raised on purpose. */
@@ -25,7 +25,7 @@ export interface StorageSetup {
 }
 
 /** The production storage. All writes can fail, except those that change what kind of node this is. */
-export class InstanceStorage extends Storage {
+export class InstanceStorage extends NodeTables {
   /** Pushes all pages and rows out of the cache, as a busy neighbor in the isolate would. */
   readonly evictCache: () => void;
   readonly memory: StoreMemory;
@@ -63,7 +63,7 @@ export class InstanceStorage extends Storage {
     this.#connection.write(() => super.start(), "none");
   }
 
-  override markDamaged(...mark: Parameters<Storage["markDamaged"]>): void {
+  override markDamaged(...mark: Parameters<NodeTables["markDamaged"]>): void {
     this.#connection.write(() => super.markDamaged(...mark), "none");
   }
 

@@ -6,8 +6,8 @@
  * put that off. Behind a partition, it may still read a stale copy.
  */
 
+import type { NodeTables } from "../../../src/node/database/node-tables.ts";
 import type { Node } from "../../../src/node/node.ts";
-import type { Storage } from "../../../src/node/storage/storage.ts";
 import { InvariantError } from "../../../src/raft/types.ts";
 import { SupersededError } from "./instance-storage.ts";
 import type { Surroundings } from "./world.ts";
@@ -20,7 +20,7 @@ interface OldInstance {
   readonly lastIndex: number;
   /** When all its work is over, in virtual ms. */
   readonly until: number;
-  readonly storage: Storage;
+  readonly storage: NodeTables;
   /** Whether it can still read, because a partition hides the change from it. */
   readonly isStale: boolean;
 }
@@ -43,7 +43,7 @@ export class SupersededInstance {
   }
 
   /** Null unless the current step runs in the old instance. */
-  get storage(): Storage | null {
+  get storage(): NodeTables | null {
     return this.isActive ? (this.#old?.storage ?? null) : null;
   }
 

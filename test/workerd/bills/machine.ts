@@ -4,10 +4,10 @@ import type { Definition } from "../../../src/handlers/runner/definition.ts";
 import { Runner } from "../../../src/handlers/runner/runner.ts";
 import { byTimer } from "../../../src/isolate/time.ts";
 import { Alarm } from "../../../src/node/alarm.ts";
+import { NodeTables } from "../../../src/node/database/node-tables.ts";
 import { NodeHistory } from "../../../src/node/history.ts";
 import type { HandlerHost, Host } from "../../../src/node/host.ts";
 import { Node } from "../../../src/node/node.ts";
-import { Storage } from "../../../src/node/storage/storage.ts";
 import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
 import type { Answer, NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
@@ -94,7 +94,7 @@ export class BilledMachine {
         .machineAt(to)
         .call<Answer>(region, (node, reply) => node.request(...terms, reply), this.#awaiting(done));
     return {
-      storage: new Storage(this.database, new StoreMemory(), options.store),
+      storage: new NodeTables(this.database, new StoreMemory(), options.store),
       // A ballast follows the size of its node's own database. It is only rewritten when that doubles.
       ballast: null,
       history: new NodeHistory(),

@@ -3,7 +3,7 @@
 import { appendCommand, createCommand } from "../../../src/log/state.ts";
 import type { ErasurePosition } from "../../../src/protocol/transport/erasure.ts";
 import type { Database } from "../../../src/store/database.ts";
-import { directoryBytes, logRowCount, rowsWithText } from "../../node/storage/tables.ts";
+import { directoryBytes, logRowCount, rowsWithText } from "../../node/database/tables.ts";
 import type { BilledShard } from "../billed-shard.ts";
 import { checkHandled, recordOf, runAll } from "./load.ts";
 import { Shop } from "./shop.ts";
@@ -57,7 +57,7 @@ export async function shopInOutage(disk: DurableObjectStorage, outageMs: number,
   const catchUpS = (now() - backAt) / 1_000;
   await sell(shop, 60_000);
   const after = {
-    snapshots: Number(storeOf(shard, 3).stored.snapshot.readableIndex > 0),
+    snapshots: Number(storeOf(shard, 3).stored.snapshot.consistentIndex > 0),
     rowsAfter: mostOf(shard, [1, 2, 3], logRowCount),
     erasedAfter: rowsWithSecret(shard, [1, 2, 3], "pages") + rowsWithSecret(shard, [1, 2, 3], "wal"),
   };

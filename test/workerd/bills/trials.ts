@@ -8,7 +8,7 @@ import { NEVER } from "../../../src/log/splits.ts";
 import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/log/state.ts";
 import { identityFor } from "../../../src/node/tasks/replacer.ts";
 import { toIndex } from "../../../src/raft/types.ts";
-import { hasPages } from "../../node/storage/tables.ts";
+import { hasPages } from "../../node/database/tables.ts";
 import { BilledShard } from "../billed-shard.ts";
 import { checkHandled, clientId, DAY_MS, handler, type Run, recordOf, runAll, steadyBill } from "./load.ts";
 import { loadPast, type Past, tupleOf } from "./past.ts";

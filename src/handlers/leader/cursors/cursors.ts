@@ -2,8 +2,8 @@
  * The cursors of one handler, at the leader (decision 43). Changes happen in memory, and `settle` stores them
  * all at once.
  *
- * Invariant: the next leader finds each log that has work. Either it is listed as unread (`unread.ts`), or
- * it is `Pending` in the index by due time, or a pass has yet to scan it.
+ * Invariant: the next leader finds each log that has work. Either it is listed as unprocessed
+ * (`unprocessed.ts`), or it is `Pending` in the index by due time, or a pass has yet to scan it.
  */
 
 import type { MapChange } from "../../../base/map-change.ts";
@@ -21,10 +21,10 @@ import {
   type KeyCounts,
   noCounts,
   type Pending,
-  type UnreadRecords,
+  type UnprocessedRecords,
 } from "../../rules/state.ts";
-import { DueQueue } from "../stored/due-queue.ts";
-import type { HandlerMetadata } from "../stored/metadata.ts";
+import { DueQueue } from "../metadata/due-queue.ts";
+import type { HandlerMetadata } from "../metadata/metadata.ts";
 import { WorkQueue } from "../turns/work-queue.ts";
 import { carriedBytes, countsOf, isLarge, LoadedCursor } from "./loaded-cursor.ts";
 
@@ -32,7 +32,7 @@ import { carriedBytes, countsOf, isLarge, LoadedCursor } from "./loaded-cursor.t
 interface Arrival {
   readonly log: string;
   readonly index: number;
-  readonly added: UnreadRecords;
+  readonly added: UnprocessedRecords;
   readonly batch: Batch | null;
 }
 
@@ -49,8 +49,8 @@ export class Cursors {
   readonly due: DueQueue;
   readonly loaded = new Map<string, LoadedCursor>();
   /** The queued logs whose cursors are not loaded, oldest first. */
-  readonly unread = new Map<string, UnreadRecords>();
-  /** Whether the stored list of unread logs may have some that are not in memory. */
+  readonly unprocessed = new Map<string, UnprocessedRecords>();
+  /** Whether the stored list of unprocessed logs may have some that are not in memory. */
   hasMissed = true;
   /** The entries that this leader has proposed, until they are applied. */
   readonly arrivals: Arrival[] = [];
@@ -113,7 +113,8 @@ export class Cursors {
     for (const { log, index, added } of this.arrivals.splice(0, first < 0 ? Infinity : first)) {
       const item = this.loaded.get(log);
       if (item === undefined) {
-        if (this.unread.has(log) || this.unread.size < options.discovery.queuedMax) this.enqueue(log, added);
+        if (this.unprocessed.has(log) || this.unprocessed.size < options.discovery.queuedMax)
+          this.enqueue(log, added);
         else this.hasMissed = true;
       } else if (item.readAt === null || index > item.readAt) {
         item.tail = added.end;
@@ -124,17 +125,17 @@ export class Cursors {
   }
 
   /** Queues a log whose cursor is not loaded. */
-  enqueue(log: string, unread: UnreadRecords): void {
-    this.unread.set(log, mergeUnread(this.unread.get(log) ?? null, unread));
+  enqueue(log: string, unprocessed: UnprocessedRecords): void {
+    this.unprocessed.set(log, mergeUnprocessed(this.unprocessed.get(log) ?? null, unprocessed));
     this.queue.add(log, "fresh");
   }
 
   /** A caller waits for this log. It gets a place even if other work has filled the queue. */
   promote(log: string): void {
     const { logs, options } = this.store.deps;
-    const isKnown = this.loaded.has(log) || this.unread.has(log);
-    const mayAdd = !isKnown && this.unread.size < 2 * options.discovery.queuedMax;
-    const listed = mayAdd ? schema.unread(this.handler).at(log).get(logs.map) : null;
+    const isKnown = this.loaded.has(log) || this.unprocessed.has(log);
+    const mayAdd = !isKnown && this.unprocessed.size < 2 * options.discovery.queuedMax;
+    const listed = mayAdd ? schema.unprocessed(this.handler).at(log).get(logs.map) : null;
     if (listed !== null) this.enqueue(log, listed);
     this.queue.promote(log);
   }
@@ -163,7 +164,7 @@ export class Cursors {
   load(log: string, source = this.store.source(this.handler, log)): LoadedCursor {
     const item = this.find(log, source);
     if (!this.loaded.has(log)) {
-      this.unread.delete(log);
+      this.unprocessed.delete(log);
       this.loaded.set(log, item);
       this.#weigh(item);
     }
@@ -305,7 +306,7 @@ export class Cursors {
     const tail = living !== null && isReadable(living) && this.reads(log) ? logs.tail(living.id) : null;
     const isBehind = hasWork(isCurrent ? cursor : { ...cursor, position: 0 }, tail?.seq ?? 0);
     const pending = isBehind ? item.toPending(handler, control, host.now()) : null;
-    const key = schema.unread(handler).at(log);
+    const key = schema.unprocessed(handler).at(log);
     const listed = key.get(logs.map);
     if (tail !== null && isBehind && (pending === null || !isCurrent)) {
       const { timestamp } = item.isIdle ? tail : (listed ?? tail);
@@ -350,7 +351,10 @@ export class Cursors {
   }
 }
 
-export function mergeUnread(known: UnreadRecords | null, added: UnreadRecords): UnreadRecords {
+export function mergeUnprocessed(
+  known: UnprocessedRecords | null,
+  added: UnprocessedRecords,
+): UnprocessedRecords {
   return known === null || added.start < known.start ? added : { ...known, end: added.end };
 }
 

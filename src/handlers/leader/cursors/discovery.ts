@@ -1,6 +1,6 @@
 /**
  * Finds the logs that have work for a handler. A shard can have far too many logs to check each one, so it
- * looks in three places: the list of unread logs, the index by due time, and the names that a new
+ * looks in three places: the list of unprocessed logs, the index by due time, and the names that a new
  * pattern or a replay has yet to scan. Each step reads a bounded number of keys.
  */
 
@@ -13,7 +13,7 @@ import { handlerKeys } from "../../rules/keys.ts";
 import { literalPrefix } from "../../rules/pattern.ts";
 import { handles } from "../../rules/plan.ts";
 import type { Scan } from "../../rules/state.ts";
-import type { HandlerDeps } from "../stored/metadata.ts";
+import type { HandlerDeps } from "../metadata/metadata.ts";
 import type { Cursors } from "./cursors.ts";
 import type { LoadedCursor } from "./loaded-cursor.ts";
 
@@ -21,7 +21,9 @@ export class Discovery {
   readonly #deps: HandlerDeps;
   readonly #cursors: Cursors;
   readonly #pattern: string;
-  /** The last name that was read from the list of unread logs, or null unless that list is being read. */
+  /**
+   * The last name that was read from the list of unprocessed logs, or null unless that list is being read.
+   */
   #listedTo: string | null = null;
   /** The logs that a pass scanned last. It goes on once each has had a turn, which bounds the memory. */
   readonly #lastScanned = new Set<LoadedCursor>();
@@ -95,7 +97,7 @@ export class Discovery {
   }
 
   get #isFull(): boolean {
-    return this.#cursors.unread.size >= this.#deps.options.discovery.queuedMax;
+    return this.#cursors.unprocessed.size >= this.#deps.options.discovery.queuedMax;
   }
 
   get #mayList(): boolean {
@@ -112,10 +114,10 @@ export class Discovery {
     if (!this.#hasUnlisted || this.#isFull) return;
     // A log that is missed from now on may lie behind this scan, and needs another one.
     if (this.#listedTo === null) cursors.hasMissed = false;
-    const list = schema.unread(cursors.handler);
+    const list = schema.unprocessed(cursors.handler);
     const { keysMax } = options.discovery;
     const page = take(list.scan(logs.map, list.after(this.#listedTo ?? "")), keysMax);
-    for (const [log, unread] of page) if (!cursors.loaded.has(log)) cursors.enqueue(log, unread);
+    for (const [log, unprocessed] of page) if (!cursors.loaded.has(log)) cursors.enqueue(log, unprocessed);
     this.#listedTo = page[keysMax - 1]?.[0] ?? null;
   }
 
@@ -127,7 +129,7 @@ export class Discovery {
     const cursors = this.#cursors;
     if (!this.#isFull) return;
     cursors.store.save(cursors, () => {
-      const oldest = [...cursors.unread.keys()].slice(0, this.#pageSize);
+      const oldest = [...cursors.unprocessed.keys()].slice(0, this.#pageSize);
       for (const log of oldest) if (!cursors.fillsTransaction) cursors.unload(cursors.load(log));
     });
   }

@@ -8,9 +8,9 @@ import type { NewEntry, ProposeResult } from "../../../node/propose.ts";
 import { gapLetter, type LetterChange, opening } from "../../rules/letters.ts";
 import { type HandlerSource, isReadable, reachedBy, withoutLog } from "../../rules/position.ts";
 import { placeOf, skipGap } from "../../rules/results.ts";
+import { changeLetters } from "../metadata/letters.ts";
+import type { HandlerStore } from "../metadata/store.ts";
 import { expiredTimers } from "../requests/timer-operations.ts";
-import { changeLetters } from "../stored/letters.ts";
-import type { HandlerStore } from "../stored/store.ts";
 import type { Cursors } from "./cursors.ts";
 import { waitsFor } from "./retention.ts";
 

@@ -83,7 +83,7 @@ export class LoadedCursor {
     return this.isChanged || (this.isLeaving && this.cursor !== this.saved);
   }
 
-  /** What to store for a name with work, or null if its log only has unread records. */
+  /** What to store for a name with work, or null if its log only has unprocessed records. */
   toPending(handler: string, control: Control, now: number): Pending | null {
     const { cursor, pending, isLeaving } = this;
     if (this.isIdle) return null;

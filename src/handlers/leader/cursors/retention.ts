@@ -13,7 +13,7 @@ import { type Incarnation, presentIncarnation } from "../../../log/view.ts";
 import { type HeldBackStatus, worstHeldFirst } from "../../../protocol/transport/handlers.ts";
 import { handles } from "../../rules/plan.ts";
 import { isReadable } from "../../rules/position.ts";
-import type { HandlerMetadata } from "../stored/metadata.ts";
+import type { HandlerMetadata } from "../metadata/metadata.ts";
 import type { Cursors } from "./cursors.ts";
 
 type Store = HandlerMetadata & { cursorsOf(handler: string): Cursors };

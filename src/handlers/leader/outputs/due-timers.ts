@@ -15,7 +15,7 @@ import { PermitPool } from "../../../isolate/rate-limiter.ts";
 import { dueKey, timeIn } from "../../rules/due.ts";
 import { parseLogKey } from "../../rules/keys.ts";
 import { tenantOf } from "../../rules/pattern.ts";
-import type { HandlerStore } from "../stored/store.ts";
+import type { HandlerStore } from "../metadata/store.ts";
 import { FairQueue } from "../turns/fair-queue.ts";
 
 /** A key before all timers in the index by due time. */

@@ -1,7 +1,7 @@
 import { holdKey } from "../../../backup/format/hold.ts";
 import { isInForce } from "../../../log/metadata.ts";
 import type { Delay } from "../../rules/state.ts";
-import type { HandlerStore } from "../stored/store.ts";
+import type { HandlerStore } from "../metadata/store.ts";
 
 /** A backup's hold on the outputs to other shards, as a leader sees it in one term (decision 47). */
 export class Hold {

@@ -10,7 +10,7 @@ import type { OverdueTimerStatus } from "../../../protocol/transport/handlers.ts
 import { queues } from "../../rules/due.ts";
 import { handlerKeys, parseLogKey, timerId } from "../../rules/keys.ts";
 import type { Timer } from "../../rules/state.ts";
-import type { HandlerStore } from "../stored/store.ts";
+import type { HandlerStore } from "../metadata/store.ts";
 
 /** An election or a burst can make a timer a few seconds late. */
 const LATE_MS_MIN = 20_000;

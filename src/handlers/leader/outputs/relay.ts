@@ -6,8 +6,8 @@ import { hasSlot, SHARDS_MAX, SLOTS, slotOf } from "../../../log/slot.ts";
 import type { AppendCommand } from "../../../log/types.ts";
 import { DELIVERY_MS } from "../../../node/host.ts";
 import { type Verdict, verdictOn } from "../../rules/outputs.ts";
-import type { HandlerDeps } from "../stored/metadata.ts";
-import type { HandlerStore } from "../stored/store.ts";
+import type { HandlerDeps } from "../metadata/metadata.ts";
+import type { HandlerStore } from "../metadata/store.ts";
 
 /** Appends an output to a log of this shard. Returns null if the log belongs to another one. */
 export function appendHere(store: HandlerStore, command: AppendCommand): Verdict | null {

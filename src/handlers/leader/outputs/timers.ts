@@ -16,8 +16,8 @@ import { appendOf, mayBeForgotten, type Verdict, verdictOn } from "../../rules/o
 import { outageDelayMs } from "../../rules/results.ts";
 import type { Timer } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
+import { changeLetters } from "../metadata/letters.ts";
 import { Pacer } from "../pacer.ts";
-import { changeLetters } from "../stored/letters.ts";
 import type { TermContext } from "../term-context.ts";
 import { FairQueue } from "../turns/fair-queue.ts";
 import { type DueTimer, DueTimers, START } from "./due-timers.ts";

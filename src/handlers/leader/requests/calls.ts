@@ -9,8 +9,8 @@ import { holds } from "../../../log/slot.ts";
 import type { CallOutcome, HandlerOperation } from "../../../protocol/transport/handlers.ts";
 import { blockingRetry } from "../../rules/plan.ts";
 import { reachedBy } from "../../rules/position.ts";
-import { readResult } from "../stored/app-state.ts";
-import type { HandlerStore } from "../stored/store.ts";
+import { readResult } from "../metadata/app-state.ts";
+import type { HandlerStore } from "../metadata/store.ts";
 
 /** A call whose record is committed. */
 export interface WaitingCall {

@@ -28,10 +28,10 @@ import {
 import type { Output } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { proposeWithHandlers } from "../cursors/lifecycle.ts";
+import { changeLetters } from "../metadata/letters.ts";
+import type { HandlerStore } from "../metadata/store.ts";
 import type { Hold } from "../outputs/hold.ts";
 import { removeTimer } from "../outputs/timers.ts";
-import { changeLetters } from "../stored/letters.ts";
-import type { HandlerStore } from "../stored/store.ts";
 
 /** Limits on one step. The node can do nothing else in the meantime. */
 const LOGS_MAX = 100;

@@ -18,9 +18,9 @@ import { type HandlerSource, isReadable, repeatedBy, replayed, skipsFailure } fr
 import type { Control, Replay } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { countsOf } from "../cursors/loaded-cursor.ts";
-import type { Cleanup } from "../stored/cleanup.ts";
-import { changeLetters, lettersIn } from "../stored/letters.ts";
-import type { HandlerStore } from "../stored/store.ts";
+import type { Cleanup } from "../metadata/cleanup.ts";
+import { changeLetters, lettersIn } from "../metadata/letters.ts";
+import type { HandlerStore } from "../metadata/store.ts";
 import { listOutcomes } from "./calls.ts";
 import { writeRestoredControl } from "./restore.ts";
 import { pageOfStates } from "./states.ts";

@@ -14,9 +14,9 @@ import { blockingRetry, handles, hasWork, retryStatus, unlessResumed } from "../
 import { afterFailure, isReadable } from "../../rules/position.ts";
 import { type Control, type Cursor, noCounts } from "../../rules/state.ts";
 import { countsOf } from "../cursors/loaded-cursor.ts";
+import { readLastFailedCall } from "../metadata/app-state.ts";
+import type { HandlerStore } from "../metadata/store.ts";
 import type { OverdueTimers } from "../outputs/overdue-timers.ts";
-import { readLastFailedCall } from "../stored/app-state.ts";
-import type { HandlerStore } from "../stored/store.ts";
 import type { Scheduler } from "../turns/scheduler.ts";
 
 /** The most logs that a report reads and lists for each handler. */
@@ -49,7 +49,9 @@ export class Reporter {
   report(schedulers: readonly Scheduler[]): readonly ShardHandlerStatus[] {
     const store = this.#store;
     const { host, now } = store.deps;
-    const isLarge = schedulers.some(({ cursors }) => cursors.loaded.size + cursors.unread.size > LARGE_LOGS);
+    const isLarge = schedulers.some(
+      ({ cursors }) => cursors.loaded.size + cursors.unprocessed.size > LARGE_LOGS,
+    );
     if (isLarge && this.#last !== null && now() - this.#last.at < CACHE_MS) return this.#last.report;
 
     const patterns = new Map(host.handlers.declarations.map(({ name, pattern }) => [name, pattern]));
@@ -141,7 +143,7 @@ function* estimatesOf({ cursors, term }: Scheduler): Generator<Estimate> {
     const since = sinceOf(cursor, control, waitingSince ?? retry?.since ?? now, now);
     yield { name, lag: Math.max(0, tail - cursor.position), waitingSince: since, status: retryStatus(retry) };
   }
-  for (const [name, { start, end, timestamp }] of cursors.unread)
+  for (const [name, { start, end, timestamp }] of cursors.unprocessed)
     if (start < end)
       yield { name, lag: end - start, waitingSince: Math.min(now, timestamp), status: "active" };
 }

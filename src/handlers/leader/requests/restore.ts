@@ -15,10 +15,10 @@ import { restoredControl } from "../../rules/restore.ts";
 import type { Control, Cursor } from "../../rules/state.ts";
 import { arrayOf, decodeWith } from "../../rules/typed-metadata.ts";
 import type { Cursors } from "../cursors/cursors.ts";
+import { writeResult } from "../metadata/app-state.ts";
+import { changeLetters, hasLetter, lettersIn } from "../metadata/letters.ts";
+import type { HandlerStore } from "../metadata/store.ts";
 import { rescheduleTimer, timerKey, writeTimer } from "../outputs/timers.ts";
-import { writeResult } from "../stored/app-state.ts";
-import { changeLetters, hasLetter, lettersIn } from "../stored/letters.ts";
-import type { HandlerStore } from "../stored/store.ts";
 
 /** Returns false if the leader can't accept an entry now. */
 export function writeRestoredControl(store: HandlerStore, handler: string, given: Control): boolean {

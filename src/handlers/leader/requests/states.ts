@@ -21,9 +21,9 @@ import { literalPrefix } from "../../rules/pattern.ts";
 import { handles } from "../../rules/plan.ts";
 import type { HandlerSource } from "../../rules/position.ts";
 import type { Cursors } from "../cursors/cursors.ts";
-import { readAppState, writeAppState } from "../stored/app-state.ts";
-import type { HandlerMetadata } from "../stored/metadata.ts";
-import type { HandlerStore } from "../stored/store.ts";
+import { readAppState, writeAppState } from "../metadata/app-state.ts";
+import type { HandlerMetadata } from "../metadata/metadata.ts";
+import type { HandlerStore } from "../metadata/store.ts";
 
 /** The most names and bytes that one page of a list reads. */
 const NAMES_MAX = 500;

@@ -12,11 +12,11 @@ import type { JobEffects } from "../../rules/results.ts";
 import { type Output, sortable } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { carriedBytes, type LoadedCursor } from "../cursors/loaded-cursor.ts";
+import { writeAppState } from "../metadata/app-state.ts";
+import { changeLetters } from "../metadata/letters.ts";
+import type { HandlerStore } from "../metadata/store.ts";
 import { appendHere } from "../outputs/relay.ts";
 import { writeTimer } from "../outputs/timers.ts";
-import { writeAppState } from "../stored/app-state.ts";
-import { changeLetters } from "../stored/letters.ts";
-import type { HandlerStore } from "../stored/store.ts";
 
 /** A step of a turn that waits for its transaction. */
 export interface Finished {

@@ -188,8 +188,8 @@ export class Scheduler implements HandlerParts {
     for (let begun = 0; begun < TURNS_MAX; ) {
       const log = this.#nextLog;
       if (log === null) break;
-      // During a pause, a log simply stays in the list of unread logs, which costs no write.
-      if (this.#control.isPaused && cursors.unread.has(log)) cursors.queue.remove(log);
+      // During a pause, a log simply stays in the list of unprocessed logs, which costs no write.
+      if (this.#control.isPaused && cursors.unprocessed.has(log)) cursors.queue.remove(log);
       else {
         this.#begin(log);
         begun += 1;
@@ -279,7 +279,7 @@ export class Scheduler implements HandlerParts {
     this.#controlVersion = control.version;
     this.#isLoadingDue = true;
     for (const item of cursors.loaded.values()) cursors.wake(item);
-    for (const log of cursors.unread.keys()) cursors.queue.add(log, "backlog");
+    for (const log of cursors.unprocessed.keys()) cursors.queue.add(log, "backlog");
     return true;
   }
 }

@@ -16,7 +16,7 @@ import { isOnlyCursor, type JobEffects, type ResultContext } from "../../rules/r
 import type { Cursor } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { isLarge, type LoadedCursor } from "../cursors/loaded-cursor.ts";
-import type { HandlerDeps } from "../stored/metadata.ts";
+import type { HandlerDeps } from "../metadata/metadata.ts";
 import type { TermContext } from "../term-context.ts";
 import { bulkKeysOf, type Finished, weightOf } from "./commit.ts";
 import { bytesOf, FAILING, type Pool } from "./pool.ts";

@@ -32,9 +32,9 @@ import {
   unreachedAgain,
 } from "../../rules/results.ts";
 import type { Cursor, Delay, Output } from "../../rules/state.ts";
+import { failedCallsIn, readAppState } from "../metadata/app-state.ts";
+import { hasLetter, lettersIn } from "../metadata/letters.ts";
 import { deliver } from "../outputs/delivery.ts";
-import { failedCallsIn, readAppState } from "../stored/app-state.ts";
-import { hasLetter, lettersIn } from "../stored/letters.ts";
 import type { Coroutine, TurnContext } from "./turn-context.ts";
 import type { TurnEnd } from "./work-queue.ts";
 

@@ -31,7 +31,7 @@ export interface Place {
   readonly tenant: string;
 }
 
-const isUnread = (workClass: WorkClass): boolean => workClass === "fresh" || workClass === "backlog";
+const isUnprocessed = (workClass: WorkClass): boolean => workClass === "fresh" || workClass === "backlog";
 
 export class WorkQueue {
   /** The pattern that says which tenant a log belongs to. */
@@ -66,7 +66,7 @@ export class WorkQueue {
     const active = this.#active.get(log);
     if (active !== undefined) active.hasChanged = true;
     if (active !== undefined || this.#ready.has(log)) return;
-    const workClass = isUnread(asked) && this.#hasCallers(log) ? "calls" : asked;
+    const workClass = isUnprocessed(asked) && this.#hasCallers(log) ? "calls" : asked;
     const tenant = tenantOf(this.pattern, log);
     const logs = this.#classes.get(workClass) ?? new FairQueue();
     logs.add(tenant, log);
@@ -78,7 +78,7 @@ export class WorkQueue {
   /** Call this when a caller begins to wait for a log. */
   promote(log: string): void {
     const place = this.#ready.get(log);
-    if (place === undefined || !isUnread(place.workClass)) return;
+    if (place === undefined || !isUnprocessed(place.workClass)) return;
     this.#ready.delete(log);
     this.#classes.get(place.workClass)?.remove(place.tenant, log);
     this.add(log, "calls");

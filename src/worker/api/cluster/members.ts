@@ -10,7 +10,7 @@ import type { MembersAnswer, MembersRefused, NodeAddress } from "../../../protoc
 import { type Configuration, isMember } from "../../../raft/configuration.ts";
 import type { ConfigurationChange } from "../../../raft/membership.ts";
 import { type NodeId, toIndex } from "../../../raft/types.ts";
-import { leaveTombstones, reachingAll, startPrepared } from "../../../routing/bootstrap.ts";
+import { leaveRedirectors, reachingAll, startPrepared } from "../../../routing/bootstrap.ts";
 import { leftMs, type RequestContext } from "../../../routing/context.ts";
 import { nodeNotFound } from "../../../routing/refusal.ts";
 import { inIdentity, recordAddressOf, type Shard } from "../../../routing/shard.ts";
@@ -136,7 +136,7 @@ async function attempt(
     const record = { shards: exact.shards, lastId: Math.max(...add.map(({ id }) => id)) };
     await reachingAll(leftMs(ctx), call.nodes.bootstrapRecord(recordAddressOf(exact), record), incomplete);
   }
-  await leaveTombstones(call.nodes, exact, before, add);
+  await leaveRedirectors(call.nodes, exact, before, add);
   const answer = await send({ add, remove: asked.remove, expectedIndex: before.configurationIndex });
   return { answer, added: add.map(({ id }) => id) };
 }

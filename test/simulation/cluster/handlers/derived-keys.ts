@@ -98,7 +98,8 @@ function checkWorkIsListed(moment: Moment): void {
     const position = cursorIn(map, handler, name)?.position ?? log.state.start;
     if (position >= log.records.length || ledger.pointer(name, version.index) !== null) continue;
     const isPending = version.metadata.has(handlerKeys.pending(handler).at(name).key);
-    require(isPending || schema.unread(handler).at(name).get(map) !== null, "a log with work is listed", () =>
+    require(isPending ||
+      schema.unprocessed(handler).at(name).get(map) !== null, "a log with work is listed", () =>
       `${where(moment)}: ${name}`);
   }
 }

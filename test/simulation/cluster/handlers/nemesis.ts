@@ -70,8 +70,8 @@ export class HandlerNemesis {
     const { oracle } = this.#network;
     const handlers = handlersIn(ledger);
     for (const handler of handlers) {
-      const [unread] = schema.unread(handler).ids(committedMap(ledger));
-      coverage.count(`handlers: a new leader has ${unread ? "" : "no "}unread logs`);
+      const [unprocessed] = schema.unprocessed(handler).ids(committedMap(ledger));
+      coverage.count(`handlers: a new leader has ${unprocessed ? "" : "no "}unprocessed logs`);
     }
     const outputs = handlers.flatMap((one) => outboxesIn(ledger, one)).flatMap((outbox) => outbox.outputs);
     if (

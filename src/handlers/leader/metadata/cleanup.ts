@@ -1,0 +1,124 @@
+/** Removes a handler's keys: those of logs that a split has moved, or all of them. */
+
+import { deleteRange } from "../../../base/map-change.ts";
+import { HANDLERS_LOG } from "../../../log/limits.ts";
+import { isWhole } from "../../../log/slot.ts";
+import { schema } from "../../../log/state-machine/schema.ts";
+import {
+  handlerKeys,
+  type LogKey,
+  logKeyKinds,
+  logKeyPrefix,
+  parseLogKey,
+  sourcePrefix,
+} from "../../rules/keys.ts";
+import { blankCursor } from "../../rules/state.ts";
+import type { Cursors } from "../cursors/cursors.ts";
+import { removeTimer } from "../outputs/timers.ts";
+import { changeLetters } from "./letters.ts";
+import type { HandlerStore } from "./store.ts";
+
+/** The most keys or logs that one step covers. The node can do nothing else in the meantime. */
+const PAGE_MAX = 200;
+
+/** The next keys of a handler that belong to a log, in order. */
+function logKeys({ store, handler }: Cursors, after: string | null): readonly string[] {
+  const prefixes = logKeyKinds.map((kind) => logKeyPrefix(kind, handler)).sort();
+  return prefixes.flatMap((prefix) => store.keys(prefix, PAGE_MAX, after)).slice(0, PAGE_MAX);
+}
+
+/** The positions of these passes are in memory. A new leader starts them again. */
+export class Cleanup {
+  readonly #store: HandlerStore;
+  #moved: { readonly pass: string; readonly after: string | null } | null = null;
+  readonly #deletedTo = new Map<string, string | null>();
+
+  constructor(store: HandlerStore) {
+    this.#store = store;
+  }
+
+  /** A handler that may still have keys of the other half of a split. */
+  get #unclean(): Cursors | undefined {
+    const store = this.#store;
+    const { slots } = store;
+    const all = isWhole(slots) ? [] : store.handlers.map((handler) => store.cursorsOf(handler));
+    return all.find(({ progress }) => progress.slots !== slots.until - slots.from);
+  }
+
+  get hasMoved(): boolean {
+    return this.#unclean !== undefined;
+  }
+
+  /** Removes some keys of moved logs, which hold copies of records. Its commit brings the next step. */
+  removeMoved(): void {
+    const store = this.#store;
+    const cursors = this.#unclean;
+    if (cursors === undefined) return;
+    const slots = store.slots.until - store.slots.from;
+    const pass = `${cursors.handler} ${slots}`;
+    store.save(cursors, () => {
+      const page = logKeys(cursors, this.#moved?.pass === pass ? this.#moved.after : null);
+      for (const key of page) {
+        if (cursors.fillsTransaction) return;
+        const parsed = parseLogKey(key);
+        if (parsed !== null && !store.owns(parsed.log)) removeMovedKey(cursors, parsed);
+        this.#moved = { pass, after: key };
+      }
+      if (page.length === PAGE_MAX) return;
+      for (const item of cursors.loaded.values()) if (!store.owns(item.log)) cursors.move(item, blankCursor);
+      cursors.update({ slots });
+    });
+  }
+
+  /**
+   * Deletes some keys of a handler that is no longer in the code. Returns whether all are gone, or null if
+   * the leader accepts no entry. The control goes last, so a half-deleted handler is still listed.
+   */
+  deleteSome(handler: string): boolean | null {
+    const store = this.#store;
+    const control = store.control(handler)?.value;
+    if (control === undefined) return true;
+    if (!control.isDeleted && !store.writeControl(handler, { ...control, isDeleted: true })) return null;
+    if (this.#deletedTo.get(handler) !== null && !this.#deleteInLogs(handler)) return null;
+    if (this.#deletedTo.get(handler) !== null) return false;
+    const page = logKeys(store.cursorsOf(handler), null);
+    store.timers.forgetHead();
+    if (!page.every((key) => store.delete({ log: HANDLERS_LOG, key }))) return null;
+    if (page.length === PAGE_MAX) return false;
+    this.#deletedTo.delete(handler);
+    const unprocessed = deleteRange(schema.unprocessed(handler).all);
+    return (
+      (store.delete(handlerKeys.progress(handler)) && store.writeControl(handler, null, [unprocessed])) ||
+      null
+    );
+  }
+
+  #deleteInLogs(handler: string): boolean {
+    const store = this.#store;
+    const { storage } = store.deps;
+    const after = this.#deletedTo.get(handler) ?? "";
+    const names = storage.latest.names({ prefix: "", after, limit: PAGE_MAX });
+    const cursors = storage.latest.heads(names).flatMap(({ incarnation }) => {
+      const key = schema.cursors(incarnation.id).at(handler);
+      return key.get(storage.latest.map) === null ? [] : key.delete();
+    });
+    if (cursors.length > 0 && !store.writeControl(handler, store.controlOf(handler), cursors)) return false;
+    let room = PAGE_MAX;
+    for (const log of names) {
+      const found = store.owns(log) ? store.keys(sourcePrefix(handler), room, null, log) : [];
+      if (!found.every((key) => store.delete({ log, key }))) return false;
+      room -= found.length;
+      if (room === 0) return true;
+      this.#deletedTo.set(handler, log);
+    }
+    if (names.length < PAGE_MAX) this.#deletedTo.set(handler, null);
+    return true;
+  }
+}
+
+function removeMovedKey(cursors: Cursors, { kind, log, id }: LogKey): void {
+  // Loading the cursor of a moved log clears it.
+  if (kind === "pending") cursors.load(log);
+  else if (kind === "timer") removeTimer(cursors, id);
+  else changeLetters(cursors, [[id, null]]);
+}

@@ -1,7 +1,0 @@
-import { expect, test } from "vitest";
-import { seedsFrom } from "../search.ts";
-import { missedBy, rareCases } from "./coverage.ts";
-
-test("more seeds find nothing, and reach the rare cases of a copy", () => {
-  expect(missedBy(seedsFrom(11, 80), rareCases)).toEqual([]);
-});
