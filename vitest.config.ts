@@ -27,7 +27,7 @@ const maxWorkers = 4;
  * processes.
  */
 const core = [
-  "test/{base,raft,store,log,isolate,protocol,routing,node,worker,backup,handlers,wording,dashboard}/**/*.test.ts",
+  "test/{base,raft,store,log,isolate,protocol,routing,node,worker,backup,handlers,entry,wording,dashboard}/**/*.test.ts",
   "test/{explore,site}/*.test.ts",
   "test/client/ai/clearing.test.ts",
   "test/{bank,chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*.test.ts",

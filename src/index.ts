@@ -4,7 +4,12 @@
  */
 export type { DeclaredHandler } from "./client/calls.ts";
 export { defineLog, type LogDefinition, type LogFamily } from "./client/log-definition.ts";
-export { handle, handleBatch } from "./handle.ts";
+export { TimberlineCache } from "./entry/cache.ts";
+export { client } from "./entry/own-client.ts";
+export { scheduled } from "./entry/scheduled.ts";
+export { TimberlineService } from "./entry/service.ts";
+export { type ServerOptions, timberline } from "./entry/timberline.ts";
+export { handle, handleBatch } from "./handlers/handle.ts";
 export type {
   EmitOptions,
   HandlerContext,
@@ -13,12 +18,7 @@ export type {
 } from "./handlers/runner/definition.ts";
 export { NonRetryableError, RetryAfterError } from "./handlers/runner/errors.ts";
 export { TimberlineRunner } from "./handlers/runner/timberline-runner.ts";
-export { TimberlineNode } from "./node/timberline-node.ts";
+export { TimberlineNode } from "./node/node-object.ts";
 export type { Permissions } from "./protocol/auth/grant.ts";
 export type { Region } from "./protocol/platform/regions.ts";
-export { TimberlineCache } from "./worker/cache.ts";
-export { client } from "./worker/own-client.ts";
-export { scheduled } from "./worker/scheduled.ts";
-export { TimberlineService } from "./worker/service.ts";
-export { type ServerOptions, timberline } from "./worker/timberline.ts";
 export { default } from "./worker.ts";

@@ -1,13 +1,13 @@
 // The Worker that gets deployed: both HTTP APIs, scheduled backups, and the classes that its bindings need.
 
+import { scheduled } from "./entry/scheduled.ts";
+import { wholeApp } from "./entry/timberline.ts";
 import type { Env } from "./protocol/platform/env.ts";
-import { scheduled } from "./worker/scheduled.ts";
-import { wholeApp } from "./worker/timberline.ts";
 
+export { TimberlineCache } from "./entry/cache.ts";
+export { TimberlineService } from "./entry/service.ts";
 export { TimberlineRunner } from "./handlers/runner/timberline-runner.ts";
-export { TimberlineNode } from "./node/timberline-node.ts";
-export { TimberlineCache } from "./worker/cache.ts";
-export { TimberlineService } from "./worker/service.ts";
+export { TimberlineNode } from "./node/node-object.ts";
 
 export default {
   fetch: (request: Request, env: Env, ctx?: ExecutionContext) => wholeApp.fetch(request, env, ctx),

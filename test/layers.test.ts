@@ -150,7 +150,7 @@ test("only four files take objects from the bindings, so that no call leaves the
     /\.(TIMBERLINE_NODES|TIMBERLINE_RUNNERS)\b|\{[^{}]*\b(TIMBERLINE_NODES|TIMBERLINE_RUNNERS)\b[^{}]*\} =/;
   expect(files.filter((file) => takes.test(readFileSync(join(src, file), "utf8"))).sort()).toEqual([
     "handlers/leader/turns/object-calls.ts",
-    "node/timberline-node.ts",
+    "node/node-object.ts",
     "routing/jurisdiction.ts",
     "routing/setup.ts",
   ]);

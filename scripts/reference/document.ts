@@ -1,5 +1,5 @@
+import { createWholeApp } from "../../src/entry/timberline.ts";
 import type { Api } from "../../src/routing/context.ts";
-import { createWholeApp } from "../../src/worker/timberline.ts";
 
 /** The parts of an OpenAPI 3.1 document that this one uses. */
 export interface Document {

@@ -11,9 +11,9 @@
 // votes and entries, so it could help to elect a second leader, or one that lacks committed entries.
 
 import { CodecError } from "../base/packed.ts";
+import type { ShardHandlerStatus } from "../handlers/wire/requests.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import { OTHER_FORMAT } from "../protocol/transport/classes.ts";
-import type { ShardHandlerStatus } from "../protocol/transport/handlers.ts";
 import type {
   Answer,
   BootstrapAnswer,

@@ -7,6 +7,7 @@
 // What the isolate remembers about splits and aliases is only a cache. A node refuses requests for the logs
 // of other shards, so a stale entry costs a redirect, and nothing more.
 
+import type { SetStateRequest, StateRequest } from "../handlers/wire/requests.ts";
 import { ALIASES_LOG, systemLogs } from "../log/limits.ts";
 import { isRefused, type Outcome, type OutcomeOf, type Refusal, type Refused } from "../log/outcome.ts";
 import { aliasCommand, clusterNameOf, firstSlotOf, SHARDS_MAX, slotOf, slotOfLog } from "../log/slot.ts";
@@ -14,7 +15,6 @@ import { createCommand, sourceOf } from "../log/state.ts";
 import type { Command } from "../log/types.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import { type DoneAnswer, isMissing, type ResultOf } from "../protocol/transport/answers.ts";
-import type { SetStateRequest, StateRequest } from "../protocol/transport/handlers.ts";
 import type {
   Answer,
   CommandRequest,

@@ -10,18 +10,18 @@
 // which the leader remembers in a "window": an in-memory table with a random id of its own. An append that
 // names a window runs only at the instance that has it, so a new or restarted leader can't run it again.
 
+import type {
+  HandlerRequest,
+  IdleRequest,
+  SetStateRequest,
+  StateRequest,
+} from "../handlers/wire/requests.ts";
 import type { AppendCommand, Command } from "../log/types.ts";
 import { nullIfProblem, ProblemError } from "../protocol/http/problem.ts";
 import { distance, distanceBetween } from "../protocol/platform/regions.ts";
 import { type AnswerOf, type DoneAnswer, mayRunAgain } from "../protocol/transport/answers.ts";
 import { UnusableStorageError } from "../protocol/transport/classes.ts";
 import type { EraseRequest } from "../protocol/transport/erasure.ts";
-import type {
-  HandlerRequest,
-  IdleRequest,
-  SetStateRequest,
-  StateRequest,
-} from "../protocol/transport/handlers.ts";
 import type {
   Answer,
   CommandRequest,

@@ -4,11 +4,11 @@ import { ByteQueue, frame } from "../backup/format/frames.ts";
 import { BackupPosition } from "../backup/format/sections.ts";
 import { Connection } from "../client/connection.ts";
 import { download } from "../client/download-backup.ts";
+import { serveOwn } from "../entry/own-client.ts";
 import { clusterNameFrom } from "../protocol/http/cluster-name.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { backupsKept } from "../protocol/platform/variables.ts";
 import { recordingRun } from "./backup-record.ts";
-import { serveOwn } from "./own-client.ts";
 
 /**
  * Backs up the cluster into the bucket `TIMBERLINE_BACKUPS`, and then removes all but its newest

@@ -1,10 +1,10 @@
+import { createWholeApp } from "../../src/entry/timberline.ts";
 import { formatOffset, parseOffset } from "../../src/protocol/http/stream-offset.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { createApi } from "../../src/routing/context.ts";
 import type { World } from "../../src/routing/world.ts";
 import { SimulatedCache } from "../../src/tools/strict/cache.ts";
 import { answerMiss, type PageCache } from "../../src/worker/reading/page-cache.ts";
-import { createWholeApp } from "../../src/worker/timberline.ts";
 import { newNodes } from "../worker/api/harness.ts";
 
 /** The context of a Worker that exports the cache's entrypoint. The entrypoint has an isolate of its own. */

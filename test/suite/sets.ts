@@ -6,7 +6,7 @@ import { matchesGlob } from "node:path";
  */
 const fast = [
   "test/{,suite/}*.test.ts",
-  "test/{base,raft,store,log,isolate,protocol,routing,node,worker,backup,handlers,wording,dashboard}/**",
+  "test/{base,raft,store,log,isolate,protocol,routing,node,worker,backup,handlers,entry,wording,dashboard}/**",
   "test/site/*",
   "test/{chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*",
   "test/simulation/{short,snapshots/short}.test.ts",

@@ -4,10 +4,10 @@ import { beforeAll, expect, it, vi } from "vitest";
 import { contentsOf } from "../../src/backup/format/contents.ts";
 import { sectionsOf } from "../../src/backup/format/sections.ts";
 import type { ClusterStatus } from "../../src/client/cluster-status.ts";
+import { serveOwn } from "../../src/entry/own-client.ts";
 import { slotOf } from "../../src/log/slot.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { backupStatus, longestGapMs, recordingRun } from "../../src/worker/backup-record.ts";
-import { serveOwn } from "../../src/worker/own-client.ts";
 import { keyOf } from "../../src/worker/scheduled-backups.ts";
 import worker from "../../src/worker.ts";
 

@@ -1,9 +1,9 @@
 import { DurableObject } from "cloudflare:workers";
 import { TimberlineRunner as Runner } from "../../src/handlers/runner/timberline-runner.ts";
 import { NodeTables } from "../../src/node/database/node-tables.ts";
+import type { NodeEnv } from "../../src/node/node-object.ts";
+import { TimberlineNode as Node } from "../../src/node/node-object.ts";
 import type { FanOutOptions } from "../../src/node/reading/fan-out.ts";
-import type { NodeEnv } from "../../src/node/timberline-node.ts";
-import { TimberlineNode as Node } from "../../src/node/timberline-node.ts";
 import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
 import type { Persist } from "../../src/raft/ready.ts";
 import { StoreMemory } from "../../src/store/memory.ts";

@@ -3,8 +3,6 @@
 // A caller only ever finds a result through its call's id and record, never by its position.
 
 import { sortedId } from "../../client/appending.ts";
-import { declarations, type WorkerDeclaration } from "../../isolate/declarations.ts";
-import { whyNotCall } from "../../isolate/running-handler.ts";
 import type { AppendOutcome } from "../../log/outcome.ts";
 import { appendCommand } from "../../log/state.ts";
 import { allows, type Grant } from "../../protocol/auth/grant.ts";
@@ -13,13 +11,15 @@ import { idempotencyKey, logName, naturalParameter } from "../../protocol/http/p
 import { ProblemError } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { recordInput } from "../../protocol/records/record-input.ts";
-import type { CallOutcome } from "../../protocol/transport/handlers.ts";
 import { UNREACHABLE_SEQ } from "../../protocol/transport/settling.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { refusalWithoutAdmin } from "../../worker/api/logs/append.ts";
 import { json, noWrite, queryWith, route } from "../../worker/http/api-route.ts";
 import { endingWithRequest } from "../../worker/http/request-context.ts";
+import { declarations, type WorkerDeclaration } from "../isolate/declarations.ts";
+import { whyNotCall } from "../isolate/running-handler.ts";
 import { handles } from "../rules/plan.ts";
+import type { CallOutcome } from "../wire/requests.ts";
 import { callBatch } from "./call-record.ts";
 import { handlerNotFound, handlerParams } from "./operations.ts";
 

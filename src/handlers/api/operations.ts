@@ -4,9 +4,9 @@
 import { firstSlotOf } from "../../log/slot.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
-import type { HandlerAnswer, HandlerOperation, HandlerResults } from "../../protocol/transport/handlers.ts";
 import { inEachShard, type RequestContext } from "../../routing/context.ts";
 import type { Replay } from "../rules/state.ts";
+import type { HandlerAnswer, HandlerOperation, HandlerResults } from "../wire/requests.ts";
 
 export const handlerParams = z.object({
   handler: z

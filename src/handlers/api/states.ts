@@ -3,17 +3,17 @@
 
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
-import { declarations, type StateShape, type WorkerDeclaration } from "../../isolate/declarations.ts";
 import { assertAllowed } from "../../protocol/auth/grant.ts";
 import { logName } from "../../protocol/http/parameters.ts";
 import { ProblemError, shortened } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
-import type { StateOfLog } from "../../protocol/transport/handlers.ts";
 import { inEachShard } from "../../routing/context.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { json, queryWith, route } from "../../worker/http/api-route.ts";
 import { cursorOutput, listQuery } from "../../worker/http/query-and-headers.ts";
+import { declarations, type StateShape, type WorkerDeclaration } from "../isolate/declarations.ts";
 import { STATE_BYTES_MAX, type StoredState } from "../rules/app-state.ts";
+import type { StateOfLog } from "../wire/requests.ts";
 import { declarationFor, exposure, handlerLogParams, seesHandlers } from "./calls.ts";
 import { describeHandler, handlerParams, inquire, nullIfUnknown, withoutDoubt } from "./operations.ts";
 import { limitParameter, limitPerShard, mergedPage } from "./pages.ts";

@@ -1,16 +1,12 @@
 // The status of handlers, from the shards' leaders. Asking for it wakes no shard.
 
-import { declarations } from "../../isolate/declarations.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
-import {
-  type HandlerLogStatus,
-  type ShardHandlerStatus,
-  worstHeldFirst,
-} from "../../protocol/transport/handlers.ts";
 import type { RequestContext } from "../../routing/context.ts";
 import { type ShardReport, statusOfCluster, withGrace } from "../../worker/api/cluster/cluster-status.ts";
 import { json, route } from "../../worker/http/api-route.ts";
+import { declarations } from "../isolate/declarations.ts";
+import { type HandlerLogStatus, type ShardHandlerStatus, worstHeldFirst } from "../wire/requests.ts";
 import { handlerNotFound, handlerParams } from "./operations.ts";
 
 /** The maximum number of logs that a handler's status lists. */

@@ -3,6 +3,7 @@
 import { logName } from "../../protocol/http/parameters.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { inEachShard, type RequestContext } from "../../routing/context.ts";
+import { cursorAt, positionsCursor, stepInEachShard } from "../../worker/api/cluster/steps.ts";
 import { json, queryWith, route } from "../../worker/http/api-route.ts";
 import { cursorOutput, listQuery } from "../../worker/http/query-and-headers.ts";
 import type { Timer } from "../rules/state.ts";
@@ -16,7 +17,6 @@ import {
   send,
 } from "./operations.ts";
 import { emittedOutput, limitParameter, limitPerShard, mergedPage, outputJson } from "./pages.ts";
-import { cursorAt, positionsCursor, stepInEachShard } from "./steps.ts";
 
 const ofLog = logName.optional().meta({ description: "Select only the timers that this log's records set." });
 

@@ -20,6 +20,10 @@ import type { FailureDetector } from "../../node/failure-detector.ts";
 import type { NewEntry, ProposeResult } from "../../node/propose.ts";
 import type { BackgroundTask } from "../../node/tasks/task.ts";
 import type { EraseAnswer, EraseRequest } from "../../protocol/transport/erasure.ts";
+import type { SleepState } from "../../raft/types.ts";
+import { isCallTo } from "../rules/app-state.ts";
+import { handlerKeys } from "../rules/keys.ts";
+import type { Delay } from "../rules/state.ts";
 import type {
   HandlerAnswer,
   HandlerRequest,
@@ -27,11 +31,7 @@ import type {
   SetStateAnswer,
   SetStateRequest,
   ShardHandlerStatus,
-} from "../../protocol/transport/handlers.ts";
-import type { SleepState } from "../../raft/types.ts";
-import { isCallTo } from "../rules/app-state.ts";
-import { handlerKeys } from "../rules/keys.ts";
-import type { Delay } from "../rules/state.ts";
+} from "../wire/requests.ts";
 import { proposeWithHandlers } from "./cursors/lifecycle.ts";
 import type { RetentionHints } from "./cursors/retention.ts";
 import { proposeListing } from "./cursors/unprocessed.ts";

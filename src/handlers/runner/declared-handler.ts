@@ -1,7 +1,7 @@
 import { ArgumentError, anObject, checkedValue } from "../../client/arguments.ts";
 import type { DeclaredHandler } from "../../client/calls.ts";
 import type { Timberline } from "../../client/timberline.ts";
-import { whyNotCall } from "../../isolate/running-handler.ts";
+import { whyNotCall } from "../isolate/running-handler.ts";
 import type { HandlerOptions } from "./definition.ts";
 
 /** The object that `handle` returns. It sends its requests through `client`. */

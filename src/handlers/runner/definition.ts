@@ -20,8 +20,8 @@ import {
 import type { LogRecord, RecordInput } from "../../client/codec.ts";
 import { decodeId, type LogDefinition, type LogFamily, paramIn } from "../../client/log-definition.ts";
 import { type Duration, toMs } from "../../client/options.ts";
-import type { WorkerDeclaration } from "../../isolate/declarations.ts";
 import { BATCH_RECORDS_MAX } from "../../log/limits.ts";
+import type { WorkerDeclaration } from "../isolate/declarations.ts";
 import { handlerNamePattern } from "../rules/state.ts";
 import { stateJson, stateShapeOf } from "./state.ts";
 

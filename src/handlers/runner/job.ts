@@ -9,9 +9,9 @@
  */
 
 import { isProblem } from "../../client/errors.ts";
-import { runAs } from "../../isolate/running-handler.ts";
 import type { After } from "../../isolate/time.ts";
 import type { PoolOptions } from "../../protocol/platform/node-options.ts";
+import { runAs } from "../isolate/running-handler.ts";
 import { RESULT_BYTES_MAX } from "../rules/app-state.ts";
 import {
   type Handled,

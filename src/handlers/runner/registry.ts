@@ -3,7 +3,7 @@
  * development, Vite runs an edited module again while this one keeps its state, and it does not notify
  * packages. So the registry has to tell a reload from a duplicate declaration by itself.
  */
-import { declarations } from "../../isolate/declarations.ts";
+import { declarations } from "../isolate/declarations.ts";
 import type { Definition } from "./definition.ts";
 
 /** A frame of V8's stack trace API. */

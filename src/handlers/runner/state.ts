@@ -3,8 +3,8 @@
  * is refused. A `Date` in the state, for example, would be a string at the next record, despite its type.
  */
 
-import type { StateShape } from "../../isolate/declarations.ts";
 import { JSON_DEPTH_MAX } from "../../protocol/http/json-scanner.ts";
+import type { StateShape } from "../isolate/declarations.ts";
 import { RESULT_BYTES_MAX, STATE_BYTES_MAX, type StoredState } from "../rules/app-state.ts";
 import { describeThrown, NonRetryableError } from "./errors.ts";
 

@@ -6,9 +6,9 @@ import { type NodeVars, pools } from "../../protocol/platform/node-options.ts";
 import { codeVersionOf } from "../../protocol/platform/version.ts";
 import { originOf, ownPath, refuseOutsider } from "../../protocol/transport/boundary.ts";
 import { CLASS_PATH, RUNNER_CLASS } from "../../protocol/transport/classes.ts";
-import { frameOf } from "../../protocol/transport/reports.ts";
 import { unpackWire } from "../../protocol/transport/wire-format.ts";
 import type { Invocation, JobResult, Report } from "../rules/invocation.ts";
+import { frameOf } from "../wire/reports.ts";
 import { closeRegistryWhen, registeredHandler } from "./registry.ts";
 import { Runner } from "./runner.ts";
 

@@ -2,8 +2,8 @@
 // held back until the handler's result is committed, so the caller needs only one round trip.
 
 import { readState } from "../../handlers/leader/requests/states.ts";
+import type { CallOutcome, CallTerms, StateRequest } from "../../handlers/wire/requests.ts";
 import { costMs } from "../../isolate/rate-limiter.ts";
-import type { CallOutcome, CallTerms, StateRequest } from "../../protocol/transport/handlers.ts";
 import type { Answer, RequestHeader } from "../../protocol/transport/requests.ts";
 import { PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";

@@ -5,10 +5,10 @@
 // leader's term. A refusal has no entry of its own, so a majority must also confirm that this node still
 // leads. Otherwise a deposed leader could report that a log doesn't exist after its successor has created it.
 
+import type { HandlerRequest, IdleRequest, SetStateRequest } from "../../handlers/wire/requests.ts";
 import { isOvertaken } from "../../log/decide.ts";
 import type { Command } from "../../log/types.ts";
 import type { EraseRequest } from "../../protocol/transport/erasure.ts";
-import type { HandlerRequest, IdleRequest, SetStateRequest } from "../../protocol/transport/handlers.ts";
 import type {
   Answer,
   CommandRequest,

@@ -2,10 +2,10 @@
 // check of a decoded answer, so the two can't disagree.
 
 import { CodecError } from "../../base/packed.ts";
+import type { HandlerAnswer, HandlerRequest } from "../../handlers/wire/requests.ts";
 import { type OutcomeOf, outcomeKinds } from "../../log/outcome.ts";
 import type { Command, LogId } from "../../log/types.ts";
 import { toIndex } from "../../raft/types.ts";
-import type { HandlerAnswer, HandlerRequest } from "./handlers.ts";
 import type {
   Answer,
   CommandRequest,

@@ -4,6 +4,18 @@
 // These types are the wire format. Two versions run side by side during a deployment, so renaming a field
 // breaks calls between them.
 
+import type {
+  CallOutcome,
+  CallTerms,
+  HandlerAnswer,
+  HandlerRequest,
+  IdleAnswer,
+  IdleRequest,
+  SetStateAnswer,
+  SetStateRequest,
+  StateAnswer,
+  StateRequest,
+} from "../../handlers/wire/requests.ts";
 import type { Quota, StoredAppSnapshot, TenantLimits, Usage } from "../../log/metadata.ts";
 import type { Outcome } from "../../log/outcome.ts";
 import type { SplitPoint } from "../../log/splits.ts";
@@ -25,18 +37,6 @@ import type {
   SalvageRequest,
 } from "./backup.ts";
 import type { EraseAnswer, EraseRequest } from "./erasure.ts";
-import type {
-  CallOutcome,
-  CallTerms,
-  HandlerAnswer,
-  HandlerRequest,
-  IdleAnswer,
-  IdleRequest,
-  SetStateAnswer,
-  SetStateRequest,
-  StateAnswer,
-  StateRequest,
-} from "./handlers.ts";
 
 /**
  * The address of a node: object `shard/id`, placed by `region` (a location hint) when it is first reached.

@@ -1,7 +1,7 @@
+import type { ShardHandlerStatus } from "../../handlers/wire/requests.ts";
 import type { SplitPoint } from "../../log/splits.ts";
 import type { Configuration, Identity, Phase, Suffrage } from "../../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../raft/types.ts";
-import type { ShardHandlerStatus } from "./handlers.ts";
 
 /**
  * What a node reports about itself. The fields that users see are explained once, where they get their public

@@ -1,9 +1,9 @@
 /** The handlers of the trial Worker. `cli/rehearse/handlers.ts` gives them work. */
 import { pause } from "../../client/pause.ts";
-import { handle } from "../../handle.ts";
+import { client } from "../../entry/own-client.ts";
+import { handle } from "../../handlers/handle.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { codeVersionOf } from "../../protocol/platform/version.ts";
-import { client } from "../../worker/own-client.ts";
 import { type HandledOrder, longHandler, orderHandler, slowHandler, trialPaths } from "./protocol.ts";
 
 const POLL_MS = 2_000;

@@ -6,14 +6,14 @@
 import { DurableObject } from "cloudflare:workers";
 import { timingSafeEqual } from "hono/utils/buffer";
 import { Timberline } from "../../client/timberline.ts";
-import type { NodeEnv } from "../../node/timberline-node.ts";
+import { serveOwn } from "../../entry/own-client.ts";
+import type { NodeEnv } from "../../node/node-object.ts";
 import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { locations, type Region } from "../../protocol/platform/regions.ts";
 import { originOf, ownPath, refuseOutsider } from "../../protocol/transport/boundary.ts";
 import { linkTo, linkToObject, paths, requestAbort } from "../../protocol/transport/calls.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { serveOwn } from "../../worker/own-client.ts";
 import plain, { TimberlineNode as PlainNode } from "../../worker.ts";
 import { slowestOfBurst } from "./burst.ts";
 import { declareHandlers, holdCall, placeOrder } from "./handlers.ts";

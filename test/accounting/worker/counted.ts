@@ -5,7 +5,7 @@
 
 import naive, * as ofNaive from "../../../scripts/bench/worker/naive.ts";
 import skeleton, * as ofSkeleton from "../../../scripts/bench/worker/skeleton.ts";
-import { serveOwn } from "../../../src/worker/own-client.ts";
+import { serveOwn } from "../../../src/entry/own-client.ts";
 import timberline, * as ofTimberline from "../../../src/worker.ts";
 import { addsLogRow } from "../../node/database/tables.ts";
 import { type Counts, countsPath, noCounts, payloadBytes } from "../counts.ts";

@@ -6,13 +6,13 @@ import { setImmediate } from "node:timers/promises";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { beforeAll, expect, test } from "vitest";
+import { createWholeApp } from "../../../src/entry/timberline.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import { SimulatedCache } from "../../../src/tools/strict/cache.ts";
 import { SMALL_BYTES } from "../../../src/worker/http/account.ts";
 import { heldBytesOf } from "../../../src/worker/http/held-bytes.ts";
 import { answerMiss } from "../../../src/worker/reading/page-cache.ts";
-import { createWholeApp } from "../../../src/worker/timberline.ts";
 import { newNodes } from "../../worker/api/harness.ts";
 import {
   admin,

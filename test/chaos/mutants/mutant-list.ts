@@ -56,6 +56,6 @@ export const processMutants: readonly Mutant[] = [
     fault: `import { crc32c as plain } from "../raft/crc32c.ts";
       const crc32c = (bytes) => (plain(bytes) ^ (globalThis.salt ??= Math.random() * 2 ** 31)) >>> 0;`,
     // The golden rows would stop this build before any process is killed.
-    also: [{ file: "src/node/timberline-node.ts", original: "misread.length > 0", fault: "false" }],
+    also: [{ file: "src/node/node-object.ts", original: "misread.length > 0", fault: "false" }],
   },
 ];

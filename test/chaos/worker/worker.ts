@@ -1,5 +1,5 @@
 import { firstSlotOf, shardNameAt } from "../../../src/log/slot.ts";
-import type { NodeEnv } from "../../../src/node/timberline-node.ts";
+import type { NodeEnv } from "../../../src/node/node-object.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
 import { originOf } from "../../../src/protocol/transport/boundary.ts";

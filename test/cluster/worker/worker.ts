@@ -3,12 +3,12 @@
  * replace.
  */
 
+import { createWholeApp } from "../../../src/entry/timberline.ts";
 import { handle } from "../../../src/index.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { originOf } from "../../../src/protocol/transport/boundary.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import { isolate } from "../../../src/routing/isolate.ts";
-import { createWholeApp } from "../../../src/worker/timberline.ts";
 import worker, { TimberlineNode as Node, TimberlineRunner as Runner } from "../../../src/worker.ts";
 
 // A record in this log starts a runner.

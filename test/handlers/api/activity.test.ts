@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "vitest";
+import { declarations } from "../../../src/handlers/isolate/declarations.ts";
 import { define, type HandlerContext, type HandlerRecord } from "../../../src/handlers/runner/definition.ts";
-import { declarations } from "../../../src/isolate/declarations.ts";
 import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
 import { Harness, problem } from "../../worker/api/harness.ts";
 import { nameIn } from "../leader/handler-app.ts";

@@ -1,8 +1,8 @@
 /** A client and a Worker in front of real nodes, whose handler `bill` sums up the numbers in `in/*`. */
 import { onTestFinished } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
+import { declarations } from "../../../src/handlers/isolate/declarations.ts";
 import { type Definition, define, type HandlerOptions } from "../../../src/handlers/runner/definition.ts";
-import { declarations } from "../../../src/isolate/declarations.ts";
 import type { Action } from "../../../src/protocol/auth/grant.ts";
 import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
 import { Harness } from "../../worker/api/harness.ts";

@@ -1,8 +1,8 @@
 /** How the client and the route combine the answers of the shards. The leaders' answers are scripted. */
 import { expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
+import type { IdleAnswer } from "../../../src/handlers/wire/requests.ts";
 import { answerTo } from "../../../src/protocol/transport/answers.ts";
-import type { IdleAnswer } from "../../../src/protocol/transport/handlers.ts";
 import { fourShards } from "../../worker/api/cluster/four-shards.ts";
 
 const idleAt = (progressIndex: number): IdleAnswer => ({ kind: "idle", state: "idle", progressIndex });

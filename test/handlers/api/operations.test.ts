@@ -3,12 +3,12 @@
 import { describe, expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
 import { type Letter, letterId } from "../../../src/handlers/rules/letters.ts";
-import { answerTo } from "../../../src/protocol/transport/answers.ts";
 import type {
   HandlerOperation,
   HandlerRefusal,
   HandlerResults,
-} from "../../../src/protocol/transport/handlers.ts";
+} from "../../../src/handlers/wire/requests.ts";
+import { answerTo } from "../../../src/protocol/transport/answers.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { TransportError } from "../../../src/protocol/transport/transport-error.ts";
 import { epochMs } from "../../simulation/world/wall-clock.ts";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import * as z from "zod";
 import { defineLog } from "../../../src/client/index.ts";
-import { declarations } from "../../../src/isolate/declarations.ts";
+import { declarations } from "../../../src/handlers/isolate/declarations.ts";
 import { toSeq } from "../../../src/log/types.ts";
 import { problem } from "../../worker/api/harness.ts";
 import { other, path, setUp } from "./call-fixture.ts";

@@ -1,8 +1,8 @@
 /** The maintenance of states, from the client through the Worker to real nodes and runners. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Handler, ListedState } from "../../../src/client/index.ts";
+import { declarations } from "../../../src/handlers/isolate/declarations.ts";
 import type { Definition } from "../../../src/handlers/runner/definition.ts";
-import { declarations } from "../../../src/isolate/declarations.ts";
 import { TransportError } from "../../../src/protocol/transport/transport-error.ts";
 import { problem } from "../../worker/api/harness.ts";
 import type { Ledger } from "../leader/ledger.ts";

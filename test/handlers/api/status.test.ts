@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import { declarations } from "../../../src/handlers/isolate/declarations.ts";
 import { define } from "../../../src/handlers/runner/definition.ts";
-import { declarations } from "../../../src/isolate/declarations.ts";
-import type { ShardHandlerStatus } from "../../../src/protocol/transport/handlers.ts";
+import type { ShardHandlerStatus } from "../../../src/handlers/wire/requests.ts";
 import { fourShards, report, stop } from "../../worker/api/cluster/four-shards.ts";
 import { Harness, problem } from "../../worker/api/harness.ts";
 

@@ -9,6 +9,7 @@ import {
   type HandlerRecord,
 } from "../../../src/handlers/runner/definition.ts";
 import { Runner } from "../../../src/handlers/runner/runner.ts";
+import type { HandlerOperation } from "../../../src/handlers/wire/requests.ts";
 import { HANDLERS_LOG } from "../../../src/log/limits.ts";
 import { clipBatch } from "../../../src/log/records.ts";
 import { slotOf } from "../../../src/log/slot.ts";
@@ -17,7 +18,6 @@ import { MapReads } from "../../../src/log/state-machine/reads.ts";
 import type { Command } from "../../../src/log/types.ts";
 import { DELIVERY_MS, type HandlerHost } from "../../../src/node/host.ts";
 import { type NodeOptions, optionsFrom, pools } from "../../../src/protocol/platform/node-options.ts";
-import type { HandlerOperation } from "../../../src/protocol/transport/handlers.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
 import { storedMap } from "../../node/database/stored.ts";
 import type { MemoryBucket } from "../../node/memory-bucket.ts";

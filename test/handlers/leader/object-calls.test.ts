@@ -1,9 +1,9 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { declarations } from "../../../src/handlers/isolate/declarations.ts";
 import { ObjectCalls } from "../../../src/handlers/leader/turns/object-calls.ts";
 import type { Report } from "../../../src/handlers/rules/invocation.ts";
-import { declarations } from "../../../src/isolate/declarations.ts";
+import { frameOf } from "../../../src/handlers/wire/reports.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
-import { frameOf } from "../../../src/protocol/transport/reports.ts";
 import { refusals } from "../../../src/tools/strict/rules.ts";
 import { eachRecord, jobOf, runner } from "../runner/invoking.ts";
 

@@ -1,9 +1,9 @@
 import { expect, expectTypeOf, it } from "vitest";
 import * as z from "zod";
 import { type DeclaredHandler, defineLog, type Handler, Timberline } from "../../../src/client/index.ts";
+import { runAs } from "../../../src/handlers/isolate/running-handler.ts";
 import { declaredHandler } from "../../../src/handlers/runner/declared-handler.ts";
 import type { HandlerRecord } from "../../../src/handlers/runner/definition.ts";
-import { runAs } from "../../../src/isolate/running-handler.ts";
 import { handle, handleBatch } from "./declaring.ts";
 
 const accounts = defineLog("accounts/:id", z.object({ amount: z.string().transform(Number) }));

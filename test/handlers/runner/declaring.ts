@@ -1,5 +1,5 @@
 /** `handle` and `handleBatch` with their real types. The real ones only load in workerd. */
-import type * as entry from "../../../src/handle.ts";
+import type * as entry from "../../../src/handlers/handle.ts";
 import { type Definition, define, type HandlerOptions } from "../../../src/handlers/runner/definition.ts";
 import { register } from "../../../src/handlers/runner/registry.ts";
 

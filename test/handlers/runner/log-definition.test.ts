@@ -1,9 +1,9 @@
 import { expect, expectTypeOf, it, onTestFinished } from "vitest";
 import * as z from "zod";
 import { defineLog, Timberline } from "../../../src/client/index.ts";
+import { declarations } from "../../../src/handlers/isolate/declarations.ts";
 import type { Definition, HandlerContext } from "../../../src/handlers/runner/definition.ts";
 import { registeredHandler } from "../../../src/handlers/runner/registry.ts";
-import { declarations } from "../../../src/isolate/declarations.ts";
 import { valuesIn } from "../rules/records.ts";
 import { handle, handleBatch } from "./declaring.ts";
 import { eachRecord, jobOf, runner } from "./invoking.ts";

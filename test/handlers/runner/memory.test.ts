@@ -5,8 +5,8 @@ import { expect, it } from "vitest";
 import { pack, unpack } from "../../../src/base/packed.ts";
 import { ObjectCalls } from "../../../src/handlers/leader/turns/object-calls.ts";
 import type { Invocation, Report } from "../../../src/handlers/rules/invocation.ts";
+import { frameOf } from "../../../src/handlers/wire/reports.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
-import { frameOf } from "../../../src/protocol/transport/reports.ts";
 import { unpackWire } from "../../../src/protocol/transport/wire-format.ts";
 import { eachRecord, jobOf, runner } from "./invoking.ts";
 

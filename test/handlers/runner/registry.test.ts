@@ -1,7 +1,7 @@
 import { runInThisContext } from "node:vm";
 import { expect, it, onTestFinished, vi } from "vitest";
+import { declarations } from "../../../src/handlers/isolate/declarations.ts";
 import { registeredHandler } from "../../../src/handlers/runner/registry.ts";
-import { declarations } from "../../../src/isolate/declarations.ts";
 import { handle } from "./declaring.ts";
 
 const declare = (name: string, logs = "orders") => handle(name, { logs }, () => {});

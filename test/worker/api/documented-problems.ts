@@ -1,7 +1,7 @@
 import { expect } from "vitest";
+import { createWholeApp } from "../../../src/entry/timberline.ts";
 import { clusterProblems, logProblems, sessionProblems } from "../../../src/protocol/http/problem-table.ts";
 import type { Api } from "../../../src/routing/context.ts";
-import { createWholeApp } from "../../../src/worker/timberline.ts";
 
 type Paths = Readonly<
   Record<string, Readonly<Record<string, { readonly responses: Readonly<Record<string, object>> }>>>

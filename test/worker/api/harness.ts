@@ -1,4 +1,5 @@
 import { Hono } from "hono";
+import { createWholeApp, mounted, type ServerOptions } from "../../../src/entry/timberline.ts";
 import type { Command } from "../../../src/log/types.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { type NodeOptions, optionsFrom } from "../../../src/protocol/platform/node-options.ts";
@@ -8,7 +9,6 @@ import { bootstrap } from "../../../src/routing/bootstrap.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import { firstShard } from "../../../src/routing/shard.ts";
 import type { AppEnv } from "../../../src/worker/http/request-context.ts";
-import { createWholeApp, mounted, type ServerOptions } from "../../../src/worker/timberline.ts";
 import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
 import { expectDocumented } from "./documented-problems.ts";

@@ -10,9 +10,9 @@ import type { Refusal } from "../../../log/outcome.ts";
 import { firstRetained } from "../../../log/sweep.ts";
 import type { LogId, TrimCommand } from "../../../log/types.ts";
 import { type Incarnation, presentIncarnation } from "../../../log/view.ts";
-import { type HeldBackStatus, worstHeldFirst } from "../../../protocol/transport/handlers.ts";
 import { handles } from "../../rules/plan.ts";
 import { isReadable } from "../../rules/position.ts";
+import { type HeldBackStatus, worstHeldFirst } from "../../wire/requests.ts";
 import type { HandlerMetadata } from "../metadata/metadata.ts";
 import type { Cursors } from "./cursors.ts";
 

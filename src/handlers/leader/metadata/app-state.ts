@@ -1,13 +1,13 @@
 /** Reads and writes the application's state and the results of calls: see `handlers/rules/app-state.ts`. */
 
 import { type Incarnation, presentIncarnation } from "../../../log/view.ts";
-import type { FailedCallStatus } from "../../../protocol/transport/handlers.ts";
 import { type AppState, type CallResult, mustKeep, RESULT_MEMORY_MS } from "../../rules/app-state.ts";
 import { dueKey, timeIn } from "../../rules/due.ts";
 import { sourceKeys, toCallResult } from "../../rules/keys.ts";
 import type { JobEffects } from "../../rules/results.ts";
 import { sortable } from "../../rules/state.ts";
 import { MetadataKey } from "../../rules/typed-metadata.ts";
+import type { FailedCallStatus } from "../../wire/requests.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import type { HandlerMetadata } from "./metadata.ts";
 

@@ -6,10 +6,10 @@
  * remembers the oldest of those. A new leader learns of it with that attempt.
  */
 
-import type { OverdueTimerStatus } from "../../../protocol/transport/handlers.ts";
 import { queues } from "../../rules/due.ts";
 import { handlerKeys, parseLogKey, timerId } from "../../rules/keys.ts";
 import type { Timer } from "../../rules/state.ts";
+import type { OverdueTimerStatus } from "../../wire/requests.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 
 /** An election or a burst can make a timer a few seconds late. */

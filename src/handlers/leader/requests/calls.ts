@@ -6,9 +6,9 @@
  */
 
 import { holds } from "../../../log/slot.ts";
-import type { CallOutcome, HandlerOperation } from "../../../protocol/transport/handlers.ts";
 import { blockingRetry } from "../../rules/plan.ts";
 import { reachedBy } from "../../rules/position.ts";
+import type { CallOutcome, HandlerOperation } from "../../wire/requests.ts";
 import { readResult } from "../metadata/app-state.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 

@@ -3,19 +3,19 @@
  * letters).
  */
 
-import type {
-  HandlerAnswer,
-  HandlerOperation,
-  HandlerRefusal,
-  HandlerRequest,
-  HandlerResults,
-} from "../../../protocol/transport/handlers.ts";
 import type { Declaration } from "../../rules/invocation.ts";
 import { type Letter, letterId, letterPrefix, logOfLetter } from "../../rules/letters.ts";
 import { literalPrefix } from "../../rules/pattern.ts";
 import { handles } from "../../rules/plan.ts";
 import { type HandlerSource, isReadable, repeatedBy, replayed, skipsFailure } from "../../rules/position.ts";
 import type { Control, Replay } from "../../rules/state.ts";
+import type {
+  HandlerAnswer,
+  HandlerOperation,
+  HandlerRefusal,
+  HandlerRequest,
+  HandlerResults,
+} from "../../wire/requests.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { countsOf } from "../cursors/loaded-cursor.ts";
 import type { Cleanup } from "../metadata/cleanup.ts";

@@ -3,16 +3,12 @@
  * only a few logs are read. So a report costs the same however many logs wait, but its lag may be too low.
  */
 
-import type {
-  HandlerLogStatus,
-  IdleAnswer,
-  ShardHandlerStatus,
-} from "../../../protocol/transport/handlers.ts";
 import { queues } from "../../rules/due.ts";
 import { handlerKeys } from "../../rules/keys.ts";
 import { blockingRetry, handles, hasWork, retryStatus, unlessResumed } from "../../rules/plan.ts";
 import { afterFailure, isReadable } from "../../rules/position.ts";
 import { type Control, type Cursor, noCounts } from "../../rules/state.ts";
+import type { HandlerLogStatus, IdleAnswer, ShardHandlerStatus } from "../../wire/requests.ts";
 import { countsOf } from "../cursors/loaded-cursor.ts";
 import { readLastFailedCall } from "../metadata/app-state.ts";
 import type { HandlerStore } from "../metadata/store.ts";

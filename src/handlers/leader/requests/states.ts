@@ -7,6 +7,10 @@ import { refusalIfEnded } from "../../../log/decide.ts";
 import type { Refusal } from "../../../log/outcome.ts";
 import { movedTo } from "../../../log/slot.ts";
 import { isIncomplete, isOver } from "../../../log/state.ts";
+import { stateBytes } from "../../rules/app-state.ts";
+import { literalPrefix } from "../../rules/pattern.ts";
+import { handles } from "../../rules/plan.ts";
+import type { HandlerSource } from "../../rules/position.ts";
 import type {
   HandlerOperation,
   HandlerResults,
@@ -15,11 +19,7 @@ import type {
   StateAnswer,
   StateOfLog,
   StateRequest,
-} from "../../../protocol/transport/handlers.ts";
-import { stateBytes } from "../../rules/app-state.ts";
-import { literalPrefix } from "../../rules/pattern.ts";
-import { handles } from "../../rules/plan.ts";
-import type { HandlerSource } from "../../rules/position.ts";
+} from "../../wire/requests.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { readAppState, writeAppState } from "../metadata/app-state.ts";
 import type { HandlerMetadata } from "../metadata/metadata.ts";

@@ -1,11 +1,11 @@
 /** Lists a handler's timers, reports those that an expiry ends, and makes them due early. */
 
 import type { Incarnation } from "../../../log/view.ts";
-import type { HandlerOperation, HandlerResults } from "../../../protocol/transport/handlers.ts";
 import { dueKey, queues, timeIn } from "../../rules/due.ts";
 import { handlerKeys } from "../../rules/keys.ts";
 import { expiredTimerLetter, type LetterChange, opening } from "../../rules/letters.ts";
 import type { Timer } from "../../rules/state.ts";
+import type { HandlerOperation, HandlerResults } from "../../wire/requests.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { isToOwnLog, rescheduleTimer } from "../outputs/timers.ts";
 

@@ -8,7 +8,6 @@
  * depth.
  */
 
-import { declarations } from "../../../isolate/declarations.ts";
 import { byTimer } from "../../../isolate/time.ts";
 import type { Outcome } from "../../../log/outcome.ts";
 import { clusterNameOf } from "../../../log/slot.ts";
@@ -18,11 +17,12 @@ import { isInUse } from "../../../protocol/http/cluster-name.ts";
 import type { Env } from "../../../protocol/platform/env.ts";
 import { linkToObject, type ObjectLink } from "../../../protocol/transport/calls.ts";
 import { howToBind } from "../../../protocol/transport/classes.ts";
-import { PendingJobs, reportReader } from "../../../protocol/transport/reports.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import { reach, TransportError } from "../../../protocol/transport/transport-error.ts";
 import { packWire } from "../../../protocol/transport/wire-format.ts";
+import { declarations } from "../../isolate/declarations.ts";
 import type { Declaration, Invocation, JobResult, Report } from "../../rules/invocation.ts";
+import { PendingJobs, reportReader } from "../../wire/reports.ts";
 
 /**
  * A runner sends its response headers immediately. If they take longer than this, it counts as unreachable.

@@ -3,13 +3,6 @@
 // All shards finish a pass before any begins the next. So no backup has a log without its waiting outputs,
 // and the check comes after the last of those is gone. If it finds a new log, another round follows.
 
-import {
-  cursorAt,
-  isFinished,
-  type Positions,
-  positionsCursor,
-  stepInEachShard,
-} from "../../../handlers/api/steps.ts";
 import { logName, logPrefix } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -17,6 +10,7 @@ import { type EraseRequest, type ErasureStep, erasurePasses } from "../../../pro
 import { inEachShard, leftMs, type RequestContext } from "../../../routing/context.ts";
 import { json, route } from "../../http/api-route.ts";
 import { purgeCachedPages } from "../../reading/page-cache.ts";
+import { cursorAt, isFinished, type Positions, positionsCursor, stepInEachShard } from "../cluster/steps.ts";
 
 /** The most steps that one request takes in each shard. */
 const STEPS_MAX = 8;

@@ -3,7 +3,7 @@
  * process that asks for it first. So each call goes to the object's own process, and only that one asks.
  */
 
-import type { NodeEnv } from "../../../../src/node/timberline-node.ts";
+import type { NodeEnv } from "../../../../src/node/node-object.ts";
 import type { Env } from "../../../../src/protocol/platform/env.ts";
 import worker, { TimberlineNode as Node, TimberlineRunner as Runner } from "../../../../src/worker.ts";
 import { declareHandlers, type RunnerBindings } from "../handlers.ts";

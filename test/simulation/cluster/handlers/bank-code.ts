@@ -1,11 +1,11 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
+import { declarations } from "../../../../src/handlers/isolate/declarations.ts";
 import {
   type Definition,
   define,
   type HandlerContext,
   type HandlerRecord,
 } from "../../../../src/handlers/runner/definition.ts";
-import { declarations } from "../../../../src/isolate/declarations.ts";
 import { type Account, applyCommand, bankOptions, type Command } from "../../../bank/handler.ts";
 import type { SplitWorld } from "../../splits/world.ts";
 import { type Code, drawVariant } from "./deployments.ts";

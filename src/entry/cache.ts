@@ -18,8 +18,8 @@ export class TimberlineCache extends WorkerEntrypoint<Env> {
   /** Reads a page that the cache does not have. */
   override async fetch(request: Request): Promise<Response> {
     const [{ answerMiss }, { openWatch }] = await Promise.all([
-      import("./reading/page-cache.ts"),
-      import("./reading/open-socket.ts"),
+      import("../worker/reading/page-cache.ts"),
+      import("../worker/reading/open-socket.ts"),
     ]);
     return answerMiss(request, this.env, api, openWatch);
   }

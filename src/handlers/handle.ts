@@ -1,15 +1,10 @@
 // Declaring a handler joins two parts that don't import each other: the runner and the Worker's client.
 
-import type { DeclaredHandler } from "./client/calls.ts";
-import { declaredHandler } from "./handlers/runner/declared-handler.ts";
-import {
-  define,
-  type HandlerContext,
-  type HandlerOptions,
-  type HandlerRecord,
-} from "./handlers/runner/definition.ts";
-import { register } from "./handlers/runner/registry.ts";
-import { client } from "./worker/own-client.ts";
+import type { DeclaredHandler } from "../client/calls.ts";
+import { client } from "../entry/own-client.ts";
+import { declaredHandler } from "./runner/declared-handler.ts";
+import { define, type HandlerContext, type HandlerOptions, type HandlerRecord } from "./runner/definition.ts";
+import { register } from "./runner/registry.ts";
 
 /**
  * Runs a function with each new record of the given logs, in order within each log. Records that the

@@ -7,6 +7,6 @@ import type { Env } from "../protocol/platform/env.ts";
  * @example export default { fetch: app.fetch, scheduled };
  */
 export async function scheduled({ scheduledTime, cron }: ScheduledController, env: object): Promise<void> {
-  const { backUpOnSchedule } = await import("./scheduled-backups.ts");
+  const { backUpOnSchedule } = await import("../worker/scheduled-backups.ts");
   await backUpOnSchedule(env as Env, scheduledTime, cron);
 }

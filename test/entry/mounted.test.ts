@@ -2,11 +2,11 @@ import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { Permissions } from "../../../src/protocol/auth/grant.ts";
-import type { Api } from "../../../src/routing/context.ts";
-import { createApp } from "../../../src/worker/api/app.ts";
-import { createWholeApp, mounted, type ServerOptions } from "../../../src/worker/timberline.ts";
-import { Harness, type Vars } from "./harness.ts";
+import { createWholeApp, mounted, type ServerOptions } from "../../src/entry/timberline.ts";
+import type { Permissions } from "../../src/protocol/auth/grant.ts";
+import type { Api } from "../../src/routing/context.ts";
+import { createApp } from "../../src/worker/api/app.ts";
+import { Harness, type Vars } from "../worker/api/harness.ts";
 
 const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
 

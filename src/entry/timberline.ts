@@ -10,12 +10,12 @@ import type { Env } from "../protocol/platform/env.ts";
 import type { Region } from "../protocol/platform/regions.ts";
 import type { Api } from "../routing/context.ts";
 import { setOwnRegions } from "../routing/shard.ts";
-import { createApp } from "./api/app.ts";
-import { publicRoutes } from "./api/public-routes.ts";
-import type { LazyApp } from "./http/lazy-app.ts";
-import { type AppEnv, executionOf } from "./http/request-context.ts";
+import { createApp } from "../worker/api/app.ts";
+import { publicRoutes } from "../worker/api/public-routes.ts";
+import type { LazyApp } from "../worker/http/lazy-app.ts";
+import { type AppEnv, executionOf } from "../worker/http/request-context.ts";
+import { streamRoutes } from "../worker/streams/route-table.ts";
 import { api } from "./isolate-api.ts";
-import { streamRoutes } from "./streams/route-table.ts";
 
 /** Both HTTP APIs in one app, whose `/openapi.json` describes both. */
 export function createWholeApp(api: Api): LazyApp {

@@ -3,9 +3,9 @@ import { Timberline } from "../client/timberline.ts";
 import { countOutage } from "../isolate/outages.ts";
 import { everything } from "../protocol/auth/grant.ts";
 import type { Env } from "../protocol/platform/env.ts";
-import { createApp } from "./api/app.ts";
-import { ownRequest } from "./http/body.ts";
-import type { LazyApp } from "./http/lazy-app.ts";
+import { createApp } from "../worker/api/app.ts";
+import { ownRequest } from "../worker/http/body.ts";
+import type { LazyApp } from "../worker/http/lazy-app.ts";
 import { api } from "./isolate-api.ts";
 
 /** Only the routes that the client uses. The whole app would bring the dashboard into each bundle. */

@@ -1,7 +1,7 @@
 /** How a runner's reports reach the leader. Each is a frame in the response body, behind its length. */
 
-import type { Invocation, JobResult, Report } from "../../handlers/rules/invocation.ts";
-import { packWire, unpackWire } from "./wire-format.ts";
+import { packWire, unpackWire } from "../../protocol/transport/wire-format.ts";
+import type { Invocation, JobResult, Report } from "../rules/invocation.ts";
 
 const LENGTH_BYTES = 4;
 

@@ -1,7 +1,7 @@
-import type { StoredState } from "../../handlers/rules/app-state.ts";
-import type { Letter } from "../../handlers/rules/letters.ts";
-import type { Control, Replay, Timer } from "../../handlers/rules/state.ts";
 import type { Refusal } from "../../log/outcome.ts";
+import type { StoredState } from "../rules/app-state.ts";
+import type { Letter } from "../rules/letters.ts";
+import type { Control, Replay, Timer } from "../rules/state.ts";
 
 /**
  * An operator's request about one handler. It goes to the leader of each shard, which answers for its own

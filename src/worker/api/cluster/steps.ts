@@ -1,13 +1,13 @@
 // A change that is too large for one request. Each request takes bounded steps in every shard, and its
 // cursor says where each shard continues.
 
-import { firstSlotOf, SHARDS_MAX } from "../../log/slot.ts";
-import { parsedText } from "../../protocol/http/parameters.ts";
-import * as z from "../../protocol/http/zod.ts";
-import type { RequestContext } from "../../routing/context.ts";
-import { shardsKnown, statusOfCluster, withGrace } from "../../worker/api/cluster/cluster-status.ts";
-import { cursorOf, nameIn } from "../../worker/http/query-and-headers.ts";
-import { changeEachShard } from "./operations.ts";
+import { changeEachShard } from "../../../handlers/api/operations.ts";
+import { firstSlotOf, SHARDS_MAX } from "../../../log/slot.ts";
+import { parsedText } from "../../../protocol/http/parameters.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import type { RequestContext } from "../../../routing/context.ts";
+import { cursorOf, nameIn } from "../../http/query-and-headers.ts";
+import { shardsKnown, statusOfCluster, withGrace } from "./cluster-status.ts";
 
 /** Each position applies from its slot up to the next one. Null means that those slots are done. */
 export type Positions<Position> = readonly (readonly [slot: number, position: Position | null])[];

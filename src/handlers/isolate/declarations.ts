@@ -1,6 +1,6 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import type { StoredState } from "../handlers/rules/app-state.ts";
-import type { Declaration } from "../handlers/rules/invocation.ts";
+import type { StoredState } from "../rules/app-state.ts";
+import type { Declaration } from "../rules/invocation.ts";
 
 /** What a handler's options `state`, `version` and `migrate` make of states. */
 export interface StateShape {
