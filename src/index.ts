@@ -9,16 +9,8 @@ export { client } from "./entry/own-client.ts";
 export { scheduled } from "./entry/scheduled.ts";
 export { TimberlineService } from "./entry/service.ts";
 export { type ServerOptions, timberline } from "./entry/timberline.ts";
-export { handle, handleBatch } from "./handlers/handle.ts";
-export type {
-  EmitOptions,
-  HandlerContext,
-  HandlerOptions,
-  HandlerRecord,
-} from "./handlers/runner/definition.ts";
-export { NonRetryableError, RetryAfterError } from "./handlers/runner/errors.ts";
-export { TimberlineRunner } from "./handlers/runner/timberline-runner.ts";
-export { TimberlineNode } from "./node/node-object.ts";
+export { TimberlineNode } from "./entry/timberline-node.ts";
+export * from "./handlers/index.ts";
 export type { Permissions } from "./protocol/auth/grant.ts";
 export type { Region } from "./protocol/platform/regions.ts";
 export { default } from "./worker.ts";

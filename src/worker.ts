@@ -6,8 +6,8 @@ import type { Env } from "./protocol/platform/env.ts";
 
 export { TimberlineCache } from "./entry/cache.ts";
 export { TimberlineService } from "./entry/service.ts";
+export { TimberlineNode } from "./entry/timberline-node.ts";
 export { TimberlineRunner } from "./handlers/runner/timberline-runner.ts";
-export { TimberlineNode } from "./node/node-object.ts";
 
 export default {
   fetch: (request: Request, env: Env, ctx?: ExecutionContext) => wholeApp.fetch(request, env, ctx),

@@ -1,5 +1,10 @@
+import { declarations } from "../handlers/isolate/declarations.ts";
 import { createApi } from "../routing/context.ts";
 import { isolate } from "../routing/isolate.ts";
+import { checkSetup } from "../routing/setup.ts";
 
 /** The state of this isolate. It remembers which nodes lead. */
-export const api = createApi(isolate);
+export const api = createApi({
+  ...isolate,
+  checkSetup: (env, execution) => checkSetup(env, execution, declarations.length > 0),
+});

@@ -1,5 +1,6 @@
 import { exports, env as ownEnv, waitUntil } from "cloudflare:workers";
 import { Timberline } from "../client/timberline.ts";
+import { handlerApi } from "../handlers/api/routes.ts";
 import { countOutage } from "../isolate/outages.ts";
 import { everything } from "../protocol/auth/grant.ts";
 import type { Env } from "../protocol/platform/env.ts";
@@ -9,7 +10,7 @@ import type { LazyApp } from "../worker/http/lazy-app.ts";
 import { api } from "./isolate-api.ts";
 
 /** Only the routes that the client uses. The whole app would bring the dashboard into each bundle. */
-const clientApp = createApp(api);
+const clientApp = createApp(api, handlerApi);
 
 /**
  * A client for the cluster in this Worker, for use in your own code:

@@ -8,5 +8,6 @@ import type { Env } from "../protocol/platform/env.ts";
  */
 export async function scheduled({ scheduledTime, cron }: ScheduledController, env: object): Promise<void> {
   const { backUpOnSchedule } = await import("../worker/scheduled-backups.ts");
-  await backUpOnSchedule(env as Env, scheduledTime, cron);
+  const { serveOwn } = await import("./own-client.ts");
+  await backUpOnSchedule(env as Env, scheduledTime, cron, serveOwn);
 }

@@ -5,6 +5,7 @@ import { Context, Hono } from "hono";
 import { routePath } from "hono/route";
 import type { Result } from "hono/router";
 import type { RouterRoute } from "hono/types";
+import { handlerApi } from "../handlers/api/routes.ts";
 import type { Permissions } from "../protocol/auth/grant.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { Region } from "../protocol/platform/regions.ts";
@@ -19,8 +20,8 @@ import { api } from "./isolate-api.ts";
 
 /** Both HTTP APIs in one app, whose `/openapi.json` describes both. */
 export function createWholeApp(api: Api): LazyApp {
-  const app = createApp(api);
-  publicRoutes(app, api);
+  const app = createApp(api, handlerApi);
+  publicRoutes(app, api, handlerApi);
   streamRoutes(app, api);
   return app;
 }

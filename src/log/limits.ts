@@ -94,3 +94,6 @@ export const systemLogs: readonly string[] = [
   HANDLERS_LOG,
   FORGOTTEN_LOG,
 ];
+
+/** The header with which the layer marks the record of a call. No client can set it. */
+export const CALL_HEADER = "timberline-call";

@@ -61,8 +61,7 @@ export class AlarmScheduler {
       // run. The timers are gone, and if no further request arrives, only an alarm will get that record
       // handled.
       const mayHaveWork = isAlarm || raft.state.lastIndex > this.#sleepIndex;
-      if (host.handlers.declarations.length > 0 && mayHaveWork)
-        host.wakeAt(host.now() + options.electionTimeoutMs);
+      if (host.layer.isActive && mayHaveWork) host.wakeAt(host.now() + options.electionTimeoutMs);
       return;
     }
     const { role } = raft.state;

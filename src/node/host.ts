@@ -1,9 +1,6 @@
 // The interfaces between a node and its environment. A node reaches its storage, the network and the clock
 // only through its `Host`, so the same code runs in a Durable Object and in the deterministic simulator.
 
-import type { Declaration, Invocation, Report } from "../handlers/rules/invocation.ts";
-import type { Outcome } from "../log/outcome.ts";
-import type { AppendCommand } from "../log/types.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
 import type { Identity } from "../raft/configuration.ts";
@@ -35,7 +32,8 @@ export interface Host {
   readonly ballast: Ballast | null;
   /** Null if the cluster has no archive. */
   readonly archive: ObjectStore | null;
-  readonly handlers: HandlerHost;
+  /** See `Layer`. */
+  readonly layer: { readonly isActive: boolean };
   /** Outlives this instance of the node, but is not stored. */
   readonly history: NodeHistory;
   /** The wall clock, in milliseconds since the epoch. It may jump in either direction. */
@@ -73,24 +71,6 @@ export interface Host {
    * Calls `run` after `ms`, and returns a function that cancels the timer. Timers don't survive a restart.
    */
   after(ms: number, run: () => void): () => void;
-}
-
-/** The timeout of `HandlerHost.append`. */
-export const DELIVERY_MS = 10_000;
-
-/** What a leader needs to run handlers. Each `done` is called exactly once, within a bounded time. */
-export interface HandlerHost {
-  /** The handlers that the Worker declares. */
-  readonly declarations: readonly Declaration[];
-  /** Generates an unguessable string. */
-  secret(): string;
-  /** Invokes one of this node's runners. Each job is reported once, within `timeoutMs` and never at once. */
-  invoke(invocation: Invocation, timeoutMs: number, report: (report: Report) => void): void;
-  /**
-   * Appends to a log in any shard. If there is no outcome, `done` gets the reason as a string, and the append
-   * may still take effect. No code that is newer than `version` has emitted the records.
-   */
-  append(command: AppendCommand, version: number, done: (answer: Outcome | string) => void): void;
 }
 
 /**

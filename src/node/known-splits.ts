@@ -120,7 +120,7 @@ export function isForeign(request: Request, slots: Slots): boolean {
 function slotsIn(request: Request): readonly number[] {
   const slotOfLog = (name: string) => (systemLogs.includes(name) ? [] : (request.slot ?? slotOf(name)));
   if (request.kind === "query") return "name" in request.query ? [slotOfLog(request.query.name)].flat() : [];
-  if (request.kind === "state" || request.kind === "set-state") return [slotOfLog(request.name)].flat();
+  if (request.kind === "layer" && request.name !== undefined) return [slotOfLog(request.name)].flat();
   if (request.kind !== "command" && request.kind !== "commands") return [];
   // An alias is stored in the shard that its name hashes to.
   return (request.kind === "command" ? [request.command] : request.commands).flatMap((command) =>

@@ -19,7 +19,7 @@ import type { Write } from "../store/raft-store.ts";
 import { CycleOutput, type MessageReply } from "./cycle-output.ts";
 import { onlyAppends } from "./database/buffered-store.ts";
 import type { Boot } from "./database/node-tables.ts";
-import type { Host } from "./host.ts";
+import type { HostWithLayer } from "./layer/layer.ts";
 import { serveCoalesced } from "./serving/serve-command.ts";
 import { type MemberDeps, wire } from "./wiring.ts";
 
@@ -43,7 +43,7 @@ export class Member {
   /** When `#withinBacklog` last took a message without its entries. */
   #emptiedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(host: Host, options: NodeOptions, boot: Boot) {
+  constructor(host: HostWithLayer, options: NodeOptions, boot: Boot) {
     const enter = (input: Input): void => {
       this.#inputs.push(input);
       this.#drain();

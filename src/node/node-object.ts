@@ -12,7 +12,6 @@ import { DurableObject } from "cloudflare:workers";
 import { LRUCache } from "lru-cache";
 import { CodecError } from "../base/packed.ts";
 import { softInvariants } from "../base/soft-invariant.ts";
-import { ObjectCalls } from "../handlers/leader/turns/object-calls.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import { type NodeVars, optionsFrom } from "../protocol/platform/node-options.ts";
 import { accountLimitIn } from "../protocol/transport/account-limit.ts";
@@ -33,6 +32,7 @@ import { Ballast, isFullError } from "./database/ballast.ts";
 import { misreadRows } from "./database/golden-rows.ts";
 import { NodeTables, UndeletableRows } from "./database/node-tables.ts";
 import { NodeHistory } from "./history.ts";
+import type { Layer, LayerObject } from "./layer/layer.ts";
 import { ObjectCounters, servedLine } from "./measures.ts";
 import { Node } from "./node.ts";
 import { ObjectHost } from "./object-host.ts";
@@ -88,8 +88,8 @@ export interface NodeEnv extends NodeVars {
   readonly TIMBERLINE_TRACE?: string;
 }
 
-/** The Durable Object class of a Raft node. Export it from your Worker, and bind it as `TIMBERLINE_NODES`. */
-export class TimberlineNode extends DurableObject<NodeEnv> {
+/** The package exports it with its layer, as `TimberlineNode`. */
+export class NodeObject extends DurableObject<NodeEnv> {
   readonly #origin = originOf(this.ctx.id);
   readonly #alarm: Alarm;
   readonly #node: Node;
@@ -100,7 +100,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   readonly #startedAt = Date.now();
   readonly #counters = new ObjectCounters(() => Date.now());
 
-  constructor(ctx: DurableObjectState, env: NodeEnv) {
+  constructor(ctx: DurableObjectState, env: NodeEnv, layerOf: (object: LayerObject) => Layer) {
     super(ctx, env);
     misread ??= misreadRows();
     if (misread.length > 0) throw new Error(`${BAD_BUILD} It fails on these rows: ${misread.join(", ")}.`);
@@ -120,7 +120,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
       alarm: this.#alarm,
       history: histories.memo(ctx.id.toString()),
       nodes,
-      handlers: new ObjectCalls({
+      layer: layerOf({
         id: ctx.id,
         env,
         address: () => this.#node?.identity ?? null,
@@ -316,7 +316,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     const answer = await new Promise<Answer>((resolve) => {
       const cancel = this.#run(() => this.#node.request(request, timeoutMs, !forwarded, resolve));
       // Only these requests can wait long enough to be worth cancelling.
-      if (request.kind === "query" || request.kind === "idle")
+      if (request.kind === "query" || (request.kind === "layer" && request.mode === "watch"))
         caller.signal.addEventListener("abort", () => this.#run(cancel));
     });
     const service = { node: this.ctx.id.name, durationMs: Date.now() - arrivedAt };

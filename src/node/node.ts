@@ -11,7 +11,6 @@
 // votes and entries, so it could help to elect a second leader, or one that lacks committed entries.
 
 import { CodecError } from "../base/packed.ts";
-import type { ShardHandlerStatus } from "../handlers/wire/requests.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import { OTHER_FORMAT } from "../protocol/transport/classes.ts";
 import type {
@@ -38,7 +37,7 @@ import type { Index, NodeId } from "../raft/types.ts";
 import { damageIn, isFault, type StorageError } from "../store/errors.ts";
 import { Damaged, faultyAnswers } from "./damaged.ts";
 import type { Boot } from "./database/node-tables.ts";
-import type { Host } from "./host.ts";
+import type { HostWithLayer } from "./layer/layer.ts";
 import { Member } from "./member.ts";
 import type { Replica } from "./reading/replica.ts";
 import { asRemoved, becomeRedirector, isRedirector } from "./redirector.ts";
@@ -56,7 +55,7 @@ import type { MemberDeps } from "./wiring.ts";
  * `noteDamage`, discard this `Node`, and create a new one from storage.
  */
 export class Node {
-  readonly #host: Host;
+  readonly #host: HostWithLayer;
   readonly #options: NodeOptions;
   #boot: Boot | null = null;
   #member: Member | null = null;
@@ -67,7 +66,7 @@ export class Node {
   #nonce: string | undefined;
 
   /** `found` is damage that the last instance may have been unable to mark. */
-  constructor(host: Host, options: NodeOptions, found: StorageError | null = null) {
+  constructor(host: HostWithLayer, options: NodeOptions, found: StorageError | null = null) {
     this.#host = host;
     this.#options = options;
     host.history.started(host.now());
@@ -368,11 +367,6 @@ export class Node {
     if (this.#emptying !== null) this.#deleteRows(this.#emptying);
   }
 
-  /** The progress of the handlers. Null unless this node is the leader. */
-  get handlers(): readonly ShardHandlerStatus[] | null {
-    return this.#member?.deps.handlers.status() ?? null;
-  }
-
   /** The node's metrics. Null unless it is a member. */
   get measures(): MemberMeasures | null {
     return this.#member && measuresOf(this.#member.deps);
@@ -382,8 +376,8 @@ export class Node {
   report(): Status | null {
     const status = this.status();
     if (status === null) return null;
-    const { handlers } = this;
-    return { ...status, ...(handlers && { handlers }), recent: this.#host.history.status(status.clock) };
+    const layer = this.#member?.deps.layer.status() ?? null;
+    return { ...status, ...(layer !== null && { layer }), recent: this.#host.history.status(status.clock) };
   }
 
   /** Null for a node that belongs to no shard. */

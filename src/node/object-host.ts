@@ -22,12 +22,13 @@ import { Bucket } from "./archive/bucket.ts";
 import type { Ballast } from "./database/ballast.ts";
 import type { NodeTables } from "./database/node-tables.ts";
 import type { NodeHistory } from "./history.ts";
-import type { HandlerHost, Host } from "./host.ts";
+import type { HostWithLayer, Layer } from "./layer/layer.ts";
 import type { ObjectCounters } from "./measures.ts";
 import type { Node } from "./node.ts";
 
 /** What the host needs from its object. */
-export interface ObjectDeps extends Pick<Host, "storage" | "trace" | "handlers" | "history" | "restart"> {
+export interface ObjectDeps
+  extends Pick<HostWithLayer, "storage" | "trace" | "layer" | "history" | "restart"> {
   readonly ballast: Ballast;
   readonly alarm: Alarm;
   readonly counters: ObjectCounters;
@@ -46,12 +47,12 @@ export interface ObjectDeps extends Pick<Host, "storage" | "trace" | "handlers" 
 /** How long the shared timer may keep an idle object in memory. */
 const LINGER_MS = 100;
 
-export class ObjectHost implements Host {
+export class ObjectHost implements HostWithLayer {
   readonly storage: NodeTables;
   readonly ballast: Ballast;
   readonly archive: Bucket | null;
   readonly trace: RaftTrace | null;
-  readonly handlers: HandlerHost;
+  readonly layer: Layer;
   readonly history: NodeHistory;
   readonly #deps: ObjectDeps;
   readonly #deadlines: Deadlines;
@@ -63,7 +64,7 @@ export class ObjectHost implements Host {
     this.storage = deps.storage;
     this.ballast = deps.ballast;
     this.archive = deps.bucket && this.#openBucket(deps.bucket, deps);
-    this.handlers = deps.handlers;
+    this.layer = deps.layer;
     this.history = deps.history;
     this.trace = deps.trace;
     this.#deps = deps;

@@ -1,4 +1,4 @@
-// The only place where a node proposes a change to a log. Requests, handlers and background tasks all come
+// The only place where a node proposes a change to a log. Requests, the layer and background tasks all come
 // through here, so the state that a leader derives from its entries (quotas, load) misses none.
 
 import { batchOf, encodeLogEntry } from "../log/entry-codec.ts";
@@ -32,7 +32,7 @@ interface Deps {
 
 /** An entry that the leader wants to append to the Raft log. */
 export interface NewEntry {
-  readonly by: "request" | "handler" | "task" | "splitter";
+  readonly by: "request" | "layer" | "task" | "splitter";
   /** The name of the log that the entry changes. */
   readonly name: string;
   readonly entry: LogEntry;

@@ -26,6 +26,11 @@ export class SharedCycles {
     this.#deps = deps;
   }
 
+  /** Whether the current cycle writes anyway. */
+  get isWriting(): boolean {
+    return this.#deps.storage.hasUnwritten;
+  }
+
   /** Call this before a client's entry is proposed. */
   clientWrites(): void {
     const { storage, now } = this.#deps;

@@ -1,4 +1,3 @@
-import { Handlers } from "../handlers/leader/handlers.ts";
 import { RateLimiter } from "../isolate/rate-limiter.ts";
 import { Clock } from "../isolate/time.ts";
 import { continues } from "../log/entry-codec.ts";
@@ -10,8 +9,10 @@ import { Divergence } from "./comparison/divergence.ts";
 import { BufferedStore } from "./database/buffered-store.ts";
 import type { Boot } from "./database/node-tables.ts";
 import { FailureDetector } from "./failure-detector.ts";
-import type { Host, NodeDeps } from "./host.ts";
+import type { NodeDeps } from "./host.ts";
 import { Splits } from "./known-splits.ts";
+import { LayerDriver } from "./layer/driver.ts";
+import type { HostWithLayer } from "./layer/layer.ts";
 import { NodeCounters } from "./measures.ts";
 import { type NewEntry, type ProposeResult, proposeEntry } from "./propose.ts";
 import { Replica } from "./reading/replica.ts";
@@ -40,7 +41,7 @@ interface DriveLoop extends Pick<NodeDeps, "enter" | "write"> {
 }
 
 /** Creates a member's components from its stored state, and connects them. */
-export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLoop) {
+export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop: DriveLoop) {
   const { identity, hardState } = boot;
   const storage = new BufferedStore(host.storage);
   const clock = new Clock(() => host.now());
@@ -79,7 +80,7 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
   const sharedCycles = new SharedCycles({ ...loop, host, storage, now });
   const propose = (entry: NewEntry): ProposeResult => {
     if (entry.by === "request") sharedCycles.clientWrites();
-    return handlers.propose(entry);
+    return layer.term?.propose(entry) ?? proposeToRaft(entry);
   };
   const node = {
     ...loop,
@@ -106,25 +107,24 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
   const quotas = new Quotas(node, logs, limiter, hints);
   const sickness = new SicknessMonitor({ ...node, limiter });
   const splitter = new Splitter(node);
-  const permitted: TrimPermit = (log, before) => handlers.store?.retention.permitted(log, before) ?? 0;
+  const permitted: TrimPermit = (log, before) => layer.term?.permittedTrim(log, before) ?? 0;
   const background = createTasks({ ...node, permitted, sickness }, hints, splitter, quotas);
   const { storageLimit, sweeper, growth } = background;
   const replica = new Replica(node, new BlockCache(host.archive, limiter), limiter);
   const detector = new FailureDetector({ ...node, sickness });
-  const handlers = new Handlers(
-    { ...node, propose: proposeToRaft, logs, replica, limiter, quotas, storageLimit, sharedCycles },
-    detector,
+  const layer = new LayerDriver(
+    { ...node, propose: proposeToRaft, replica, limiter, quotas, storageLimit, sharedCycles, detector },
     hints,
   );
   const roundTrips = new RoundTrips(node);
   const comparison = new Comparison(node);
-  const tasks: readonly BackgroundTask[] = [comparison, handlers, ...background.tasks, roundTrips];
+  const tasks: readonly BackgroundTask[] = [comparison, layer, ...background.tasks, roundTrips];
   const serving = { ...node, load: new Load(options), waiting: new Waiting(node) };
   return {
     ...serving,
     ...background,
     tasks,
-    handlers,
+    layer,
     /** The logs as of the leader's last entry, committed or not. */
     logs,
     limiter,

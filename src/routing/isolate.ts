@@ -18,7 +18,6 @@ import {
 import { isFailure } from "../protocol/transport/requests.ts";
 import { createApi } from "./context.ts";
 import { assertSameJurisdiction, type NodesEnv, nodesOf, pinJurisdiction } from "./jurisdiction.ts";
-import { checkSetup } from "./setup.ts";
 import { firstShard } from "./shard.ts";
 import type { Nodes, World } from "./world.ts";
 
@@ -53,7 +52,6 @@ export function objectNodes(env: NodesEnv): Nodes {
 /** The world around an isolate of the Worker or of an object. */
 export const isolate: World = {
   nodes: objectNodes,
-  checkSetup,
   now: () => Date.now(),
   random: () => Math.random(),
   sleep: (ms, signal) =>

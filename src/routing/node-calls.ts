@@ -242,16 +242,16 @@ export class NodeCalls {
   }
 }
 
-/** How long a request may wait at the node for new records, for a result, or for handlers to become idle. */
+/** How long a request may wait at the node for new records, for a result, or for the layer. */
 export function waitMsOf(request: Request): number {
-  if (request.kind === "idle") return request.waitMs;
+  if (request.kind === "layer") return request.mode === "watch" ? request.waitMs : 0;
   if (request.kind === "command") return request.call?.waitMs ?? 0;
   return request.kind === "query" && request.query.kind === "page" ? request.query.waitMs : 0;
 }
 
 export function trafficClassOf(request: Request): TrafficClass {
-  if (request.kind === "command" || request.kind === "commands" || request.kind === "state")
-    return "ordinary";
+  if (request.kind === "command" || request.kind === "commands") return "ordinary";
+  if (request.kind === "layer") return request.mode === "read" ? "ordinary" : "exempt";
   return request.kind === "query" && !isLocal(request) ? "ordinary" : "exempt";
 }
 

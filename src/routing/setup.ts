@@ -1,7 +1,6 @@
 // Checks the Worker's variables and bindings before the first call to a node. Without this check, a wrong
 // binding would look like an outage, and each request would be retried until its deadline.
 
-import { declarations } from "../handlers/isolate/declarations.ts";
 import { inTime } from "../isolate/time.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { Env } from "../protocol/platform/env.ts";
@@ -39,17 +38,20 @@ export function distrustExports(): void {
 }
 
 /** Implements `World.checkSetup`. A failure is not cached, because a reload may fix it. */
-export function checkSetup(env: Env, execution: () => ExecutionContext | undefined): Promise<void> | null {
-  const hasHandlers = declarations.length > 0;
-  if (checked.get(env.TIMBERLINE_NODES) === hasHandlers) return null;
-  return check(env, execution()?.exports ?? {}, hasHandlers);
+export function checkSetup(
+  env: Env,
+  execution: () => ExecutionContext | undefined,
+  needsRunners: boolean,
+): Promise<void> | null {
+  if (checked.get(env.TIMBERLINE_NODES) === needsRunners) return null;
+  return check(env, execution()?.exports ?? {}, needsRunners);
 }
 
-async function check(env: Env, exports: object, hasHandlers: boolean): Promise<void> {
+async function check(env: Env, exports: object, needsRunners: boolean): Promise<void> {
   checkVariables(env);
   await checkBinding(env, "TIMBERLINE_NODES", exports);
-  if (hasHandlers) await checkBinding(env, "TIMBERLINE_RUNNERS", exports);
-  checked.set(env.TIMBERLINE_NODES, hasHandlers);
+  if (needsRunners) await checkBinding(env, "TIMBERLINE_RUNNERS", exports);
+  checked.set(env.TIMBERLINE_NODES, needsRunners);
 }
 
 async function checkBinding(env: Env, binding: BindingName, exports: object): Promise<void> {

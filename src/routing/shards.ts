@@ -7,7 +7,6 @@
 // What the isolate remembers about splits and aliases is only a cache. A node refuses requests for the logs
 // of other shards, so a stale entry costs a redirect, and nothing more.
 
-import type { SetStateRequest, StateRequest } from "../handlers/wire/requests.ts";
 import { ALIASES_LOG, systemLogs } from "../log/limits.ts";
 import { isRefused, type Outcome, type OutcomeOf, type Refusal, type Refused } from "../log/outcome.ts";
 import { aliasCommand, clusterNameOf, firstSlotOf, SHARDS_MAX, slotOf, slotOfLog } from "../log/slot.ts";
@@ -15,6 +14,7 @@ import { createCommand, sourceOf } from "../log/state.ts";
 import type { Command } from "../log/types.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import { type DoneAnswer, isMissing, type ResultOf } from "../protocol/transport/answers.ts";
+import { isRepeatable, type LayerRequest } from "../protocol/transport/layer.ts";
 import type {
   Answer,
   CommandRequest,
@@ -91,16 +91,16 @@ export class Shards {
     return this.#toShard(call, cluster, command.name, send, canRepeat(command));
   }
 
-  /** Sends a call, or a request about a state, to the leader of the log `name`. Throws as `command`. */
-  async toLeader<R extends CommandRequest | StateRequest | SetStateRequest>(
+  /** Sends a call, or a request to the layer, to the leader of the log `name`. Throws as `command`. */
+  async toLeader<R extends CommandRequest | LayerRequest>(
     call: Call,
     cluster: Shard,
     name: string,
     request: R,
   ): Promise<DoneAnswer<R>> {
     const send = (at: Call, shard: Shard) => this.#router.toLeader(at, shard, request);
-    const isRepeatable = request.kind === "command" ? canRepeat(request.command) : request.kind === "state";
-    return (await this.#toShard(call, cluster, name, send, isRepeatable)).answer;
+    const mayRepeat = request.kind === "command" ? canRepeat(request.command) : isRepeatable(request);
+    return (await this.#toShard(call, cluster, name, send, mayRepeat)).answer;
   }
 
   /**
@@ -124,14 +124,14 @@ export class Shards {
 
   /**
    * Calls `send` with the log's shard, and again whenever a split or an alias shows that the log is
-   * elsewhere. `isRepeatable` says whether that is also safe after an unknown outcome (see `canRepeat`).
+   * elsewhere. `mayRepeat` says whether that is also safe after an unknown outcome (see `canRepeat`).
    */
   async #toShard<A extends Outcome | Answer>(
     first: Call,
     cluster: Shard,
     name: string,
     send: (call: Call, shard: Shard) => Promise<A>,
-    isRepeatable = false,
+    mayRepeat = false,
   ): Promise<Routed<A>> {
     let call = first;
     for (let hops = 0; hops < HOPS_MAX; hops += 1) {
@@ -150,7 +150,7 @@ export class Shards {
         // The shard is lost, but its bootstrap record has revealed other shards, and the log is in one of
         // them.
         if (isShardLost(error)) continue;
-        if (!isRepeatable || !isProblem(error, "outcome-unknown")) throw error;
+        if (!mayRepeat || !isProblem(error, "outcome-unknown")) throw error;
         // The command may have run just before a split. The new shard has taken over the log's whole state,
         // so it can recognize a duplicate. But we must not forget that the first attempt is in doubt.
         call = { ...call, mayHaveHappened: true };

@@ -10,18 +10,13 @@
 // which the leader remembers in a "window": an in-memory table with a random id of its own. An append that
 // names a window runs only at the instance that has it, so a new or restarted leader can't run it again.
 
-import type {
-  HandlerRequest,
-  IdleRequest,
-  SetStateRequest,
-  StateRequest,
-} from "../handlers/wire/requests.ts";
 import type { AppendCommand, Command } from "../log/types.ts";
 import { nullIfProblem, ProblemError } from "../protocol/http/problem.ts";
 import { distance, distanceBetween } from "../protocol/platform/regions.ts";
 import { type AnswerOf, type DoneAnswer, mayRunAgain } from "../protocol/transport/answers.ts";
 import { UnusableStorageError } from "../protocol/transport/classes.ts";
 import type { EraseRequest } from "../protocol/transport/erasure.ts";
+import { isRepeatable, type LayerRequest } from "../protocol/transport/layer.ts";
 import type {
   Answer,
   CommandRequest,
@@ -51,10 +46,7 @@ export type RoutedRequest =
   | MembersRequest
   | SplitRequest
   | EraseRequest
-  | HandlerRequest
-  | IdleRequest
-  | StateRequest
-  | SetStateRequest;
+  | LayerRequest;
 
 /**
  * A request that can't be repeated waits at least this many hedge delays, even if another node leads by now.
@@ -331,9 +323,8 @@ const whoLeads = () => ({ kind: "leader" }) as const;
 function mayRepeat(request: RoutedRequest): boolean {
   if (request.kind === "command") return canRepeat(request.command);
   if (request.kind === "commands") return request.commands.every(canRepeat);
-  if (request.kind === "handler" || request.kind === "idle" || request.kind === "state") return true;
+  if (request.kind === "layer") return isRepeatable(request);
   if (request.kind === "erase" || request.kind === "compare") return true;
-  if (request.kind === "set-state") return false;
   if (request.kind === "split") return request.cancel !== undefined;
   return request.kind === "transfer" || request.change.add.length + request.change.remove.length === 0;
 }

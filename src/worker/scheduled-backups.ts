@@ -4,7 +4,6 @@ import { ByteQueue, frame } from "../backup/format/frames.ts";
 import { BackupPosition } from "../backup/format/sections.ts";
 import { Connection } from "../client/connection.ts";
 import { download } from "../client/download-backup.ts";
-import { serveOwn } from "../entry/own-client.ts";
 import { clusterNameFrom } from "../protocol/http/cluster-name.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { backupsKept } from "../protocol/platform/variables.ts";
@@ -15,15 +14,21 @@ import { recordingRun } from "./backup-record.ts";
  * `TIMBERLINE_BACKUPS_KEEP` backups.
  * @param at the time of the schedule, in ms since the epoch
  * @param cron the schedule
+ * @param serve serves a request to the cluster's API, with all permissions
  */
-export async function backUpOnSchedule(env: Env, at: number, cron: string): Promise<void> {
+export async function backUpOnSchedule(
+  env: Env,
+  at: number,
+  cron: string,
+  serve: (request: Request, env: Env) => Promise<Response>,
+): Promise<void> {
   const { TIMBERLINE_BACKUPS: bucket } = env;
   if (bucket === undefined)
     throw new Error("There is no bucket for backups: bind one as TIMBERLINE_BACKUPS.");
   const cluster = clusterNameFrom(env);
   const connection = new Connection({
     url: "https://timberline",
-    fetch: (url, init) => serveOwn(new Request(url, init), env),
+    fetch: (url, init) => serve(new Request(url, init), env),
   });
   await recordingRun(bucket, cluster, cron, async () => {
     const kept = backupsKept(env);

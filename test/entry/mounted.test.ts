@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { createWholeApp, mounted, type ServerOptions } from "../../src/entry/timberline.ts";
+import { handlerApi } from "../../src/handlers/api/routes.ts";
 import type { Permissions } from "../../src/protocol/auth/grant.ts";
 import type { Api } from "../../src/routing/context.ts";
 import { createApp } from "../../src/worker/api/app.ts";
@@ -225,10 +226,10 @@ describe("a base path", () => {
 });
 
 test("the app behind the Worker's own client has each route that a client can ask for", () => {
-  const routesOf = (create: typeof createApp) =>
+  const routesOf = (create: typeof createWholeApp) =>
     create({} as Api)
       .routes.filter(({ path }) => /^\/(metrics|v1\/(?!stream\/))/.test(path))
       .map(({ method, path }) => `${method} ${path}`);
-  expect(routesOf(createApp)).toContain("GET /metrics");
-  expect(routesOf(createApp)).toEqual(routesOf(createWholeApp));
+  expect(routesOf((api) => createApp(api, handlerApi))).toContain("GET /metrics");
+  expect(routesOf((api) => createApp(api, handlerApi))).toEqual(routesOf(createWholeApp));
 });

@@ -1,4 +1,4 @@
-import type { HandlerHost } from "../../src/node/host.ts";
+import type { HandlerHost } from "../../src/handlers/leader/host.ts";
 
 function unexpected(): never {
   throw new Error("a node without handlers has done work for one");

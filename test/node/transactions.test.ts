@@ -23,7 +23,7 @@ function leading(): { solo: SoloNode; deps: MemberDeps } {
 function propose(deps: MemberDeps, command: Command, continues = false): void {
   const decision = decide(command, deps.logs, deps.host.now());
   assert(decision.kind === "propose");
-  const result = deps.propose({ by: "handler", name: command.name, entry: decision.entry, continues });
+  const result = deps.propose({ by: "layer", name: command.name, entry: decision.entry, continues });
   expect(result).toHaveProperty("index");
 }
 

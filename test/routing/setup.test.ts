@@ -8,7 +8,7 @@ function setup(vars: object = {}, isExported = true) {
   const nodes = { idFromName: () => id, newUniqueId: () => "new", get: () => ({ fetch }) };
   const env = { TIMBERLINE_NODES: nodes, ...vars } as unknown as Env;
   const execution = { exports: isExported ? { TimberlineNode: nodes } : {} } as ExecutionContext;
-  return { fetch, check: () => checkSetup({ ...env }, () => execution) };
+  return { fetch, check: () => checkSetup({ ...env }, () => execution, false) };
 }
 
 test("the usual set-up is checked once, without a call", async () => {

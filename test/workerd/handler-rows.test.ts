@@ -5,9 +5,10 @@
 
 import { env } from "cloudflare:workers";
 import { expect, test } from "vitest";
-import { CALL_HEADER } from "../../src/handlers/rules/app-state.ts";
 import { type Definition, define } from "../../src/handlers/runner/definition.ts";
 import { RetryAfterError } from "../../src/handlers/runner/errors.ts";
+import { handlersIn } from "../../src/handlers/wire/envelope.ts";
+import { CALL_HEADER } from "../../src/log/limits.ts";
 import { encodeRecords } from "../../src/log/records.ts";
 import { appendCommand, createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
@@ -49,7 +50,8 @@ async function steadyRows(shard: BilledShard, batch = batchOf([1])): Promise<num
     }
     await shard.checkpoint();
   });
-  for (const status of shard.leader.handlers ?? []) expect(status).toMatchObject({ lag: 0, openLetters: 0 });
+  for (const status of handlersIn(shard.leader.report()) ?? [])
+    expect(status).toMatchObject({ lag: 0, openLetters: 0 });
   return rowsWritten / sizes.orders;
 }
 
@@ -97,7 +99,7 @@ test("a post costs the same for each feed, whether it has 99 or 100", () => {
 /** Bounds the rows that lone requests read, before and after an eviction. */
 async function expectCheapRequests(shard: BilledShard): Promise<void> {
   const requests = {
-    status: () => expect(shard.leader.handlers).toHaveLength(1),
+    status: () => expect(handlersIn(shard.leader.report())).toHaveLength(1),
     "an unrelated append": () => run(shard, [order("other")]),
     "a handled append": () => run(shard, [order("in/healthy", batchOf([0]))]),
   };
@@ -123,7 +125,7 @@ test.for([
       shard,
       inputs(sizes.stuck).map((log) => order(log)),
     );
-    expect(shard.leader.handlers).toMatchObject([{ [`${how}Logs`]: sizes.stuck }]);
+    expect(handlersIn(shard.leader.report())).toMatchObject([{ [`${how}Logs`]: sizes.stuck }]);
     await expectCheapRequests(shard);
   });
 });
@@ -159,11 +161,11 @@ test("timers that are due next week wake no node, and make no request dearer", {
       shard,
       inputs(sizes.timers / 100).map((log) => order(log, batchOf(Array(100).fill(1)))),
     );
-    expect(shard.leader.handlers).toMatchObject([{ timers: sizes.timers, lag: 0 }]);
+    expect(handlersIn(shard.leader.report())).toMatchObject([{ timers: sizes.timers, lag: 0 }]);
     await expectCheapRequests(shard);
     const week = await shard.billOf(() => shard.pass(6.99 * DAY_MS));
     expect(week).toEqual(noBill);
     await shard.pass(0.02 * DAY_MS);
-    expect(shard.leader.handlers).toMatchObject([{ timers: 0, openLetters: 0 }]);
+    expect(handlersIn(shard.leader.report())).toMatchObject([{ timers: 0, openLetters: 0 }]);
   });
 });

@@ -1,5 +1,7 @@
 import { env } from "cloudflare:workers";
 import { expect, it } from "vitest";
+import type { HandlerHost } from "../../src/handlers/leader/host.ts";
+import { handlerLayer } from "../../src/handlers/leader/layer.ts";
 import { endOfJob } from "../../src/handlers/rules/results.ts";
 import { CONSUMER_PREFIX, noLimits } from "../../src/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
@@ -7,7 +9,7 @@ import { MapReads } from "../../src/log/state-machine/reads.ts";
 import { type Command, toSeq } from "../../src/log/types.ts";
 import { NodeTables } from "../../src/node/database/node-tables.ts";
 import { NodeHistory } from "../../src/node/history.ts";
-import type { HandlerHost, Host } from "../../src/node/host.ts";
+import type { HostWithLayer } from "../../src/node/layer/layer.ts";
 import { Node } from "../../src/node/node.ts";
 import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import type { Answer, Query, Request } from "../../src/protocol/transport/requests.ts";
@@ -53,7 +55,7 @@ class Metered {
 
   open(): Node {
     const nothing = (): void => {};
-    const host: Host = {
+    const host: HostWithLayer = {
       send: nothing,
       forward: nothing,
       ask: nothing,
@@ -61,7 +63,7 @@ class Metered {
       restart: nothing,
       wakeAt: nothing,
       trace: null,
-      handlers: this.handlers,
+      layer: handlerLayer(this.handlers),
       storage: new NodeTables(this.#disk, new StoreMemory(), this.#options.store),
       ballast: null,
       history: new NodeHistory(),

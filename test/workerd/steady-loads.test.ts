@@ -3,10 +3,11 @@
  * stalls changes a bill: records pile up and share entries, and alarms and elections add rows.
  * `goals.test.ts` includes checkpoints, and `npm run cost -- --check` bills a real cluster.
  */
+
 import { expect, test } from "vitest";
 import { regions } from "../../scripts/bench/reference/workload.ts";
 import { compare, distancesOf, scaled, TOLERANCE } from "../../scripts/cost/month.ts";
-import { CALL_HEADER } from "../../src/handlers/rules/app-state.ts";
+import { CALL_HEADER } from "../../src/log/limits.ts";
 import { appendCommand, createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
 import { type Work, type Workload, workOf } from "../../src/tools/cli/cost.ts";
 import { inObject } from "./bare.ts";

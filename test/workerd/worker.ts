@@ -1,8 +1,8 @@
 import { DurableObject } from "cloudflare:workers";
+import { TimberlineNode as Node } from "../../src/entry/timberline-node.ts";
 import { TimberlineRunner as Runner } from "../../src/handlers/runner/timberline-runner.ts";
 import { NodeTables } from "../../src/node/database/node-tables.ts";
 import type { NodeEnv } from "../../src/node/node-object.ts";
-import { TimberlineNode as Node } from "../../src/node/node-object.ts";
 import type { FanOutOptions } from "../../src/node/reading/fan-out.ts";
 import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
 import type { Persist } from "../../src/raft/ready.ts";

@@ -2,6 +2,7 @@
 // and a fork must stay in order with its source. Every step is idempotent, so when in doubt we send it again.
 
 import type { Control } from "../../handlers/rules/state.ts";
+import { wrapRequest } from "../../handlers/wire/envelope.ts";
 import { FORGOTTEN_LOG } from "../../log/limits.ts";
 import { isRefused } from "../../log/outcome.ts";
 import { createCommand } from "../../log/state.ts";
@@ -125,7 +126,7 @@ async function sendToShard(
 
 /** Restores a handler's control state in every shard. Throws the problems of `Router.toLeader`. */
 export async function restoreControl(ctx: RequestContext, handler: string, control: Control): Promise<void> {
-  const request = { kind: "handler", handler, operation: { kind: "restore", control } } as const;
+  const request = wrapRequest({ kind: "handler", handler, operation: { kind: "restore", control } });
   await inEachShard(ctx, ({ api, call, shard }) => api.router.toLeader(call, shard, request));
 }
 

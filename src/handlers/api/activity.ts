@@ -1,16 +1,16 @@
 // Tells an operator what became of the calls in a log, and which of its records a handler emitted.
 
+import { CALL_HEADER } from "../../log/limits.ts";
 import { clipBatch, decodeRecords } from "../../log/records.ts";
 import { logName, naturalParameter } from "../../protocol/http/parameters.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
+import type { CallOutcome } from "../../protocol/transport/layer.ts";
 import type { PageResult } from "../../protocol/transport/requests.ts";
 import { ask, found, notOlderThan, type RequestContext } from "../../routing/context.ts";
 import { json, noLog, queryWith, route } from "../../worker/http/api-route.ts";
 import { declarations } from "../isolate/declarations.ts";
-import { CALL_HEADER } from "../rules/app-state.ts";
 import { handles } from "../rules/plan.ts";
-import type { CallOutcome } from "../wire/requests.ts";
 import { inquire, nullIfUnknown } from "./operations.ts";
 
 /** How much of the log one request looks at. */

@@ -3,14 +3,13 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { describeIssues, storedText } from "../../client/schema.ts";
 import { fingerprintOf } from "../../log/fingerprint.ts";
-import { HEADERS_MAX } from "../../log/limits.ts";
+import { CALL_HEADER, HEADERS_MAX } from "../../log/limits.ts";
 import type { RawRecord } from "../../log/records.ts";
 import { decodeText } from "../../protocol/http/parse-json.ts";
 import { ProblemError, shortened } from "../../protocol/http/problem.ts";
 import { packBatch, readRecord, withinLimits } from "../../protocol/records/append-body.ts";
 import type { SentBatch } from "../../protocol/records/json-batch.ts";
 import { readBody } from "../../worker/http/body.ts";
-import { CALL_HEADER } from "../rules/app-state.ts";
 
 /** The most issues that a problem lists. */
 const ISSUES_MAX = 20;

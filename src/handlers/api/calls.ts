@@ -11,6 +11,7 @@ import { idempotencyKey, logName, naturalParameter } from "../../protocol/http/p
 import { ProblemError } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { recordInput } from "../../protocol/records/record-input.ts";
+import type { CallOutcome } from "../../protocol/transport/layer.ts";
 import { UNREACHABLE_SEQ } from "../../protocol/transport/settling.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { refusalWithoutAdmin } from "../../worker/api/logs/append.ts";
@@ -19,7 +20,6 @@ import { endingWithRequest } from "../../worker/http/request-context.ts";
 import { declarations, type WorkerDeclaration } from "../isolate/declarations.ts";
 import { whyNotCall } from "../isolate/running-handler.ts";
 import { handles } from "../rules/plan.ts";
-import type { CallOutcome } from "../wire/requests.ts";
 import { callBatch } from "./call-record.ts";
 import { handlerNotFound, handlerParams } from "./operations.ts";
 

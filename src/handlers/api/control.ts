@@ -6,11 +6,11 @@ import { logName, naturalParameter } from "../../protocol/http/parameters.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { leftMs, type RequestContext } from "../../routing/context.ts";
 import { shardsKnown } from "../../worker/api/cluster/cluster-status.ts";
+import { changeEachShard } from "../../worker/api/cluster/steps.ts";
 import { json, queryWith, route } from "../../worker/http/api-route.ts";
 import { cursorOf, cursorOutput, listQuery } from "../../worker/http/query-and-headers.ts";
 import type { Replay } from "../rules/state.ts";
 import {
-  changeEachShard,
   countInLog,
   describeHandler,
   handlerInUse,

@@ -8,11 +8,11 @@ import * as z from "../../protocol/http/zod.ts";
 import { pageBytes } from "../../protocol/records/page-body.ts";
 import { recordOutput } from "../../protocol/records/schemas.ts";
 import { inEachShard, type RequestContext } from "../../routing/context.ts";
+import { changeEachShard } from "../../worker/api/cluster/steps.ts";
 import { json, queryWith, route } from "../../worker/http/api-route.ts";
 import { cursorOutput, listQuery } from "../../worker/http/query-and-headers.ts";
 import { type Letter, letterId } from "../rules/letters.ts";
 import {
-  changeEachShard,
   countInLog,
   describeHandler,
   handlerNotFound,

@@ -3,7 +3,7 @@ import { ProblemError } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { inEachShard, type RequestContext } from "../../routing/context.ts";
 import { json, queryWith, route } from "../../worker/http/api-route.ts";
-import { withoutDoubt } from "./operations.ts";
+import { askLeader, withoutDoubt } from "./operations.ts";
 
 /** How often one request asks each leader at most, to stay within the Worker's limit on subrequests. */
 const ROUNDS_MAX = 16;
@@ -59,9 +59,8 @@ async function becomeIdle(ctx: RequestContext, until: number): Promise<boolean> 
  * problems `handler-failed` and `handler-blocked`.
  */
 async function progressWhenIdle(ctx: RequestContext, until: number): Promise<number | null> {
-  const { api, call, shard } = ctx;
-  const request = { kind: "idle", waitMs: Math.max(0, until - api.world.now()) } as const;
-  const answer = await withoutDoubt(ctx, api.router.toLeader(call, shard, request));
+  const request = { kind: "idle", waitMs: Math.max(0, until - ctx.api.world.now()) } as const;
+  const answer = await withoutDoubt(ctx, askLeader(ctx, request));
   if (answer.state === "blocked") throw new ProblemError("handler-blocked", answer.why);
   if (answer.state !== "failed") return answer.state === "idle" ? answer.progressIndex : null;
   const { name, status, position, failure } = answer.log;

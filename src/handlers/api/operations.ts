@@ -6,7 +6,8 @@ import { ProblemError } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { inEachShard, type RequestContext } from "../../routing/context.ts";
 import type { Replay } from "../rules/state.ts";
-import type { HandlerAnswer, HandlerOperation, HandlerResults } from "../wire/requests.ts";
+import { type AnswerBody, type RequestBody, unwrapAnswer, wrapRequest } from "../wire/envelope.ts";
+import type { HandlerOperation, HandlerResults } from "../wire/requests.ts";
 
 export const handlerParams = z.object({
   handler: z
@@ -35,17 +36,30 @@ export const replayWithState = (handler: string): ProblemError =>
       "or set them, or deploy a second handler. See docs/guides/maintaining-state.md.",
   );
 
+/**
+ * Asks the leader of the request's log, or of the context's shard if it names none. Throws the problems of
+ * `Router.toLeader`.
+ */
+export async function askLeader<R extends RequestBody>(
+  { api, call, shard }: RequestContext,
+  body: R,
+): Promise<AnswerBody<R>> {
+  const request = wrapRequest(body);
+  const { name } = request;
+  const asking =
+    name === undefined
+      ? api.router.toLeader(call, shard, request)
+      : api.shards.toLeader(call, shard, name, request);
+  return unwrapAnswer(body, await asking);
+}
+
 /** Asks the leader of the context's shard. Throws its refusal, and the problems of `Router.toLeader`. */
 export async function send<O extends HandlerOperation>(
-  { api, call, shard }: RequestContext,
+  ctx: RequestContext,
   handler: string,
   operation: O,
 ): Promise<HandlerResults[O["kind"]]> {
-  const answer: HandlerAnswer = await api.router.toLeader(call, shard, {
-    kind: "handler",
-    handler,
-    operation,
-  });
+  const answer = await askLeader(ctx, { kind: "handler", handler, operation });
   if (answer.kind === "handler") return answer.result as HandlerResults[O["kind"]];
   if (answer.reason === "handler-not-found") throw handlerNotFound(handler);
   if (answer.reason === "handler-in-use") throw handlerInUse(handler);
@@ -112,32 +126,6 @@ export async function describeHandler(ctx: RequestContext, handler: string): Pro
   if (isDeclared && !answers.every((answer) => answer?.isDeclared))
     throw new ProblemError("unavailable", `Only some shards know ${handler}: a deployment is in progress.`);
   return { at: Math.max(ctx.api.world.now(), Math.max(...stamps) + 1), isDeclared, shards };
-}
-
-/**
- * Makes a change in each shard. `change` returns null for a shard that needs none. Once any shard may have
- * applied the change, each failure is `outcome-unknown`: another problem would say that nothing was written.
- */
-export async function changeEachShard<T>(
-  ctx: RequestContext,
-  change: (shard: RequestContext) => Promise<T> | null,
-): Promise<readonly T[]> {
-  const results: T[] = [];
-  const problems: ProblemError[] = [];
-  await inEachShard(ctx, async (shard) => {
-    try {
-      const changing = change(shard);
-      if (changing !== null) results.push(await changing);
-    } catch (error) {
-      if (!(error instanceof ProblemError)) throw error;
-      problems.push(error);
-    }
-  });
-  const problem = problems.find(({ kind }) => kind === "outcome-unknown") ?? problems[0];
-  if (problem === undefined) return results;
-  if (results.length === 0) throw problem;
-  const detail = `Some shards have applied the change, but not all have confirmed it (${problem.kind}).`;
-  throw new ProblemError("outcome-unknown", detail, { cause: problem });
 }
 
 /**

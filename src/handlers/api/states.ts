@@ -15,7 +15,14 @@ import { declarations, type StateShape, type WorkerDeclaration } from "../isolat
 import { STATE_BYTES_MAX, type StoredState } from "../rules/app-state.ts";
 import type { StateOfLog } from "../wire/requests.ts";
 import { declarationFor, exposure, handlerLogParams, seesHandlers } from "./calls.ts";
-import { describeHandler, handlerParams, inquire, nullIfUnknown, withoutDoubt } from "./operations.ts";
+import {
+  askLeader,
+  describeHandler,
+  handlerParams,
+  inquire,
+  nullIfUnknown,
+  withoutDoubt,
+} from "./operations.ts";
 import { limitParameter, limitPerShard, mergedPage } from "./pages.ts";
 
 const stateOutput = z
@@ -38,12 +45,12 @@ export const getHandlerState = route({
   problems: ["not-found", "log-not-found", "log-gone", "log-incomplete", "handler-blocked"],
   params: handlerLogParams,
   responses: { 200: json("The committed state.", stateOutput) },
-  async handle({ c, api, params, grant, context }) {
+  async handle({ c, params, grant, context }) {
     const { handler, log: name } = params;
     const shape = shapeOf(declarationFor("state", params, grant));
     const ctx = await context();
     const request = { kind: "state", handler, name } as const;
-    const answer = await withoutDoubt(ctx, api.shards.toLeader(ctx.call, ctx.shard, name, request));
+    const answer = await withoutDoubt(ctx, askLeader(ctx, request));
     if (answer.kind === "state-refused") throw refusalProblem(answer.refusal, name);
     const { state, unmigrated } = migrated(answer.state, shape);
     if (unmigrated === null) return c.json({ state, position: answer.position });
@@ -165,7 +172,7 @@ export const setHandlerState = route({
   // This leaves room for indentation and escapes.
   bodyBytesMax: 4 * STATE_BYTES_MAX,
   responses: { 200: json("The new state is committed.", setOutput) },
-  async handle({ c, api, params, body, grant, context }) {
+  async handle({ c, params, body, grant, context }) {
     // A tenant may have `admin` on its own logs, and must not set its own balance.
     assertAllowed(grant, "admin", "");
     assertAllowed(grant, "read", "");
@@ -175,7 +182,7 @@ export const setHandlerState = route({
     const suffix = suffixOf(shape);
     if (!body.revision.endsWith(suffix)) throw stateChanged(name);
     const revision = body.revision.slice(0, -suffix.length);
-    const { call, shard } = await context();
+    const ctx = await context();
     // The first line comes before the change, because this isolate may not live to see the answer. Neither
     // has the state, because an erasure could not remove it there.
     const line = {
@@ -187,7 +194,7 @@ export const setHandlerState = route({
     };
     console.log(JSON.stringify({ ...line, outcome: "requested" }));
     const request = { kind: "set-state", handler, name, state, revision } as const;
-    const answer = await api.shards.toLeader(call, shard, name, request);
+    const answer = await askLeader(ctx, request);
     console.log(JSON.stringify({ ...line, outcome: answer.kind }));
     if (answer.kind === "state-refused") throw refusalProblem(answer.refusal, name);
     if (answer.kind === "state-changed") throw stateChanged(name);

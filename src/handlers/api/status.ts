@@ -6,6 +6,7 @@ import type { RequestContext } from "../../routing/context.ts";
 import { type ShardReport, statusOfCluster, withGrace } from "../../worker/api/cluster/cluster-status.ts";
 import { json, route } from "../../worker/http/api-route.ts";
 import { declarations } from "../isolate/declarations.ts";
+import { handlersIn } from "../wire/envelope.ts";
 import { type HandlerLogStatus, type ShardHandlerStatus, worstHeldFirst } from "../wire/requests.ts";
 import { handlerNotFound, handlerParams } from "./operations.ts";
 
@@ -161,7 +162,7 @@ export type HandlerOutput = z.infer<typeof handlerOutput>;
 
 /** All handlers that this Worker declares or a leader reports, by name. */
 export function knownHandlers(reports: readonly ShardReport[]): HandlerOutput[] {
-  const reported = reports.flatMap(({ status }) => status.leader?.handlers ?? []);
+  const reported = reports.flatMap(({ status }) => handlersIn(status.leader) ?? []);
   const names = new Set([...declarations, ...reported].map(({ name }) => name));
   return [...names].sort().map((name) => statusOf(name, reports));
 }
@@ -172,7 +173,7 @@ function statusOf(name: string, reports: readonly ShardReport[]): HandlerOutput 
   // A shard that is not bootstrapped has no logs, so nothing is missing.
   const leaders = reports.flatMap(({ status }) => (status.emptiness === "new" ? [] : [status.leader]));
   const parts = leaders.flatMap((leader) => {
-    const part = leader?.handlers?.find((handler) => handler.name === name);
+    const part = handlersIn(leader)?.find((handler) => handler.name === name);
     return leader && part ? { ...part, clock: leader.clock } : [];
   });
   const sources = [...parts, ...declarations].filter((one) => one.name === name);
@@ -189,7 +190,7 @@ function statusOf(name: string, reports: readonly ShardReport[]): HandlerOutput 
   const [late] = parts.flatMap((part) => part.overdueTimer ?? []).sort((a, b) => b.lateMs - a.lateMs);
   const running = isPaused ? "paused" : (logs[0]?.status ?? "active");
   const progress = blockedBy === null ? running : "blocked";
-  const reporting = leaders.filter((leader) => leader?.handlers !== undefined);
+  const reporting = leaders.filter((leader) => handlersIn(leader) !== null);
   const declaring = parts.filter((part) => part.pattern !== null);
   const status = declaring.length < reporting.length ? "missing" : progress;
   const counted = pattern === null ? reporting : declaring.filter((part) => part.isComplete);

@@ -23,16 +23,16 @@ export class Pacer {
 
   /** Call this right after a transaction that belongs to a burst. */
   proposed(): void {
-    const { raft, now } = this.#term.deps;
-    this.#last = { index: raft.state.lastIndex, at: now(), isPausing: false };
+    const { indexes, now } = this.#term.deps;
+    this.#last = { index: indexes.last, at: now(), isPausing: false };
   }
 
   /** Ask in each cycle. One will run when the wait is over. */
   mustWait(): boolean {
-    const { raft, host, now } = this.#term.deps;
+    const { indexes, host, now } = this.#term.deps;
     const last = this.#last;
     if (last === null) return false;
-    if (last.isPausing || raft.state.commitIndex < last.index) return true;
+    if (last.isPausing || indexes.committed < last.index) return true;
     last.isPausing = true;
     host.after(Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, now() - last.at)), () => {
       if (this.#last === last) this.#last = null;

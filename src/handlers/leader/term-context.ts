@@ -1,5 +1,5 @@
 import type { PermitPool } from "../../isolate/rate-limiter.ts";
-import type { HandlerDeps } from "./metadata/metadata.ts";
+import type { HandlerDeps } from "./host.ts";
 import type { HandlerStore } from "./metadata/store.ts";
 import type { Hold } from "./outputs/hold.ts";
 import type { Relay } from "./outputs/relay.ts";
@@ -14,8 +14,6 @@ export interface TermContext {
   readonly memory: PermitPool;
   /** How many more subrequests handlers may use before the node's next request or alarm. */
   subrequestsLeft: number;
-  /** The index at which the shard last fell asleep. Only a later commit proves that this node still leads. */
-  sleptAt: number;
   /** Wakes the shard, and runs a cycle. */
   readonly resume: () => void;
 }

@@ -1,8 +1,8 @@
 import { PermitPool } from "../../isolate/rate-limiter.ts";
 import type { Declaration } from "../rules/invocation.ts";
+import type { HandlerDeps } from "./host.ts";
 import { expireResults } from "./metadata/app-state.ts";
 import { Cleanup } from "./metadata/cleanup.ts";
-import type { HandlerDeps } from "./metadata/metadata.ts";
 import { HandlerStore, type StoreHints } from "./metadata/store.ts";
 import { Hold } from "./outputs/hold.ts";
 import { OverdueTimers, type PostponedTimers } from "./outputs/overdue-timers.ts";
@@ -36,7 +36,6 @@ const JOB_MEMORY_BYTES = 8_388_608;
 
 /** All that a leader does for handlers, for the length of its term. */
 export class HandlerTerm implements TermContext {
-  readonly number: number;
   readonly deps: HandlerDeps;
   readonly store: HandlerStore;
   readonly relay = new Relay(this);
@@ -47,11 +46,8 @@ export class HandlerTerm implements TermContext {
   readonly calls: Calls;
   readonly erasures: Erasures;
   subrequestsLeft: number;
-  sleptAt: number;
-  /** Whether there is work that the stored due time does not cover, so a sleeping shard must wake now. */
-  mustWake: boolean;
-  /** When the last request arrived, on Raft's clock. */
-  workedAt = 0;
+  /** Whether the code has changed since the last run. */
+  hasNewCode: boolean;
   readonly #hints: TermHints["declared"];
   readonly #timers: Timers;
   readonly #overdue: OverdueTimers;
@@ -60,8 +56,6 @@ export class HandlerTerm implements TermContext {
   #declared: readonly Declaration[];
 
   constructor(deps: HandlerDeps, hints?: TermHints) {
-    const { currentTerm, sleepState } = deps.raft.state;
-    this.number = currentTerm;
     this.deps = deps;
     this.store = new HandlerStore(deps, hints?.store);
     this.hold = new Hold(this.store);
@@ -72,28 +66,24 @@ export class HandlerTerm implements TermContext {
     this.calls = new Calls(this.store);
     this.#timers = new Timers(this, this.#overdue);
     this.subrequestsLeft = deps.options.pool.subrequestsMax;
-    this.sleptAt = sleepState?.index ?? 0;
     this.#hints = hints?.declared ?? [];
-    this.#declared = [...deps.host.handlers.declarations];
+    this.#declared = [...deps.app.declarations];
     // A deployment during the sleep may have added or changed a handler, or interrupted a call.
-    this.mustWake = this.#declared.some(({ name, pattern, hasState }) => {
+    this.hasNewCode = this.#declared.some(({ name, pattern, hasState }) => {
       const known = this.#hints.find((one) => one.name === name);
       return known?.pattern !== pattern || known.hasState !== hasState || known.wasCalling;
     });
   }
 
-  readonly resume = (): void =>
-    this.deps.enter(() => {
-      this.mustWake = true;
-    });
+  readonly resume = (): void => this.deps.wake();
 
   /** Picks up changed declarations. A development server reloads modules without restarting the node. */
   followReload(): void {
-    const declared = this.deps.host.handlers.declarations;
+    const declared = this.deps.app.declarations;
     const known = this.#declared;
     if (declared.length === known.length && declared.every((one, at) => one === known[at])) return;
     this.#declared = [...declared];
-    this.mustWake = true;
+    this.hasNewCode = true;
     for (const [name, scheduler] of this.#schedulers) {
       const handler = declared.find((one) => one.name === name);
       if (handler === undefined) {
@@ -110,12 +100,11 @@ export class HandlerTerm implements TermContext {
 
   /** The schedulers of all handlers that have a control. The leader must know its commit index. */
   schedulers(): readonly Scheduler[] {
-    const { role } = this.deps.raft.state;
     for (const handler of this.#declared) {
       const control = this.#schedulers.has(handler.name) ? null : this.store.livingControl(handler.name);
       if (control === null) continue;
       // A control from before this term means that an earlier leader ran this handler.
-      const isInherited = role.name === "leader" && control.version < role.termStart;
+      const isInherited = control.version < this.deps.indexes.termStart;
       const wasCalling = this.#hints.find(({ name }) => name === handler.name)?.wasCalling;
       this.#schedulers.set(handler.name, new Scheduler(this, handler, wasCalling ?? isInherited));
     }
@@ -128,6 +117,7 @@ export class HandlerTerm implements TermContext {
 
   /** Does a bounded part of the work. Returns whether more can be done immediately. */
   run(isAwaited: boolean): boolean {
+    this.hasNewCode = false;
     const isDeleting = this.#halfDeleted.some(({ name }) => this.cleanup.deleteSome(name) === false);
     for (const handler of this.#declared) this.store.register(handler);
     const running = this.schedulers().filter((scheduler) => scheduler.run(isAwaited));
@@ -145,8 +135,8 @@ export class HandlerTerm implements TermContext {
 
   /** Uncommitted outputs count as work, because another handler may receive them once they commit. */
   get isWorking(): boolean {
-    const { raft, host } = this.deps;
-    if (this.store.progressIndex > raft.state.commitIndex || this.#timers.dueAt <= host.now()) return true;
+    const { indexes, host } = this.deps;
+    if (this.store.progressIndex > indexes.committed || this.#timers.dueAt <= host.now()) return true;
     return this.#declared.some(({ name }) => this.#schedulers.get(name)?.isWorking ?? true);
   }
 
@@ -179,7 +169,6 @@ export class HandlerTerm implements TermContext {
   }
 
   sleep(): TermHints {
-    this.sleptAt = this.deps.raft.state.lastIndex;
     const declared = this.#running.map(({ handler: { name, pattern, hasState }, isCalling: wasCalling }) => {
       return { name, pattern, hasState, wasCalling };
     });

@@ -3,6 +3,7 @@
  *
  * Both are metadata of that log itself. So they move with it in a split, and end with it.
  */
+import { CALL_HEADER } from "../../log/limits.ts";
 import { decodeRecords } from "../../log/records.ts";
 
 /** The largest state and the largest result, in bytes of JSON. */
@@ -11,9 +12,6 @@ export const RESULT_BYTES_MAX = 65_536;
 
 /** How long a retried call is sure to get its result (thesis §6.3). The extra hour allows for clock skew. */
 export const RESULT_MEMORY_MS = 25 * 3_600_000;
-
-/** A record is a call if this header names the handler. Only then is its result stored. */
-export const CALL_HEADER = "timberline-call";
 
 /** A log's state, with what later code must know to use it (decision 49). */
 export interface StoredState {

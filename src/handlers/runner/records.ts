@@ -3,8 +3,8 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { withJsonText } from "../../client/json-text.ts";
 import { applySchema, describeIssues } from "../../client/schema.ts";
+import { CALL_HEADER } from "../../log/limits.ts";
 import { decodeRecords, type RawRecord } from "../../log/records.ts";
-import { CALL_HEADER } from "../rules/app-state.ts";
 import type { Job } from "../rules/invocation.ts";
 import type { HandlerRecord } from "./definition.ts";
 import { NonRetryableError } from "./errors.ts";

@@ -1,4 +1,5 @@
 import type { Refusal } from "../../log/outcome.ts";
+import type { CallOutcome } from "../../protocol/transport/layer.ts";
 import type { StoredState } from "../rules/app-state.ts";
 import type { Letter } from "../rules/letters.ts";
 import type { Control, Replay, Timer } from "../rules/state.ts";
@@ -132,23 +133,6 @@ export type HandlerRefusal =
   | "replay-with-state"
   /** A request with a later `at` came first. */
   | "overtaken";
-
-/** Makes an append wait for the result of its only record. It needs a producer, and the `CALL_HEADER`. */
-export interface CallTerms {
-  readonly handler: string;
-  /** The longest wait after the record's commit. */
-  readonly waitMs: number;
-}
-
-export type CallOutcome =
-  /** `json` is null for `undefined`. The result and its effects are committed at the Raft `index`. */
-  | { readonly status: "returned"; readonly json: string | null; readonly index: number }
-  /** The handler has given up, and will never apply the record. */
-  | { readonly status: "failed"; readonly error: string }
-  /** The wait is over. `obstacle` is the error or the pause that holds up the log, if any. */
-  | { readonly status: "pending"; readonly obstacle: string | null }
-  /** The result has expired or ended with its log, or the handler has moved on without getting the record. */
-  | { readonly status: "gone" };
 
 /** A linearizable read of a handler's state in the log `name`. */
 export interface StateRequest {

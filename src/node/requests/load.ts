@@ -127,7 +127,8 @@ function callIn(request: Request): { readonly holders: Holders; readonly bytes: 
  * Whether a request counts as a reader: it may wait for a commit or a record. A follower confirms
  * all of its reads with one request at a time.
  */
-const isReader = (request: Request): boolean => ["query", "idle", "state"].includes(request.kind);
+const isReader = (request: Request): boolean =>
+  request.kind === "query" || (request.kind === "layer" && request.mode !== "write");
 
 /** Estimates how much of the leader's time a request takes. */
 export function requestCostMs(request: Request): number {

@@ -61,5 +61,6 @@ export function isSheddable(request: Request): boolean {
   if (request.kind === "query")
     return request.consistency === "linearizable" && request.query.kind !== "pull";
   if (request.kind === "read-index") return request.asker !== undefined;
-  return request.kind === "command" || request.kind === "commands" || request.kind === "state";
+  if (request.kind === "layer") return request.mode === "read";
+  return request.kind === "command" || request.kind === "commands";
 }

@@ -30,7 +30,7 @@ export interface ServeContext {
    * Whether this node may forward the request to the leader. A request from a peer is not forwarded again.
    */
   readonly mayForward: boolean;
-  /** Releases the permits that a handler's call does not need while it waits for its result. */
+  /** Releases the permits that a call does not need while it waits for its result. */
   readonly awaitsResult: () => void;
 }
 
@@ -81,11 +81,8 @@ const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {
   commands: "outcome-unknown",
   members: "outcome-unknown",
   split: "outcome-unknown",
-  handler: "outcome-unknown",
+  layer: "outcome-unknown",
   erase: "outcome-unknown",
-  "set-state": "outcome-unknown",
-  idle: "timeout",
-  state: "timeout",
   transfer: "timeout",
   compare: "timeout",
   "read-index": "timeout",
@@ -112,8 +109,10 @@ export function forward(
     pending.answer(failure(deps, "not-leader"));
     return;
   }
-  const lost = (): Failure => failure(deps, ifLost[request.kind]);
-  const isRepeatable = request.kind === "read-index" || request.kind === "state" || "call" in request;
+  const mode = request.kind === "layer" ? request.mode : null;
+  const reason = mode === "read" || mode === "watch" ? "timeout" : ifLost[request.kind];
+  const lost = (): Failure => failure(deps, reason);
+  const isRepeatable = request.kind === "read-index" || mode === "read" || "call" in request;
   const endWatch = detector.watch(() => context.pending.answer(lost()), isRepeatable);
   const give = (answer: Answer): void => {
     endWatch();

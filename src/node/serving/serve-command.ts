@@ -6,7 +6,6 @@
 // committed. Plain appends to the same log within one cycle are coalesced into one entry.
 
 import { lowered } from "../../base/soft-invariant.ts";
-import { restoreHandler } from "../../handlers/leader/requests/restore.ts";
 import { costMs } from "../../isolate/rate-limiter.ts";
 import { decide, isOvertaken } from "../../log/decide.ts";
 import { canCoalesce, coalesce, groupsOf, partOf } from "../../log/decide-append.ts";
@@ -42,7 +41,7 @@ export type CommandDeps = Pick<
   | "limiter"
   | "storageLimit"
   | "sickness"
-  | "handlers"
+  | "layer"
   | "placement"
   | "waiting"
   | "propose"
@@ -121,8 +120,8 @@ function serveAs(
   const { lastIndex } = deps.raft.state;
   const scope = { slots: deps.splits.slotsAt(lastIndex), slot: recipients[0]?.caller.slot };
   const decided = decide(command, deps.logs, deps.host.now(), beganAt, scope);
-  const refusal = decided.kind === "propose" ? deps.handlers.refusalOf(command) : null;
-  const decision = refusal === null ? decided : refuse(refusal);
+  const refusal = decided.kind === "propose" ? deps.layer.term?.refusalOf(command) : null;
+  const decision = refusal ? refuse(refusal) : decided;
   if (decision.kind === "propose") return serveProposal(deps, command.name, decision, recipients);
   const lack = decision.unwritten
     ? lackOfSpace(deps, decision.unwritten, recipients[0]?.caller.quotas ?? [])
@@ -141,8 +140,7 @@ function serveHandlerStep(deps: CommandDeps, command: Command, outcome: Outcome)
   const isIncomplete = outcome.kind === "restored" && !outcome.whole;
   if (command.kind !== "restore" || !isHandlerStep(command.step) || !isIncomplete) return null;
   if (deps.storageLimit.isFull) return deps.storageLimit.lack;
-  const { store } = deps.handlers;
-  return store !== null && restoreHandler(store, command.name, command.step) ? null : "busy";
+  return deps.layer.term?.restore(command.name, command.step) ? null : "busy";
 }
 
 /** About how large an entry is. An append is not encoded just to find out. */

@@ -5,10 +5,8 @@
 // leader's term. A refusal has no entry of its own, so a majority must also confirm that this node still
 // leads. Otherwise a deposed leader could report that a log doesn't exist after its successor has created it.
 
-import type { HandlerRequest, IdleRequest, SetStateRequest } from "../../handlers/wire/requests.ts";
 import { isOvertaken } from "../../log/decide.ts";
 import type { Command } from "../../log/types.ts";
-import type { EraseRequest } from "../../protocol/transport/erasure.ts";
 import type {
   Answer,
   CommandRequest,
@@ -31,8 +29,9 @@ import {
   type MemberRequest,
   type ServeContext,
 } from "./context.ts";
-import { serveCall, serveState } from "./serve-call.ts";
+import { serveCall } from "./serve-call.ts";
 import { type CommandDeps, serveCoalesced, serveCommand, serveCommands } from "./serve-command.ts";
+import { serveChange, serveLayer } from "./serve-layer.ts";
 import { type QueryDeps, serveQuery } from "./serve-query.ts";
 
 export type ServeDeps = CommandDeps & QueryDeps & Pick<MemberDeps, "recent" | "splitter" | "comparison">;
@@ -116,19 +115,11 @@ function lead(deps: ServeDeps, request: LeaderRequest, context: ServeContext): v
       serveCoalesced(deps);
       serveSplit(deps, request, pending);
       break;
-    case "handler":
     case "erase":
-      serveCoalesced(deps);
-      serveHandler(deps, request, pending);
+      serveChange(deps, request, pending, (layer) => layer.erase(request));
       break;
-    case "state":
-      serveState(deps, request, pending);
-      break;
-    case "set-state":
-      serveSetState(deps, request, pending);
-      break;
-    case "idle":
-      serveIdle(deps, request, pending);
+    case "layer":
+      serveLayer(deps, request, pending);
       break;
     case "read-index":
       serveReadIndex(deps, request, pending);
@@ -163,7 +154,7 @@ function serveWrite(
   };
   if (quotas === "counting") awaitTurn(deps, request.tenant ?? "", pending, () => deps.enter(again));
   else if (needsBeganAt(deps, request, commands)) pending.answer(failure(deps, "undated"));
-  else if (!deps.handlers.recordVersion(request.version)) pending.answer(failure(deps, "not-leader"));
+  else if (!deps.layer.recordVersion(request)) pending.answer(failure(deps, "not-leader"));
   else if (request.kind === "commands") {
     if (isInOrder(deps, request, pending)) serveCommands(deps, request, quotas, pending);
   } else if (request.call !== undefined) {
@@ -268,49 +259,4 @@ function serveSplit(deps: ServeDeps, { cancel }: SplitRequest, pending: PendingR
     typeof at === "number" ? { kind: "split", at } : { kind: "split-refused", reason: at };
   if (lastIndex > before) awaitEntry(deps, lastIndex, currentTerm, answer, pending);
   else confirmLeadership(deps, lastIndex, pending, () => pending.answer(answer));
-}
-
-/**
- * Serves an operation on a handler, or a step of an erasure. It may need several entries, of which a new
- * leader might keep only the first few. So once anything is proposed, every failure is `outcome-unknown`.
- */
-function serveHandler(
-  deps: ServeDeps,
-  request: RequestHeader & (HandlerRequest | SetStateRequest | EraseRequest),
-  pending: PendingRequest,
-): void {
-  const { raft, handlers } = deps;
-  const before = raft.state.lastIndex;
-  // An operator who deploys a fix and then retries the dead letters expects the fix to get them.
-  const answer = handlers.recordVersion(request.version) ? handlers.operate(request) : null;
-  const { lastIndex } = raft.state;
-  pending.ifLate = () => failure(deps, lastIndex > before ? "outcome-unknown" : "not-leader");
-  const fail = (): void => pending.answer(pending.ifLate());
-  if (answer === null) fail();
-  else confirmLeadership(deps, lastIndex, { answer: fail }, () => pending.answer(answer));
-}
-
-function serveSetState(
-  deps: ServeDeps,
-  request: RequestHeader & SetStateRequest,
-  pending: PendingRequest,
-): void {
-  const { lastIndex } = deps.raft.state;
-  if (deps.splits.hasMoved(request, lastIndex))
-    confirmLeadership(deps, lastIndex, pending, () => pending.answer(failure(deps, "moved")));
-  else if (deps.storageLimit.isFull) pending.answer(failure(deps, deps.storageLimit.lack));
-  else serveHandler(deps, request, pending);
-}
-
-/**
- * Waits until the handlers are idle. The wait starts like a linearizable read, so it covers every record that
- * was acknowledged before the request.
- */
-function serveIdle(deps: ServeDeps, { waitMs }: IdleRequest, pending: PendingRequest): void {
-  const { raft, host, handlers } = deps;
-  confirmLeadership(deps, raft.state.lastIndex, pending, () => {
-    pending.ifLate = () => ({ kind: "idle", state: "busy" });
-    pending.atEnd(host.after(waitMs, () => pending.answer(pending.ifLate())));
-    pending.atEnd(handlers.whenIdle((answer) => pending.answer(answer ?? failure(deps, "not-leader"))));
-  });
 }

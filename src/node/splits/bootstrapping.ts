@@ -243,8 +243,7 @@ export class Bootstrapping {
     // The shard starts asleep, but its leader has to wake up and clear the logs that stay in the old shard.
     if (leader === this.#identity.id) this.#host.wakeAt(this.#host.now() + this.#options.heartbeatMs);
     // Followers need an alarm too. If the first leader is lost and no request arrives, handlers would stall.
-    else if (this.#host.handlers.declarations.length > 0)
-      this.#host.wakeAt(this.#host.now() + this.#options.electionTimeoutMs);
+    else if (this.#host.layer.isActive) this.#host.wakeAt(this.#host.now() + this.#options.electionTimeoutMs);
     this.#initialize({
       ...noWrite,
       hardState: { currentTerm: term, votedFor: leader },

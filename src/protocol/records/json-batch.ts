@@ -5,8 +5,7 @@
 // returns null, and the caller falls back to the schema, which says what is wrong.
 
 import { keepShape, viewOf } from "../../base/bytes.ts";
-import { CALL_HEADER } from "../../handlers/rules/app-state.ts";
-import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, HEADERS_MAX } from "../../log/limits.ts";
+import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, CALL_HEADER, HEADERS_MAX } from "../../log/limits.ts";
 import { BatchWriter, type RecordFormat, type RecordHeaders } from "../../log/records.ts";
 import type { AppendCommand } from "../../log/types.ts";
 import {

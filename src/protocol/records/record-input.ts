@@ -1,5 +1,4 @@
-import { CALL_HEADER } from "../../handlers/rules/app-state.ts";
-import { BATCH_RECORDS_MAX, HEADERS_MAX } from "../../log/limits.ts";
+import { BATCH_RECORDS_MAX, CALL_HEADER, HEADERS_MAX } from "../../log/limits.ts";
 import type { RawRecord } from "../../log/records.ts";
 import {
   blanksEnd,

@@ -2,7 +2,6 @@
 // check of a decoded answer, so the two can't disagree.
 
 import { CodecError } from "../../base/packed.ts";
-import type { HandlerAnswer, HandlerRequest } from "../../handlers/wire/requests.ts";
 import { type OutcomeOf, outcomeKinds } from "../../log/outcome.ts";
 import type { Command, LogId } from "../../log/types.ts";
 import { toIndex } from "../../raft/types.ts";
@@ -32,10 +31,7 @@ const answerKinds = {
   members: ["members", "members-refused"],
   split: ["split", "split-refused"],
   erase: ["erase"],
-  handler: ["handler", "handler-refused"],
-  idle: ["idle"],
-  state: ["state", "state-refused"],
-  "set-state": ["state-set", "state-changed", "state-refused"],
+  layer: ["layer"],
   bootstrap: ["bootstrap"],
   salvage: ["salvaged"],
   "salvage-summary": ["salvage-summary"],
@@ -78,9 +74,7 @@ export type DoneAnswer<R extends Request> =
       ? OutcomesAnswer<OutcomeOf<C>>
       : R extends QueryRequest<infer Q>
         ? QueryAnswer<ResultOf<Q>>
-        : R extends HandlerRequest<infer O>
-          ? HandlerAnswer<O>
-          : Extract<Answer, { readonly kind: (typeof answerKinds)[R["kind"]][number] }>;
+        : Extract<Answer, { readonly kind: (typeof answerKinds)[R["kind"]][number] }>;
 
 /** Whether this version knows the request. A later version may send other kinds. */
 export function isKnown(request: Request): boolean {

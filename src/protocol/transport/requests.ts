@@ -4,18 +4,6 @@
 // These types are the wire format. Two versions run side by side during a deployment, so renaming a field
 // breaks calls between them.
 
-import type {
-  CallOutcome,
-  CallTerms,
-  HandlerAnswer,
-  HandlerRequest,
-  IdleAnswer,
-  IdleRequest,
-  SetStateAnswer,
-  SetStateRequest,
-  StateAnswer,
-  StateRequest,
-} from "../../handlers/wire/requests.ts";
 import type { Quota, StoredAppSnapshot, TenantLimits, Usage } from "../../log/metadata.ts";
 import type { Outcome } from "../../log/outcome.ts";
 import type { SplitPoint } from "../../log/splits.ts";
@@ -37,6 +25,7 @@ import type {
   SalvageRequest,
 } from "./backup.ts";
 import type { EraseAnswer, EraseRequest } from "./erasure.ts";
+import type { CallOutcome, CallTerms, LayerAnswer, LayerRequest } from "./layer.ts";
 
 /**
  * The address of a node: object `shard/id`, placed by `region` (a location hint) when it is first reached.
@@ -69,10 +58,7 @@ export type Request = RequestHeader &
     | MembersRequest
     | SplitRequest
     | EraseRequest
-    | HandlerRequest
-    | IdleRequest
-    | StateRequest
-    | SetStateRequest
+    | LayerRequest
     | BootstrapRequest
     | SalvageRequest
     | JoinRequest
@@ -381,11 +367,8 @@ export type Answer = AnswerHeader &
     | MembersAnswer
     | MembersRefused
     | SplitAnswer
-    | HandlerAnswer
     | EraseAnswer
-    | IdleAnswer
-    | StateAnswer
-    | SetStateAnswer
+    | LayerAnswer
     | BootstrapAnswer
     | SalvageAnswer
     | JoinAnswer

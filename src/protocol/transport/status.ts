@@ -1,4 +1,3 @@
-import type { ShardHandlerStatus } from "../../handlers/wire/requests.ts";
 import type { SplitPoint } from "../../log/splits.ts";
 import type { Configuration, Identity, Phase, Suffrage } from "../../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../raft/types.ts";
@@ -63,8 +62,8 @@ export interface Status {
   readonly comparison?: ComparisonStatus;
   /** The members whose data differs from another's. Absent if there are none. */
   readonly differing?: readonly DifferingMember[];
-  /** Only a leader reports them. */
-  readonly handlers?: readonly ShardHandlerStatus[];
+  /** What the layer reports at a leader. The log only passes it on. */
+  readonly layer?: unknown;
   /** Only a node that runs in a Durable Object has measures. */
   readonly measures?: Measures;
   /** Only `Node.report` includes it. */

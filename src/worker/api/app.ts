@@ -7,16 +7,16 @@ import { ProblemError, problemResponse } from "../../protocol/http/problem.ts";
 import { type Env, prefixOf } from "../../protocol/platform/env.ts";
 import type { Api } from "../../routing/context.ts";
 import { methodsAt } from "../http/cross-origin.ts";
-import { ApiRouter, LazyApp, routesIn } from "../http/lazy-app.ts";
+import { ApiRouter, LazyApp, routesIn, routesWith } from "../http/lazy-app.ts";
 import { aroundRoutes, onError } from "../http/middleware.ts";
 import type { AppEnv } from "../http/request-context.ts";
+import type { LayerApi } from "./layer-api.ts";
 
 const LOG = "/v1/logs/{log}";
-const HANDLER = "/v1/handlers/{handler}";
 const CLUSTER = "/v1/cluster";
 
 /** The routes, in the order of the OpenAPI document. */
-const modules = [
+const modules = (layer: LayerApi) => [
   routesIn(() => import("./logs/logs.ts"), "logs", {
     createLog: `put ${LOG}`,
     headLog: `head ${LOG}`,
@@ -43,39 +43,10 @@ const modules = [
     listConsumers: `get ${LOG}/consumers`,
     deleteConsumer: `delete ${LOG}/consumers/{consumer}`,
   }),
-  routesIn(() => import("../../handlers/api/status.ts"), "handlers", {
-    listHandlers: "get /v1/handlers",
-    getHandler: `get ${HANDLER}`,
+  ...layer.routes,
+  routesWith(layer.status, () => import("./cluster/status.ts"), "cluster", {
+    clusterStatus: `get ${CLUSTER}`,
   }),
-  routesIn(() => import("../../handlers/api/calls.ts"), "handlers", {
-    callHandler: `post ${HANDLER}/logs/{log}/calls`,
-  }),
-  routesIn(() => import("../../handlers/api/states.ts"), "handlers", {
-    getHandlerState: `get ${HANDLER}/logs/{log}/state`,
-    listStates: `get ${HANDLER}/states`,
-    setHandlerState: `put ${HANDLER}/logs/{log}/state`,
-  }),
-  routesIn(() => import("../../handlers/api/activity.ts"), "handlers", {
-    getHandlerActivity: "get /v1/handlers-activity",
-  }),
-  routesIn(() => import("../../handlers/api/idle.ts"), "handlers", { handlersIdle: "get /v1/handlers-idle" }),
-  routesIn(() => import("../../handlers/api/control.ts"), "handlers", {
-    pauseHandler: `post ${HANDLER}/pause`,
-    resumeHandler: `post ${HANDLER}/resume`,
-    countReplay: `get ${HANDLER}/replay`,
-    replayHandler: `post ${HANDLER}/replay`,
-    deleteHandler: `delete ${HANDLER}`,
-  }),
-  routesIn(() => import("../../handlers/api/dead-letters.ts"), "handlers", {
-    listDeadLetters: `get ${HANDLER}/dead-letters`,
-    retryDeadLetters: `post ${HANDLER}/dead-letters/retry`,
-    dismissDeadLetters: `post ${HANDLER}/dead-letters/dismiss`,
-  }),
-  routesIn(() => import("../../handlers/api/timers.ts"), "handlers", {
-    listTimers: `get ${HANDLER}/timers`,
-    fireTimers: `post ${HANDLER}/timers/fire`,
-  }),
-  routesIn(() => import("./cluster/status.ts"), "cluster", { clusterStatus: `get ${CLUSTER}` }),
   routesIn(() => import("./cluster/leadership.ts"), "cluster", {
     transferLeadership: `post ${CLUSTER}/leader`,
     abortNode: "post /v1/local/nodes/{id}/abort",
@@ -104,14 +75,14 @@ const modules = [
     restoreLogs: `post ${CLUSTER}/restore`,
   }),
   routesIn(() => import("./cluster/purge.ts"), "cluster", { purgeCluster: `post ${CLUSTER}/purge` }),
-  routesIn(() => import("./service/metrics.ts"), "health", { metrics: "get /metrics" }),
+  routesWith(layer.status, () => import("./service/metrics.ts"), "health", { metrics: "get /metrics" }),
 ];
 
 /** The routes of the native HTTP API that the client uses. `createWholeApp` adds all others. */
-export function createApp(api: Api): LazyApp {
+export function createApp(api: Api, layer: LayerApi): LazyApp {
   const app = new LazyApp({ getPath: pathBelowMount, router: new ApiRouter() });
   app.use(aroundRoutes(app, api));
-  for (const addTo of modules) addTo(app, api);
+  for (const addTo of modules(layer)) addTo(app, api);
   app.notFound((c) => problemResponse(notFound(app, c), prefixOf(c.env)));
   app.onError(onError);
   return app;

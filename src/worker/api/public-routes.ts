@@ -1,12 +1,16 @@
 import type { Api } from "../../routing/context.ts";
-import { type LazyApp, routesIn } from "../http/lazy-app.ts";
+import { type LazyApp, routesIn, routesWith } from "../http/lazy-app.ts";
+import type { LayerApi } from "./layer-api.ts";
 
 /** The routes, in the order of the OpenAPI document. */
-const modules = [
+const modules = (layer: LayerApi) => [
   routesIn(() => import("./service/root.ts"), "health", { root: "get /" }),
   routesIn(() => import("./service/root.ts"), "dashboard", { dashboardFile: "get /dashboard/{file}" }),
   routesIn(() => import("./service/about.ts"), "health", { healthz: "get /healthz" }),
-  routesIn(() => import("./service/probes.ts"), "health", { readyz: "get /readyz", alertz: "get /alertz" }),
+  routesWith(layer.status, () => import("./service/probes.ts"), "health", {
+    readyz: "get /readyz",
+    alertz: "get /alertz",
+  }),
   routesIn(() => import("./service/about.ts"), "problems", {
     listProblems: "get /problems",
     describeProblem: "get /problems/{name}",
@@ -17,7 +21,7 @@ const modules = [
  * Adds the native routes that only callers outside of the Worker use: the dashboard, the probes and the
  * OpenAPI document. They have a file of their own, so that a Worker with only `client` does not contain them.
  */
-export function publicRoutes(app: LazyApp, api: Api): void {
-  for (const addTo of modules) addTo(app, api);
+export function publicRoutes(app: LazyApp, api: Api, layer: LayerApi): void {
+  for (const addTo of modules(layer)) addTo(app, api);
   app.get("/openapi.json", async (c) => (await import("./service/document.ts")).serveDocument(c, app));
 }

@@ -94,6 +94,9 @@ export class ApiRouter<T> implements Router<T> {
 
 type Method = RouteConfig["method"];
 
+/** Adds the routes of one module to an app. */
+export type RouteModule = (app: LazyApp, api: Api) => void;
+
 /**
  * Adds routes to an app, which imports their module at the first request. Each route has the name under which
  * the module exports it, which is its `operationId`.
@@ -102,7 +105,7 @@ export function routesIn<Name extends string>(
   load: () => Promise<Record<NoInfer<Name>, Route>>,
   tag: string,
   endpoints: Record<Name, `${Method} /${string}`>,
-): (app: LazyApp, api: Api) => void {
+): RouteModule {
   const all = Object.values<string>(endpoints);
   // Hono passes a HEAD to the route of GET, and `crossOrigin` answers OPTIONS.
   const served = all.filter((endpoint) => !/^(head|options) /.test(endpoint));
@@ -116,6 +119,23 @@ export function routesIn<Name extends string>(
     };
     app.load(served, add);
   };
+}
+
+/** Like `routesIn`, for routes that are made from a part of the layer: see `LayerApi`. */
+export function routesWith<Part, Name extends string>(
+  loadPart: () => Promise<Part>,
+  load: () => Promise<Record<NoInfer<Name>, (part: Part) => Route>>,
+  tag: string,
+  endpoints: Record<Name, `${Method} /${string}`>,
+): RouteModule {
+  const loadRoutes = async () => {
+    const part = await loadPart();
+    const module = await load();
+    const routes = {} as Record<Name, Route>;
+    for (const name in endpoints) routes[name] = module[name](part);
+    return routes;
+  };
+  return routesIn(loadRoutes, tag, endpoints);
 }
 
 /**

@@ -3,12 +3,12 @@
  * replace.
  */
 
+import { api } from "../../../src/entry/isolate-api.ts";
 import { createWholeApp } from "../../../src/entry/timberline.ts";
 import { handle } from "../../../src/index.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { originOf } from "../../../src/protocol/transport/boundary.ts";
 import { createApi } from "../../../src/routing/context.ts";
-import { isolate } from "../../../src/routing/isolate.ts";
 import worker, { TimberlineNode as Node, TimberlineRunner as Runner } from "../../../src/worker.ts";
 
 // A record in this log starts a runner.
@@ -60,7 +60,7 @@ export default {
     }
     const { isNew, ...vars } = JSON.parse(request.headers.get("Test-Variables") ?? "{}");
     // On Cloudflare, an isolate can keep its memory if a deployment changes only variables.
-    const app = isNew ? createWholeApp(createApi(isolate)) : worker;
+    const app = isNew ? createWholeApp(createApi(api.world)) : worker;
     return app.fetch(request, { ...env, ...vars });
   },
 };

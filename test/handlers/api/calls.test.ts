@@ -1,11 +1,12 @@
 /** Calls and reads of state, from the client through the Worker to real nodes and runners. */
+
 import { describe, expect, test, vi } from "vitest";
 import * as z from "zod";
 import { defineLog, OutcomeUnknownError } from "../../../src/client/index.ts";
 import { declarations } from "../../../src/handlers/isolate/declarations.ts";
-import { CALL_HEADER } from "../../../src/handlers/rules/app-state.ts";
 import { declaredHandler } from "../../../src/handlers/runner/declared-handler.ts";
 import type { HandlerContext, HandlerRecord } from "../../../src/handlers/runner/definition.ts";
+import { CALL_HEADER } from "../../../src/log/limits.ts";
 import { ObjectCounters } from "../../../src/node/measures.ts";
 import type { Action } from "../../../src/protocol/auth/grant.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";

@@ -1,6 +1,8 @@
 /** How the client and the route combine the answers of the shards. The leaders' answers are scripted. */
+
 import { expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
+import { wrapAnswer } from "../../../src/handlers/wire/envelope.ts";
 import type { IdleAnswer } from "../../../src/handlers/wire/requests.ts";
 import { answerTo } from "../../../src/protocol/transport/answers.ts";
 import { fourShards } from "../../worker/api/cluster/four-shards.ts";
@@ -12,9 +14,9 @@ async function waitFor(answers: IdleAnswer[]): Promise<number> {
   const api = await fourShards();
   const ask = api.nodes.ask.bind(api.nodes);
   api.nodes.ask = async (address, request, options) => {
-    if (request.kind !== "idle") return ask(address, request, options);
+    if (request.kind !== "layer") return ask(address, request, options);
     const answer = (address.shard === "main~8" && answers.shift()) || idleAt(0);
-    return { answer: answerTo(request, answer), members: null, shards: 4 };
+    return { answer: answerTo(request, wrapAnswer(answer)), members: null, shards: 4 };
   };
   const url = "http://timberline.localhost";
   let requests = 0;

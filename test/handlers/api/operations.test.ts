@@ -3,13 +3,13 @@
 import { describe, expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
 import { type Letter, letterId } from "../../../src/handlers/rules/letters.ts";
+import { type AnswerBody, isRequestBody, wrapAnswer } from "../../../src/handlers/wire/envelope.ts";
 import type {
   HandlerOperation,
   HandlerRefusal,
   HandlerResults,
 } from "../../../src/handlers/wire/requests.ts";
 import { answerTo } from "../../../src/protocol/transport/answers.ts";
-import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { TransportError } from "../../../src/protocol/transport/transport-error.ts";
 import { epochMs } from "../../simulation/world/wall-clock.ts";
 import { fourShards } from "../../worker/api/cluster/four-shards.ts";
@@ -46,15 +46,16 @@ async function scripted(script: Script = {}) {
   const operations: (HandlerOperation & { readonly shard: number })[] = [];
   const ask = api.nodes.ask.bind(api.nodes);
   api.nodes.ask = async (address, request, options) => {
-    if (request.kind !== "handler") return ask(address, request, options);
-    const { operation } = request;
+    const body = request.kind === "layer" && isRequestBody(request.body) ? request.body : null;
+    if (body?.kind !== "handler") return ask(address, request, options);
+    const { operation } = body;
     const shard = shards.indexOf(address.shard);
     operations.push({ ...operation, shard });
     const serve = (script[operation.kind] ?? usual[operation.kind]) as Serve | undefined;
     const result = serve?.(shard, operation) ?? null;
-    const answer: Answer =
+    const answer: AnswerBody =
       typeof result === "string" ? { kind: "handler-refused", reason: result } : { kind: "handler", result };
-    return { answer: answerTo(request, answer), members: null, shards: shards.length };
+    return { answer: answerTo(request, wrapAnswer(answer)), members: null, shards: shards.length };
   };
   const url = "http://timberline.localhost";
   const methods: string[] = [];

@@ -1,8 +1,10 @@
 /** The maintenance of states, from the client through the Worker to real nodes and runners. */
+
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Handler, ListedState } from "../../../src/client/index.ts";
 import { declarations } from "../../../src/handlers/isolate/declarations.ts";
 import type { Definition } from "../../../src/handlers/runner/definition.ts";
+import type { AnswerBody } from "../../../src/handlers/wire/envelope.ts";
 import { TransportError } from "../../../src/protocol/transport/transport-error.ts";
 import { problem } from "../../worker/api/harness.ts";
 import type { Ledger } from "../leader/ledger.ts";
@@ -162,7 +164,8 @@ describe("setting a state", () => {
     const ask = api.nodes.ask.bind(api.nodes);
     api.nodes.ask = async (address, request, options) => {
       const reply = await ask(address, request, options);
-      if (reply.answer.kind === "state-set") throw new TransportError("lost");
+      if (reply.answer.kind === "layer" && (reply.answer.body as AnswerBody).kind === "state-set")
+        throw new TransportError("lost");
       return reply;
     };
     const setting = bill.setState("in/a", { sum: 20 }, { revision });

@@ -29,7 +29,7 @@ const idle: ShardHandlerStatus = {
 async function reporting(...facts: readonly Partial<ShardHandlerStatus>[]): Promise<Harness> {
   const api = await fourShards();
   for (const [at, shard] of ["main", "main~4", "main~8", "main~c"].entries())
-    report(api, shard, { clock: 1_000 * (at + 1), handlers: [{ ...idle, ...facts[at] }] });
+    report(api, shard, { clock: 1_000 * (at + 1), layer: [{ ...idle, ...facts[at] }] });
   return api;
 }
 

@@ -129,7 +129,7 @@ describe.each([
     const other = { ...calling("mail/0", "1".padEnd(9_700), "0"), call: { handler: "mail", waitMs: 10 } };
     expect(app.cluster.ask(node, other).kind).toBe("outcome");
     expect(app.cluster.ask(node, doing(appending("other", ["x".repeat(70_000)]))).kind).toBe("outcome");
-    expect(app.cluster.ask(node, { kind: "state", handler: "bill", name: "in/0" }).kind).toBe("state");
+    expect(app.askNode(node, { kind: "state", handler: "bill", name: "in/0" }).kind).toBe("state");
     expect(await flood(app, () => "in/b", "in/b")).toBeGreaterThan(0);
   });
 

@@ -1,4 +1,5 @@
 import { expect } from "vitest";
+import { DELIVERY_MS, type HandlerHost } from "../../../src/handlers/leader/host.ts";
 import type { Invocation, JobResult, Report } from "../../../src/handlers/rules/invocation.ts";
 import { letterId } from "../../../src/handlers/rules/letters.ts";
 import {
@@ -9,6 +10,14 @@ import {
   type HandlerRecord,
 } from "../../../src/handlers/runner/definition.ts";
 import { Runner } from "../../../src/handlers/runner/runner.ts";
+import {
+  type AnswerBody,
+  handlersIn,
+  isRequestBody,
+  type RequestBody,
+  unwrapAnswer,
+  wrapRequest,
+} from "../../../src/handlers/wire/envelope.ts";
 import type { HandlerOperation } from "../../../src/handlers/wire/requests.ts";
 import { HANDLERS_LOG } from "../../../src/log/limits.ts";
 import { clipBatch } from "../../../src/log/records.ts";
@@ -16,9 +25,8 @@ import { slotOf } from "../../../src/log/slot.ts";
 import { appendCommand } from "../../../src/log/state.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
 import type { Command } from "../../../src/log/types.ts";
-import { DELIVERY_MS, type HandlerHost } from "../../../src/node/host.ts";
 import { type NodeOptions, optionsFrom, pools } from "../../../src/protocol/platform/node-options.ts";
-import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
+import type { Answer, Request, RequestHeader } from "../../../src/protocol/transport/requests.ts";
 import { storedMap } from "../../node/database/stored.ts";
 import type { MemoryBucket } from "../../node/memory-bucket.ts";
 import { asking, doing, split } from "../../node/splitting.ts";
@@ -27,6 +35,9 @@ import type { ScriptedMachine } from "../../simulation/scripted/machine.ts";
 import { batchOf, range, valuesIn } from "../rules/records.ts";
 
 type Run = (record: HandlerRecord, context: HandlerContext) => unknown;
+
+type AnyRequest = Request | (RequestHeader & RequestBody);
+export type AnyAnswer = Answer | AnswerBody;
 
 interface Setting {
   readonly nodes?: number;
@@ -169,11 +180,20 @@ export class HandlerApp {
     return nodes.find((node) => this.cluster.node(node).status()?.role === "leader") ?? nodes[0] ?? "";
   }
 
-  ask(request: Request, shard = "main"): Answer {
-    const answer = this.cluster.ask(this.leader(shard), request);
+  /** Asks a node. A request of the handlers travels in its envelope. */
+  askNode(node: string | number, request: AnyRequest): AnyAnswer {
+    if (!isRequestBody(request)) return this.cluster.ask(node, request);
+    const answer = this.cluster.ask(node, { ...request, ...wrapRequest(request) });
+    return answer.kind === "layer" ? unwrapAnswer(request, answer) : answer;
+  }
+
+  ask(request: Request, shard?: string): Answer;
+  ask(request: AnyRequest, shard?: string): AnyAnswer;
+  ask(request: AnyRequest, shard = "main"): AnyAnswer {
+    const answer = this.askNode(this.leader(shard), request);
     if (answer.kind !== "failure" || answer.reason !== "not-leader") return answer;
     this.cluster.pass(2 * deployed.electionTimeoutMs);
-    return this.cluster.ask(this.leader(shard), request);
+    return this.askNode(this.leader(shard), request);
   }
 
   do(command: Command): void {
@@ -200,7 +220,7 @@ export class HandlerApp {
     return valuesIn(batches.map((batch) => clipBatch(batch, from, next)));
   }
 
-  operate(operation: HandlerOperation, shard = "main"): Answer {
+  operate(operation: HandlerOperation, shard = "main"): AnyAnswer {
     return this.ask({ kind: "handler", handler: "bill", operation }, shard);
   }
 
@@ -216,7 +236,7 @@ export class HandlerApp {
   }
 
   status(shard = "main") {
-    return this.cluster.node(this.leader(shard)).handlers?.[0];
+    return handlersIn(this.cluster.node(this.leader(shard)).report())?.[0];
   }
 
   /** How many entries the shard's Raft log has had. */

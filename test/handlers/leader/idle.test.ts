@@ -1,13 +1,16 @@
 import { describe, expect, it } from "vitest";
+import { unwrapAnswer, wrapRequest } from "../../../src/handlers/wire/envelope.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
 
-async function wait(app: HandlerApp, waitMs = minuteMs / 2): Promise<Answer | undefined> {
+async function wait(app: HandlerApp, waitMs = minuteMs / 2) {
   const answers: Answer[] = [];
   const leader = app.cluster.node(app.leader());
-  leader.request({ kind: "idle", waitMs }, minuteMs, false, (answer) => answers.push(answer));
+  const request = { kind: "idle", waitMs } as const;
+  leader.request(wrapRequest(request), minuteMs, false, (answer) => answers.push(answer));
   await app.until(() => answers.length > 0);
-  return answers[0];
+  const [answer] = answers;
+  return answer?.kind === "layer" ? unwrapAnswer(request, answer) : answer;
 }
 
 const idle = { state: "idle" };

@@ -1,10 +1,10 @@
-import { CALL_HEADER } from "../../../src/handlers/rules/app-state.ts";
 import {
   define,
   type HandlerContext,
   type HandlerOptions,
   type HandlerRecord,
 } from "../../../src/handlers/runner/definition.ts";
+import { CALL_HEADER } from "../../../src/log/limits.ts";
 import { encodeRecords } from "../../../src/log/records.ts";
 import { appendCommand } from "../../../src/log/state.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
@@ -71,7 +71,7 @@ export class Ledger extends HandlerApp {
     return [answer.state && JSON.parse(answer.state.json).sum, answer.position];
   }
 
-  replay(log: string | null = "in/a", seq = 0): Answer {
+  replay(log: string | null = "in/a", seq = 0) {
     const from = log === null ? { timestamp: 0 } : { seq };
     return this.operate({ kind: "replay", log, from, emits: false, at: this.now });
   }

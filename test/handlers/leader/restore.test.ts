@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { allLogs, type Contents, contentsOf, oneLog } from "../../../src/backup/format/contents.ts";
 import { sectionsOf } from "../../../src/backup/format/sections.ts";
-import { CALL_HEADER } from "../../../src/handlers/rules/app-state.ts";
 import { letterId } from "../../../src/handlers/rules/letters.ts";
 import { define, type HandlerContext, type HandlerRecord } from "../../../src/handlers/runner/definition.ts";
+import { CALL_HEADER } from "../../../src/log/limits.ts";
 import { encodeRecords } from "../../../src/log/records.ts";
 import { appendCommand } from "../../../src/log/state.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";

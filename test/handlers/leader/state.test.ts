@@ -159,7 +159,7 @@ describe("a log's state", () => {
     const app = await new Ledger().open();
     await app.add(1);
     app.down.add("main/1");
-    expect(app.cluster.ask(1, { kind: "state", handler: "bill", name: "in/a" }).kind).toBe("failure");
+    expect(app.askNode(1, { kind: "state", handler: "bill", name: "in/a" }).kind).toBe("failure");
   });
 });
 

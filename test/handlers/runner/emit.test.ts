@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
 import * as z from "zod";
-import { CALL_HEADER, STATE_BYTES_MAX } from "../../../src/handlers/rules/app-state.ts";
+import { STATE_BYTES_MAX } from "../../../src/handlers/rules/app-state.ts";
 import { encodeValue } from "../../../src/handlers/rules/typed-metadata.ts";
 import type { HandlerContext, HandlerOptions } from "../../../src/handlers/runner/definition.ts";
-import { BATCH_BYTES_MAX, ENTRY_BYTES_MAX, HANDLERS_LOG } from "../../../src/log/limits.ts";
+import { BATCH_BYTES_MAX, CALL_HEADER, ENTRY_BYTES_MAX, HANDLERS_LOG } from "../../../src/log/limits.ts";
 import { decodeRecords, encodeRecords } from "../../../src/log/records.ts";
 import { batchOfTexts, range, textsIn, valuesIn } from "../rules/records.ts";
 import { eachRecord, jobOf, runner } from "./invoking.ts";

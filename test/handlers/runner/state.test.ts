@@ -1,7 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { CALL_HEADER, RESULT_BYTES_MAX, STATE_BYTES_MAX } from "../../../src/handlers/rules/app-state.ts";
+import { RESULT_BYTES_MAX, STATE_BYTES_MAX } from "../../../src/handlers/rules/app-state.ts";
 import type { HandlerContext } from "../../../src/handlers/runner/definition.ts";
 import { NonRetryableError } from "../../../src/handlers/runner/errors.ts";
+import { CALL_HEADER } from "../../../src/log/limits.ts";
 import { encodeRecords } from "../../../src/log/records.ts";
 import { range, valuesIn } from "../rules/records.ts";
 import { eachBatch, eachRecord, jobOf, runner } from "./invoking.ts";

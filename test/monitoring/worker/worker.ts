@@ -1,5 +1,5 @@
+import { TimberlineNode } from "../../../src/entry/timberline-node.ts";
 import { handle } from "../../../src/handlers/handle.ts";
-import { TimberlineNode } from "../../../src/node/node-object.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { paths } from "../../../src/protocol/transport/calls.ts";
 import app from "../../../src/worker.ts";

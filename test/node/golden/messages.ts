@@ -5,6 +5,12 @@
 
 import { concat } from "../../../src/base/bytes.ts";
 import type { Invocation, Report } from "../../../src/handlers/rules/invocation.ts";
+import {
+  type AnswerBody,
+  type RequestBody,
+  wrapAnswer,
+  wrapRequest,
+} from "../../../src/handlers/wire/envelope.ts";
 import { frameOf, reportReader } from "../../../src/handlers/wire/reports.ts";
 import type { Outcome } from "../../../src/log/outcome.ts";
 import { appendCommand, createCommand, plainState } from "../../../src/log/state.ts";
@@ -194,18 +200,9 @@ const requests: Exchanges<Request, Answer> = {
     { name, isPrefix: true, position },
     { kind: "erase", logs: 1, keptOutputs: 2, forks: [name], next: position, end: { slot: 0, index } },
   ],
-  handler: [
-    { handler, operation: { kind: "delete" } },
-    { kind: "handler", result: { isDone: true } },
-  ],
-  idle: [{ waitMs: 1 }, { kind: "idle", state: "idle", progressIndex: 2 }],
-  state: [
-    { handler, name },
-    { kind: "state", state: appState, position: 1 },
-  ],
-  "set-state": [
-    { handler, name, state: appState, revision: "a" },
-    { kind: "state-set", position: 1, revision: "b" },
+  layer: [
+    { mode: "read", name, body: 1 },
+    { kind: "layer", body: 2, refusal: { reason: "moved", slot: 3 } },
   ],
   bootstrap: [
     { identity, isSplit: true, members, index },
@@ -222,6 +219,22 @@ const requests: Exchanges<Request, Answer> = {
     { kind: "joined", isJoined: true },
   ],
   decommission: [{ identity }, { kind: "decommission", isDone: true }],
+};
+
+const handlerRequests: Exchanges<RequestBody, AnswerBody> = {
+  handler: [
+    { handler, operation: { kind: "delete" } },
+    { kind: "handler", result: { isDone: true } },
+  ],
+  idle: [{ waitMs: 1 }, { kind: "idle", state: "idle", progressIndex: 2 }],
+  state: [
+    { handler, name },
+    { kind: "state", state: appState, position: 1 },
+  ],
+  "set-state": [
+    { handler, name, state: appState, revision: "a" },
+    { kind: "state-set", position: 1, revision: "b" },
+  ],
 };
 
 const job = { log: name, batches: [batch], omitted: [1], attempts: 2, emits: true, skipsMax: 3, secret: "s" };
@@ -247,6 +260,8 @@ function* betweenNodes(): Generator<[string, GoldenRow]> {
   }
   for (const [kind, [fields, answer]] of Object.entries(requests))
     yield* exchange(kind, { kind, ...fields } as Request, answer);
+  for (const [kind, [fields, answer]] of Object.entries(handlerRequests))
+    yield* exchange(kind, wrapRequest({ kind, ...fields } as RequestBody), wrapAnswer(answer));
   for (const [kind, [fields, outcome]] of Object.entries(commands)) {
     const request = { kind: "command", command: { kind, ...fields } } as Request;
     yield* exchange(`command:${kind}`, request, { kind: "outcome", outcome });

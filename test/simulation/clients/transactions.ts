@@ -40,7 +40,7 @@ function transact(deps: MemberDeps, random: Random): void {
   deps.transaction(() => {
     for (const [at, name] of names.entries()) {
       const entry = drawEntry(deps, name, random);
-      const result = entry && deps.propose({ by: "handler", name, entry, continues: at < names.length - 1 });
+      const result = entry && deps.propose({ by: "layer", name, entry, continues: at < names.length - 1 });
       require(result !== null && typeof result !== "string", "whole transactions", () =>
         `an entry for ${name} was refused: ${result}`);
     }

@@ -1,11 +1,12 @@
 import type { TimberlineOptions } from "../../../src/client/options.ts";
+import { handlerApi } from "../../../src/handlers/api/routes.ts";
 import { Clocks, reportingSlow, type SlowCall } from "../../../src/isolate/time.ts";
 import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import { isolate } from "../../../src/routing/isolate.ts";
 import type { Nodes } from "../../../src/routing/world.ts";
 import { createApp } from "../../../src/worker/api/app.ts";
-import { routesIn } from "../../../src/worker/http/lazy-app.ts";
+import { routesWith } from "../../../src/worker/http/lazy-app.ts";
 import { require } from "../checks/finding.ts";
 import { nodesOf } from "../splits/isolate.ts";
 import type { SplitWorld } from "../splits/world.ts";
@@ -13,10 +14,15 @@ import type { ClusterNetwork } from "./network.ts";
 import { varsOf } from "./plan.ts";
 import { SimulatedSocket, socketIn } from "./socket.ts";
 
-const addProbes = routesIn(() => import("../../../src/worker/api/service/probes.ts"), "health", {
-  readyz: "get /readyz",
-  alertz: "get /alertz",
-});
+const addProbes = routesWith(
+  handlerApi.status,
+  () => import("../../../src/worker/api/service/probes.ts"),
+  "health",
+  {
+    readyz: "get /readyz",
+    alertz: "get /alertz",
+  },
+);
 
 /** The production Worker in one region, and the way to it from the clients there. */
 export class Edge {
@@ -34,7 +40,7 @@ export class Edge {
     sleep: isolate.sleep,
     nodes: () => this.#nodes,
   });
-  readonly #app = createApp(this.#api);
+  readonly #app = createApp(this.#api, handlerApi);
   #nodes: Nodes;
   /** How to break each request in flight. */
   readonly #inFlight = new Set<() => void>();

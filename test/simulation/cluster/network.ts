@@ -1,6 +1,7 @@
+import type { HandlerHost } from "../../../src/handlers/leader/host.ts";
+import { handlerLayer } from "../../../src/handlers/leader/layer.ts";
 import { Clocks } from "../../../src/isolate/time.ts";
 import { hasSlot, slotOf } from "../../../src/log/slot.ts";
-import type { HandlerHost } from "../../../src/node/host.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
 import { answerTo } from "../../../src/protocol/transport/answers.ts";
@@ -11,6 +12,7 @@ import type { Status } from "../../../src/protocol/transport/status.ts";
 import { nullIfUnreachable, TransportError } from "../../../src/protocol/transport/transport-error.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { noHandlers } from "../../node/no-handlers.ts";
+import { noLayer } from "../../node/no-layer.ts";
 import type { Machine, Terms } from "../splits/machine.ts";
 import { Network } from "../splits/network.ts";
 import type { SplitWorld } from "../splits/world.ts";
@@ -43,8 +45,7 @@ export class ClusterNetwork extends Network {
 
   override machine(shard: string, id: NodeId): Machine {
     const machine = super.machine(shard, id);
-    if (this.handlers !== null && machine.handlers === noHandlers)
-      machine.handlers = this.handlers.hostOf(machine);
+    if (machine.layer === noLayer) machine.layer = handlerLayer(this.handlers?.hostOf(machine) ?? noHandlers);
     return machine;
   }
 

@@ -6,7 +6,7 @@ export const bankMutants: readonly HandlerMutant[] = [
   {
     name: "bank: a call is answered before its result is committed",
     file: "src/handlers/leader/requests/calls.ts",
-    original: "if (index > deps.raft.state.commitIndex) return;",
+    original: "if (index > deps.indexes.committed) return;",
     fault: "",
   },
   {
@@ -48,7 +48,7 @@ export const bankMutants: readonly HandlerMutant[] = [
   },
   {
     name: "bank: a read of the state is not confirmed",
-    file: "src/node/serving/serve-call.ts",
+    file: "src/node/serving/serve-layer.ts",
     original: "confirmLeadership(deps, raft.state.lastIndex, pending, () => pending.answer(answer));",
     fault: "pending.answer(answer);",
   },

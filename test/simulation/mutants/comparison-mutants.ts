@@ -95,7 +95,7 @@ export const comparisonMutants: readonly TestedMutant[] = [
   },
   {
     name: "comparison: a diverged leader runs handlers",
-    file: "src/handlers/leader/handlers.ts",
+    file: "src/node/layer/driver.ts",
     original: " && !divergence.hasDiverged",
     fault: "",
     tests,

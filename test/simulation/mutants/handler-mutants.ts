@@ -24,7 +24,7 @@ export const handlerMutants: readonly HandlerMutant[] = [
   {
     name: "handlers: outputs go to another shard before their cursor is committed",
     file: "src/handlers/leader/turns/turn-context.ts",
-    original: "while (this.deps.raft.state.commitIndex < index) yield;",
+    original: "while (this.deps.indexes.committed < index) yield;",
     fault: "",
   },
   {
@@ -86,8 +86,8 @@ export const handlerMutants: readonly HandlerMutant[] = [
   },
   {
     name: "handlers: a follower sleeps through work that is due",
-    file: "src/handlers/leader/handlers.ts",
-    original: "if (this.#isOverdue) this.#detector.ping();",
+    file: "src/node/layer/driver.ts",
+    original: "if (this.#isOverdue) detector.ping();",
     fault: "",
     needs: ending("abandon"),
   },
@@ -210,7 +210,7 @@ export const handlerMutants: readonly HandlerMutant[] = [
   {
     name: "handlers: a pass does not wait for the entries before its pattern",
     file: "src/handlers/leader/cursors/discovery.ts",
-    original: "this.#deps.storage.appliedIndex < this.#adoptedAt &&",
+    original: "this.#deps.indexes.applied < this.#adoptedAt &&",
     fault: "false &&",
   },
 ];

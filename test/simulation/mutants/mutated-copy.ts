@@ -17,6 +17,7 @@ const simulated = [
   "test/explore",
   "test/raft/harness",
   "test/node/no-handlers.ts",
+  "test/node/no-layer.ts",
   "test/node/database",
 ];
 

@@ -1,4 +1,5 @@
-import type { HandlerHost } from "../../../src/node/host.ts";
+import type { HandlerHost } from "../../../src/handlers/leader/host.ts";
+import { handlerLayer } from "../../../src/handlers/leader/layer.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
@@ -264,7 +265,10 @@ export class ScriptedCluster {
     machine.jumpClock(this.#jumpedMs);
     machine.alarm.isManual = manual;
     if (archive !== undefined) machine.useArchive(archive);
-    if (handlers !== undefined) machine.handlers = handlers(machine);
+    if (handlers !== undefined) {
+      machine.handlers = handlers(machine);
+      machine.layer = handlerLayer(machine.handlers);
+    }
     this.#machines.set(name, machine);
     return machine;
   }

@@ -1,11 +1,15 @@
+import { handlerLayer } from "../../../src/handlers/leader/layer.ts";
 import type { ObjectStore } from "../../../src/node/host.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import type { UnsyncedDatabase } from "../../node/database/unsynced-database.ts";
+import { noHandlers } from "../../node/no-handlers.ts";
 import { Machine } from "../splits/machine.ts";
 
 /** The simulator's Durable Object, with what a test needs to look inside it. */
 export class ScriptedMachine extends Machine {
+  handlers = noHandlers;
+  override layer = handlerLayer(noHandlers);
   /** The nodes that it has added to the bootstrap record. */
   readonly recordedIds: NodeId[] = [];
   /** How to fail each call that the current instance has not answered yet. */

@@ -12,7 +12,7 @@ import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts
 import type { Identity } from "../../../src/raft/configuration.ts";
 import { describeEvent, type RaftTrace } from "../../../src/raft/trace.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
-import { noHandlers } from "../../node/no-handlers.ts";
+import { noLayer } from "../../node/no-layer.ts";
 import { Finding } from "../checks/finding.ts";
 import { Alarm } from "./alarm.ts";
 import type { BaseDisk } from "./base-disk.ts";
@@ -33,7 +33,7 @@ export type Input = (node: Node) => void;
  * event after the node was lost makes a new one from storage. Each simulator adds its calls and its checks.
  */
 export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements Host {
-  handlers = noHandlers;
+  layer = noLayer;
   /** It belongs to the isolate, so a deployment replaces it. */
   history = new NodeHistory();
   ballast: Host["ballast"] = null;

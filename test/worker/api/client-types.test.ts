@@ -12,6 +12,7 @@ import type { LogChanged } from "../../../src/client/log.ts";
 import type { LogCreated, LogDescription } from "../../../src/client/log-description.ts";
 import type { ListedState } from "../../../src/client/states.ts";
 import type { activityOutput } from "../../../src/handlers/api/activity.ts";
+import { handlerStatus } from "../../../src/handlers/api/cluster-status.ts";
 import type { letterOutput } from "../../../src/handlers/api/dead-letters.ts";
 import type { listedOutput } from "../../../src/handlers/api/states.ts";
 import type { handlerOutput } from "../../../src/handlers/api/status.ts";
@@ -28,7 +29,7 @@ import { memberFacts } from "../../../src/worker/api/cluster/member-status.ts";
 import type { membersOutput } from "../../../src/worker/api/cluster/members.ts";
 import type { purgeOutput } from "../../../src/worker/api/cluster/purge.ts";
 import type { splitOutput } from "../../../src/worker/api/cluster/splits.ts";
-import type { statusOutput } from "../../../src/worker/api/cluster/status.ts";
+import { statusOutput } from "../../../src/worker/api/cluster/status.ts";
 import type { consumerOutput } from "../../../src/worker/api/consumers.ts";
 import type { changedOutput } from "../../../src/worker/api/logs/logs.ts";
 import type { createdOutput, logOutput } from "../../../src/worker/api/logs/schemas.ts";
@@ -59,7 +60,8 @@ it("the client's types are those of the API's schemas", () => {
     Omit<ClientView<typeof timerOutput>, "output">
   >();
   expectTypeOf<ClusterConfiguration>().toEqualTypeOf<ClientView<typeof configurationOutput>>();
-  expectTypeOf<ClusterStatus>().toEqualTypeOf<ClientView<typeof statusOutput>>();
+  const wholeStatus = statusOutput.extend(handlerStatus.fields);
+  expectTypeOf<ClusterStatus>().toEqualTypeOf<ClientView<typeof wholeStatus>>();
   expectTypeOf<MembersChanged>().toEqualTypeOf<ClientView<typeof membersOutput>>();
   expectTypeOf<Leadership>().toEqualTypeOf<ClientView<typeof leaderOutput>>();
   expectTypeOf<keyof ListedState>().toEqualTypeOf<keyof ClientView<typeof listedOutput>>();

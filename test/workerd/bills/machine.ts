@@ -1,12 +1,14 @@
 /** The Durable Objects of a `BilledShard`, which count what Cloudflare would bill. */
 
+import type { HandlerHost } from "../../../src/handlers/leader/host.ts";
+import { handlerLayer } from "../../../src/handlers/leader/layer.ts";
 import type { Definition } from "../../../src/handlers/runner/definition.ts";
 import { Runner } from "../../../src/handlers/runner/runner.ts";
 import { byTimer } from "../../../src/isolate/time.ts";
 import { Alarm } from "../../../src/node/alarm.ts";
 import { NodeTables } from "../../../src/node/database/node-tables.ts";
 import { NodeHistory } from "../../../src/node/history.ts";
-import type { HandlerHost, Host } from "../../../src/node/host.ts";
+import type { HostWithLayer } from "../../../src/node/layer/layer.ts";
 import { Node } from "../../../src/node/node.ts";
 import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
@@ -85,7 +87,7 @@ export class BilledMachine {
     };
   }
 
-  #newHost(): Host {
+  #newHost(): HostWithLayer {
     const world = this.#world;
     const { shard, region } = this.address;
     const peer = (id: number) => ({ shard, id, region: this.node.configuration?.regions[id] ?? "" });
@@ -100,7 +102,7 @@ export class BilledMachine {
       history: new NodeHistory(),
       archive: null,
       trace: null,
-      handlers: this.#newHandlerHost(),
+      layer: handlerLayer(this.#newHandlerHost()),
       now: world.now,
       random: world.random,
       after: (ms, run) => {

@@ -2,7 +2,8 @@
 
 import { regions } from "../../../scripts/bench/reference/workload.ts";
 import { type CopyPosition, copyStart } from "../../../src/backup/format/changes.ts";
-import { CALL_HEADER } from "../../../src/handlers/rules/app-state.ts";
+import { handlersIn } from "../../../src/handlers/wire/envelope.ts";
+import { CALL_HEADER } from "../../../src/log/limits.ts";
 import { noLimits } from "../../../src/log/metadata.ts";
 import { NEVER } from "../../../src/log/splits.ts";
 import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/log/state.ts";
@@ -104,7 +105,8 @@ export async function readsAmongIdleLogs(disk: DurableObjectStorage, logs: numbe
   const failover = await readsOf(() =>
     shard.ask({ kind: "read-index" }, regions[1], () => shard.ask(append, regions[1])),
   );
-  const [status] = shard.machine(2).node.handlers ?? shard.machine(3).node.handlers ?? [];
+  const [status] =
+    handlersIn(shard.machine(2).node.report()) ?? handlersIn(shard.machine(3).node.report()) ?? [];
   if (status?.lag !== 0) throw new Error("No new leader has handled the append.");
   return { firstAppend, failover };
 }

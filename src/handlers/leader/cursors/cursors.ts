@@ -108,8 +108,8 @@ export class Cursors {
 
   /** Queues the logs whose new records can be read now. */
   noticeApplied(): void {
-    const { storage, options } = this.store.deps;
-    const first = this.arrivals.findIndex(({ index }) => index > storage.appliedIndex);
+    const { indexes, options } = this.store.deps;
+    const first = this.arrivals.findIndex(({ index }) => index > indexes.applied);
     for (const { log, index, added } of this.arrivals.splice(0, first < 0 ? Infinity : first)) {
       const item = this.loaded.get(log);
       if (item === undefined) {
@@ -264,14 +264,14 @@ export class Cursors {
    * calls this.
    */
   settle(): readonly MapChange[] {
-    const { raft, options } = this.store.deps;
+    const { indexes, options } = this.store.deps;
     const all: MapChange[] = [];
     for (const item of this.#unsettled) {
       item.isLeaving ||= this.loaded.size > options.discovery.loadedMax || !this.fits(item);
       const { pending, changes } = this.#toStore(item);
       all.push(...changes);
       if (item.mustSave) item.saved = item.cursor;
-      if (item.isChanged) item.savedAt = raft.state.lastIndex + 1;
+      if (item.isChanged) item.savedAt = indexes.last + 1;
       item.isChanged = false;
       item.unsavedRecords = 0;
       if (pending !== item.pending) this.#writePending(item, pending);
@@ -359,6 +359,6 @@ export function mergeUnprocessed(
 }
 
 function firstProgress({ deps, slots }: HandlerMetadata): HandlerProgress {
-  const nonce = deps.host.handlers.secret().replace(/\W/g, "").slice(-12);
+  const nonce = deps.app.secret().replace(/\W/g, "").slice(-12);
   return { nonce, scans: [], replay: null, counts: noCounts, slots: slots.until - slots.from };
 }

@@ -4,7 +4,6 @@
  * pattern or a replay has yet to scan. Each step reads a bounded number of keys.
  */
 
-import { TRANSACTION_FORMAT } from "../../../log/format-of.ts";
 import { isInForce } from "../../../log/metadata.ts";
 import { schema } from "../../../log/state-machine/schema.ts";
 import { take } from "../../../log/state-machine/typed-keys.ts";
@@ -13,7 +12,7 @@ import { handlerKeys } from "../../rules/keys.ts";
 import { literalPrefix } from "../../rules/pattern.ts";
 import { handles } from "../../rules/plan.ts";
 import type { Scan } from "../../rules/state.ts";
-import type { HandlerDeps } from "../metadata/metadata.ts";
+import type { HandlerDeps } from "../host.ts";
 import type { Cursors } from "./cursors.ts";
 import type { LoadedCursor } from "./loaded-cursor.ts";
 
@@ -34,7 +33,7 @@ export class Discovery {
     this.#deps = cursors.store.deps;
     this.#cursors = cursors;
     this.#pattern = pattern;
-    this.#adoptedAt = this.#deps.raft.state.lastIndex;
+    this.#adoptedAt = this.#deps.indexes.last;
     cursors.queue.pattern = pattern;
     cursors.hasMissed = true;
   }
@@ -47,7 +46,7 @@ export class Discovery {
     const cursors = this.#cursors;
     if (!this.#isPatternNew) return true;
     const scans = [...cursors.progress.scans, { pattern: this.#pattern, after: "" }];
-    this.#adoptedAt = this.#deps.raft.state.lastIndex;
+    this.#adoptedAt = this.#deps.indexes.last;
     return cursors.store.save(cursors, () => cursors.update({ scans }));
   }
 
@@ -65,7 +64,7 @@ export class Discovery {
     return (
       this.#isPatternNew ||
       this.#isPassEarly ||
-      (this.#cursors.arrivals[0]?.index ?? Infinity) <= this.#deps.raft.state.commitIndex
+      (this.#cursors.arrivals[0]?.index ?? Infinity) <= this.#deps.indexes.committed
     );
   }
 
@@ -101,10 +100,8 @@ export class Discovery {
   }
 
   get #mayList(): boolean {
-    const { raft, storage } = this.#deps;
     if (!this.#hasUnlisted || this.#control.isPaused) return false;
-    if (!this.#isFull) return true;
-    return raft.admitsTransaction && raft.mayAllowFormat(TRANSACTION_FORMAT) && !storage.store.isBacklogged;
+    return !this.#isFull || this.#deps.whyNoTransaction() === null;
   }
 
   /** Queues the next logs from the stored list. This writes nothing. */
@@ -144,7 +141,7 @@ export class Discovery {
    * If the pass came before its commit, it would find nothing to do, and nobody would look again.
    */
   get #isPassEarly(): boolean {
-    return this.#deps.storage.appliedIndex < this.#adoptedAt && this.#hasPass;
+    return this.#deps.indexes.applied < this.#adoptedAt && this.#hasPass;
   }
 
   get #mayScan(): boolean {

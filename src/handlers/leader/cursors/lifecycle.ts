@@ -4,7 +4,7 @@ import { formatOf } from "../../../log/format-of.ts";
 import { isExpired, isIncomplete } from "../../../log/state.ts";
 import type { LogEntry } from "../../../log/types.ts";
 import type { Incarnation } from "../../../log/view.ts";
-import type { NewEntry, ProposeResult } from "../../../node/propose.ts";
+import type { NewEntry, ProposeResult } from "../../../node/layer/layer.ts";
 import { gapLetter, type LetterChange, opening } from "../../rules/letters.ts";
 import { type HandlerSource, isReadable, reachedBy, withoutLog } from "../../rules/position.ts";
 import { placeOf, skipGap } from "../../rules/results.ts";
@@ -19,16 +19,12 @@ type Rule = (cursors: Cursors, source: HandlerSource) => readonly LetterChange[]
 
 /** Proposes an entry together with what it means for each handler, even one that is no longer in the code. */
 export function proposeWithHandlers(store: HandlerStore, proposal: NewEntry): ProposeResult {
-  const { logs, propose, raft } = store.deps;
+  const { logs, propose, whyNoTransaction } = store.deps;
   const { name, entry } = proposal;
   const before = "state" in entry && store.handlers.length > 0 ? logs.incarnation(name) : null;
   const rule = before && !before.deleted && store.owns(name) ? ruleFor(entry, before) : null;
   if (rule === null) return propose(proposal);
-  const { role } = raft.state;
-  if (!raft.admitsTransaction)
-    return role.name === "leader" && role.transfer === null ? "busy" : "not-leader";
-  if (store.deps.storage.store.isBacklogged) return "waits-for-checkpoint";
-  let result: ProposeResult = "upgrade-in-progress";
+  let result: ProposeResult = whyNoTransaction() ?? "upgrade-in-progress";
   store.transaction(() => {
     const changed = new Map<Cursors, readonly LetterChange[]>();
     for (const handler of store.handlers) {

@@ -129,7 +129,7 @@ export class RetentionGuard {
   #handlersOf(incarnation: Incarnation): readonly string[] {
     const store = this.#store;
     if (!isReadable(incarnation) || !store.owns(incarnation.name)) return [];
-    const declared = store.deps.host.handlers.declarations.map(({ name }) => name);
+    const declared = store.deps.app.declarations.map(({ name }) => name);
     const all = new Set([...declared, ...store.handlers]);
     return [...all].filter((handler) => waitsFor(store, handler, incarnation.name));
   }

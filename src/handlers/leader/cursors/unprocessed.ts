@@ -12,7 +12,7 @@ import { isIncomplete } from "../../../log/state.ts";
 import { schema } from "../../../log/state-machine/schema.ts";
 import type { LogEntry } from "../../../log/types.ts";
 import type { LogView } from "../../../log/view.ts";
-import type { NewEntry, ProposeResult } from "../../../node/propose.ts";
+import type { NewEntry, ProposeResult } from "../../../node/layer/layer.ts";
 import { handlerKeys } from "../../rules/keys.ts";
 import type { UnprocessedRecords } from "../../rules/state.ts";
 import type { HandlerStore } from "../metadata/store.ts";

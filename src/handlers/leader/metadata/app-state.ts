@@ -87,10 +87,10 @@ export function writeResult(
  * cost three cycles instead of two. So they go with other writes, unless those can't keep up.
  */
 export function expireResults(store: HandlerMetadata): void {
-  const { host, logs, storage } = store.deps;
+  const { host, logs, sharedCycles } = store.deps;
   const now = host.now();
   const { head } = store.results;
-  if (head === null || now < timeIn(head) + (storage.hasUnwritten ? 0 : EXPIRY_DELAY_MS)) return;
+  if (head === null || now < timeIn(head) + (sharedCycles.isWriting ? 0 : EXPIRY_DELAY_MS)) return;
   for (const entry of [...store.results.take(EXPIRED_MAX, (due) => timeIn(due) <= now)]) {
     const log = presentIncarnation(entry.log, logs);
     if (log === null || !store.owns(log.name)) continue;

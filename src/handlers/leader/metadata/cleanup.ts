@@ -95,12 +95,12 @@ export class Cleanup {
 
   #deleteInLogs(handler: string): boolean {
     const store = this.#store;
-    const { storage } = store.deps;
+    const { logs } = store.deps;
     const after = this.#deletedTo.get(handler) ?? "";
-    const names = storage.latest.names({ prefix: "", after, limit: PAGE_MAX });
-    const cursors = storage.latest.heads(names).flatMap(({ incarnation }) => {
+    const names = logs.names({ prefix: "", after, limit: PAGE_MAX });
+    const cursors = logs.heads(names).flatMap(({ incarnation }) => {
       const key = schema.cursors(incarnation.id).at(handler);
-      return key.get(storage.latest.map) === null ? [] : key.delete();
+      return key.get(logs.map) === null ? [] : key.delete();
     });
     if (cursors.length > 0 && !store.writeControl(handler, store.controlOf(handler), cursors)) return false;
     let room = PAGE_MAX;

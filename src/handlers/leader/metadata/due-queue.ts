@@ -1,12 +1,12 @@
 import type { DueEntry } from "../../../log/state-machine/ranges.ts";
-import type { NodeDeps } from "../../../node/host.ts";
+import type { LeaderTerm } from "../../../node/layer/layer.ts";
 
 /**
  * Reads one queue of the index by due time, for one term. Each entry is taken once, and the caller must then
  * replace it, remove it or `add` it again. The next key is cached, so waiting costs no reads.
  */
 export class DueQueue {
-  readonly #deps: Pick<NodeDeps, "storage">;
+  readonly #deps: Pick<LeaderTerm, "logs">;
   readonly #prefix: string;
   /** The entries up to this key are taken. */
   #after: string;
@@ -14,7 +14,7 @@ export class DueQueue {
   #head: string | null | undefined;
 
   /** `head` is a hint from before a sleep. No entry may come before it. */
-  constructor(deps: Pick<NodeDeps, "storage">, prefix: string, head?: string | null) {
+  constructor(deps: Pick<LeaderTerm, "logs">, prefix: string, head?: string | null) {
     this.#deps = deps;
     this.#prefix = prefix;
     this.#head = head;
@@ -61,8 +61,8 @@ export class DueQueue {
   }
 
   #read(limit: number): readonly DueEntry[] {
-    const { storage } = this.#deps;
-    return storage.latest.due({ prefix: this.#prefix, after: this.#after, limit });
+    const { logs } = this.#deps;
+    return logs.due({ prefix: this.#prefix, after: this.#after, limit });
   }
 }
 

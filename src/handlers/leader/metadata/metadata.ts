@@ -6,23 +6,15 @@
  */
 
 import type { MapChange } from "../../../base/map-change.ts";
-import type { RateLimiter } from "../../../isolate/rate-limiter.ts";
 import { decide } from "../../../log/decide.ts";
 import { metadataChange } from "../../../log/decide-metadata.ts";
 import { HANDLERS_LOG } from "../../../log/limits.ts";
 import { holds, isWhole } from "../../../log/slot.ts";
 import { createCommand } from "../../../log/state.ts";
-import type { MapReads } from "../../../log/state-machine/reads.ts";
 import { seek } from "../../../log/sweep.ts";
 import type { LogEntry } from "../../../log/types.ts";
 import type { Incarnation } from "../../../log/view.ts";
-import type { Divergence } from "../../../node/comparison/divergence.ts";
-import type { NodeDeps } from "../../../node/host.ts";
-import { mustProposeAgain } from "../../../node/propose.ts";
-import type { Replica } from "../../../node/reading/replica.ts";
-import type { Quotas } from "../../../node/requests/quotas.ts";
-import type { SharedCycles } from "../../../node/shared-cycles.ts";
-import type { StorageLimit } from "../../../node/tasks/storage-limit.ts";
+import { mustProposeAgain } from "../../../node/layer/layer.ts";
 import { invariant } from "../../../raft/types.ts";
 import { whyNotAdmitted, whyStateless } from "../../rules/admission.ts";
 import { queues } from "../../rules/due.ts";
@@ -33,19 +25,8 @@ import type { HandlerSource } from "../../rules/position.ts";
 import type { Control, HandlerProgress } from "../../rules/state.ts";
 import type { MetadataFamily, MetadataKey, Versioned } from "../../rules/typed-metadata.ts";
 import { encodeValue } from "../../rules/typed-metadata.ts";
+import type { HandlerDeps } from "../host.ts";
 import { DueQueue } from "./due-queue.ts";
-
-/** What handlers need from their node. Its `propose` does not pass through `Handlers.propose`. */
-export interface HandlerDeps extends Omit<NodeDeps, "identity" | "counters"> {
-  /** The logs as of the leader's last entry, committed or not. */
-  readonly logs: MapReads;
-  readonly replica: Replica;
-  readonly limiter: RateLimiter;
-  readonly quotas: Quotas;
-  readonly sharedCycles: SharedCycles;
-  readonly storageLimit: StorageLimit;
-  readonly divergence: Divergence;
-}
 
 /** The first keys of two queues in the index by due time, as they were when the shard fell asleep. */
 export interface DueHints {
@@ -83,12 +64,11 @@ export class HandlerMetadata {
     this.deps = deps;
     this.timers = new DueQueue(deps, queues.timers, hints?.timers);
     this.results = new DueQueue(deps, queues.results, hints?.results);
-    this.progressIndex = deps.raft.state.lastIndex;
+    this.progressIndex = deps.indexes.last;
   }
 
-  /** The shard's slots. An uncommitted split already counts, because any new entry would come after it. */
   get slots() {
-    return this.deps.splits.slotsAt(this.deps.raft.state.lastIndex);
+    return this.deps.slots();
   }
 
   /** Whether a log's cursor, letters and timers belong to this shard. They go with its newest incarnation. */
@@ -114,11 +94,11 @@ export class HandlerMetadata {
     prefix = "",
     after: string | null = null,
   ): Generator<readonly [id: string, value: Value]> {
-    const { latest } = this.deps.storage;
-    const log = latest.incarnation(family.log)?.id;
+    const { logs } = this.deps;
+    const log = logs.incarnation(family.log)?.id;
     if (log === undefined) return;
     const range = { log, prefix: family.prefix + prefix, after: after && family.prefix + after, limit: 1 };
-    for (let [entry] = latest.listMetadata(range); entry; [entry] = latest.listMetadata(range)) {
+    for (let [entry] = logs.listMetadata(range); entry; [entry] = logs.listMetadata(range)) {
       const id = entry.key.slice(family.prefix.length);
       yield [id, family.at(id).decode(entry.value)];
       range.after = entry.key;
@@ -140,9 +120,9 @@ export class HandlerMetadata {
 
   /** The keys with a prefix, in order. */
   keys(prefix: string, limit: number, after: string | null = null, name = HANDLERS_LOG): readonly string[] {
-    const { logs, storage } = this.deps;
+    const { logs } = this.deps;
     const log = logs.incarnation(name)?.id;
-    return log === undefined ? [] : storage.latest.presentKeys({ log, prefix, after, limit });
+    return log === undefined ? [] : logs.presentKeys({ log, prefix, after, limit });
   }
 
   /** Proposes a new value for a key, or null to remove it. The entry also makes the `derived` changes. */
@@ -169,7 +149,7 @@ export class HandlerMetadata {
   propose(name: string, entry: LogEntry): boolean {
     const writes = entry.kind === "append" ? 1 : 0;
     const continues = this.#continues;
-    return !mustProposeAgain(this.deps.propose({ by: "handler", name, entry, writes, continues }));
+    return !mustProposeAgain(this.deps.propose({ by: "layer", name, entry, writes, continues }));
   }
 
   /**
@@ -189,7 +169,7 @@ export class HandlerMetadata {
         }
       }
       this.#continues = false;
-      if (hasProgressed) this.progressIndex = this.deps.raft.state.lastIndex;
+      if (hasProgressed) this.progressIndex = this.deps.indexes.last;
     }, format);
   }
 
@@ -237,14 +217,14 @@ export class HandlerMetadata {
 
   /** Writes the first control of a handler, or records its new pattern or state. Waits for a deletion. */
   register(handler: Declaration): boolean {
-    const { host } = this.deps;
+    const { host, app } = this.deps;
     const { name } = handler;
     const stored = this.control(name)?.value;
     if (stored?.isDeleted) return false;
     const pattern = this.whyNotAdmitted(name) === null ? handler.pattern : (stored?.pattern ?? null);
     const hasState = handler.hasState || stored?.hasState === true;
     if (stored?.pattern === pattern && stored.hasState === hasState) return true;
-    const control = stored ?? firstControl(handler, host.handlers.secret(), host.now());
+    const control = stored ?? firstControl(handler, app.secret(), host.now());
     // A handler that has waited for a removed one may have got its option `from` since.
     const from = control.pattern === null ? startTime(handler, control.createdAt) : control.from;
     return this.writeControl(name, { ...control, from, pattern, hasState });
@@ -252,7 +232,7 @@ export class HandlerMetadata {
 
   /** Undefined if the leader's code does not have the handler. */
   declaration(handler: string): Declaration | undefined {
-    return this.deps.host.handlers.declarations.find(({ name }) => name === handler);
+    return this.deps.app.declarations.find(({ name }) => name === handler);
   }
 
   /**
@@ -262,10 +242,7 @@ export class HandlerMetadata {
    */
   mayBeRenamed(handler: string, log: string): boolean {
     if (this.declaration(handler) !== undefined || this.control(handler)?.value.pattern) return false;
-    const others = [
-      ...this.deps.host.handlers.declarations,
-      ...this.handlers.map((one) => this.controlOf(one)),
-    ];
+    const others = [...this.deps.app.declarations, ...this.handlers.map((one) => this.controlOf(one))];
     return others.some(({ pattern }) => pattern !== null && handles({ pattern }, log));
   }
 

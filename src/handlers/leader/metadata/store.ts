@@ -2,7 +2,8 @@ import type { MapChange } from "../../../base/map-change.ts";
 import type { Control } from "../../rules/state.ts";
 import { Cursors } from "../cursors/cursors.ts";
 import { RetentionGuard } from "../cursors/retention.ts";
-import { type DueHints, type HandlerDeps, HandlerMetadata } from "./metadata.ts";
+import type { HandlerDeps } from "../host.ts";
+import { type DueHints, HandlerMetadata } from "./metadata.ts";
 import { Versions } from "./versions.ts";
 
 /** What saves a leader reads after it was evicted in its sleep. */

@@ -5,12 +5,12 @@
  * its outputs have a producer's numbers, so a target recognizes those that it already has.
  */
 
-import { DELIVERY_MS } from "../../../node/host.ts";
 import { appendOf, mayBeForgotten, type Verdict, verdictOn } from "../../rules/outputs.ts";
 import { unlessResumed } from "../../rules/plan.ts";
 import type { HandlerSource } from "../../rules/position.ts";
 import { onlyCursor, unreachedAgain } from "../../rules/results.ts";
 import type { Outbox } from "../../rules/state.ts";
+import { DELIVERY_MS } from "../host.ts";
 import { refusalLetters } from "../turns/commit.ts";
 import type { Coroutine, TurnContext } from "../turns/turn-context.ts";
 import { appendHere, rangeOf } from "./relay.ts";
@@ -70,7 +70,7 @@ function* sendFirsts(turn: TurnContext, outbox: Outbox): Coroutine<Map<Numbered,
     const command = appendOf(output, { id, epoch: output.epoch });
     const range = rangeOf(output.log);
     const verdict = appendHere(store, command);
-    if (verdict?.kind === "stored") localIndex = deps.raft.state.lastIndex;
+    if (verdict?.kind === "stored") localIndex = deps.indexes.last;
     while (verdict === null && !relay.hasRoom(range) && deps.now() < giveUpAt) yield;
     if (isStale()) return verdicts;
     if (verdict === null && relay.hasRoom(range)) relay.send(command, (one) => verdicts.set(output, one));

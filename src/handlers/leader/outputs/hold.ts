@@ -15,7 +15,7 @@ export class Hold {
   }
 
   get #delay(): Delay | null {
-    const { lastIndex: index } = this.#store.deps.raft.state;
+    const index = this.#store.deps.indexes.last;
     if (this.#known?.index !== index) this.#known = { index, delay: this.#store.get(holdKey) };
     return this.#known.delay;
   }
@@ -30,11 +30,11 @@ export class Hold {
 
   /** Whether outputs may be sent. It removes an expired hold, so don't call it in a transaction. */
   maySend(): boolean {
-    const { raft, host } = this.#store.deps;
+    const { indexes, host } = this.#store.deps;
     const delay = this.#delay;
     if (delay !== null && !isInForce(delay, host.now()) && this.#store.delete(holdKey))
-      this.#removedAt = raft.state.lastIndex;
+      this.#removedAt = indexes.last;
     // If an election undid the removal, the backup would find its hold intact although outputs had been sent.
-    return delay === null && raft.state.commitIndex >= this.#removedAt;
+    return delay === null && indexes.committed >= this.#removedAt;
   }
 }

@@ -42,8 +42,8 @@ export class OverdueTimers {
   }
 
   of(handler: string): OverdueTimerStatus | null {
-    const { storage, host } = this.#store.deps;
-    const first = storage.latest
+    const { logs, host } = this.#store.deps;
+    const first = logs
       .due({ prefix: queues.timers, after: null, limit: SAMPLE_MAX })
       .map(({ key }) => parseLogKey(key))
       .map((parsed) => (parsed?.handler === handler ? this.#read(handler, parsed.id) : null));

@@ -4,9 +4,8 @@ import { decide } from "../../../log/decide.ts";
 import type { Outcome } from "../../../log/outcome.ts";
 import { hasSlot, SHARDS_MAX, SLOTS, slotOf } from "../../../log/slot.ts";
 import type { AppendCommand } from "../../../log/types.ts";
-import { DELIVERY_MS } from "../../../node/host.ts";
 import { type Verdict, verdictOn } from "../../rules/outputs.ts";
-import type { HandlerDeps } from "../metadata/metadata.ts";
+import { DELIVERY_MS, type HandlerDeps } from "../host.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 
 /** Appends an output to a log of this shard. Returns null if the log belongs to another one. */
@@ -66,7 +65,7 @@ export class Relay {
     inFlight.bytes += command.records.length;
     term.subrequestsLeft -= 1;
     const { version } = term.store.versions.newest;
-    const sender = { slot: term.store.slots.from, index: term.deps.raft.state.commitIndex };
+    const sender = { slot: term.store.slots.from, index: term.deps.indexes.committed };
     let isOver = false;
     const end = (answer: Outcome | string): void => {
       if (isOver) return;
@@ -79,6 +78,6 @@ export class Relay {
     };
     // The append's own deadline is on the wall clock. If that is set back by a day, it could hang for a day.
     const cancelTimer = term.deps.host.after(DELIVERY_MS, () => end("no answer"));
-    term.deps.host.handlers.append({ ...command, sender }, version, end);
+    term.deps.app.append({ ...command, sender }, version, end);
   }
 }

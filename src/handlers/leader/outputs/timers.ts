@@ -109,7 +109,7 @@ export class Timers {
     const hasNewLimits = this.#quotasVersion !== deps.quotas.version;
     if (hasNewLimits || isRetryDue) this.#unblock();
     const hasRead = this.#due.read();
-    this.#inFlight = this.#inFlight.filter((index) => index > deps.raft.state.commitIndex);
+    this.#inFlight = this.#inFlight.filter((index) => index > deps.indexes.committed);
     const isReady = this.#due.hasReady || this.#answered.length > 0;
     let next: readonly Firing[] = [];
     if (isReady && this.#inFlight.length < TRANSACTIONS_MAX)
@@ -117,7 +117,7 @@ export class Timers {
         next = this.#nextTimers();
         return this.#fire(next);
       });
-    if (next.length > 0) this.#inFlight = [...this.#inFlight, deps.raft.state.lastIndex];
+    if (next.length > 0) this.#inFlight = [...this.#inFlight, deps.indexes.last];
     if (next.length > 0 && this.#due.hasReady) this.#pacer.proposed();
     for (const [range, unsent] of this.#unsent) this.#send(range, unsent);
     this.#hasMore = hasRead || next.length > 0;
@@ -244,7 +244,7 @@ export class Timers {
       if (!relay.hasRoom(range) || !hold.maySend()) return;
       const timer = this.#read(due.key);
       // If an election undid the timer, the other shard would keep its record all the same.
-      if (timer !== null && timer.version > deps.raft.state.commitIndex) return;
+      if (timer !== null && timer.version > deps.indexes.committed) return;
       unsent.remove(tenant, due);
       if (timer === null) this.#due.release(due);
       else relay.send(commandOf(timer.value), (answer) => this.#answered.push({ ...due, answer }));

@@ -6,22 +6,13 @@
  */
 
 import { holds } from "../../../log/slot.ts";
+import type { WaitingCall } from "../../../node/layer/layer.ts";
+import type { CallOutcome } from "../../../protocol/transport/layer.ts";
 import { blockingRetry } from "../../rules/plan.ts";
 import { reachedBy } from "../../rules/position.ts";
-import type { CallOutcome, HandlerOperation } from "../../wire/requests.ts";
+import type { HandlerOperation } from "../../wire/requests.ts";
 import { readResult } from "../metadata/app-state.ts";
 import type { HandlerStore } from "../metadata/store.ts";
-
-/** A call whose record is committed. */
-export interface WaitingCall {
-  readonly handler: string;
-  readonly log: string;
-  /** The incarnation that has the record. A fork that reuses the name can have another one at `seq`. */
-  readonly incarnation: number;
-  readonly seq: number;
-  /** May get `pending` many times before the final outcome. Null means that another leader must answer. */
-  readonly report: (outcome: CallOutcome | null) => void;
-}
 
 /** The waiting calls of one term. */
 export class Calls {
@@ -69,7 +60,7 @@ export class Calls {
     this.#changed.clear();
     this.#slotsUntil = slots.until;
     for (const [call, { index, outcome }] of this.#decided) {
-      if (index > deps.raft.state.commitIndex) return;
+      if (index > deps.indexes.committed) return;
       call.report(outcome);
     }
   }
@@ -81,7 +72,7 @@ export class Calls {
   }
 
   #review(handler: string, log: string, calls: readonly WaitingCall[]): void {
-    const index = this.#store.deps.raft.state.lastIndex;
+    const index = this.#store.deps.indexes.last;
     const outcomeOf = outcomesIn(this.#store, handler, log);
     for (const call of calls) {
       const outcome = outcomeOf(call);
@@ -137,6 +128,6 @@ function outcomesIn(
     const result = readResult(cursors, log, seq);
     if (result === null) return { status: "gone" };
     if ("error" in result) return { status: "failed", error: result.error };
-    return { status: "returned", json: result.json, index: store.deps.raft.state.lastIndex };
+    return { status: "returned", json: result.json, index: store.deps.indexes.last };
   };
 }

@@ -67,7 +67,7 @@ export class Erasures {
     const { name, fences } = request;
     const step = fences === undefined || this.#raise(fences) ? this.#step(request) : null;
     if (step === null) return null;
-    const end = { slot: this.#store.slots.from, index: this.#store.deps.raft.state.lastIndex };
+    const end = { slot: this.#store.slots.from, index: this.#store.deps.indexes.last };
     return { ...step, kind: "erase", end, next: step.next && { ...step.next, nonce: this.#nonceOf(name) } };
   }
 
@@ -118,10 +118,10 @@ class Step {
   /** The next logs. `own` includes those that are deleted already, because they may have forks. */
   #nextLogs() {
     const store = this.#store;
-    const { storage } = store.deps;
+    const { logs } = store.deps;
     const { name: prefix, isPrefix, position } = this.#request;
     const range = { prefix, after: position.after, limit: LOGS_MAX };
-    const page = storage.latest.heads(isPrefix ? storage.latest.knownNames(range) : [prefix]);
+    const page = logs.heads(isPrefix ? logs.knownNames(range) : [prefix]);
     const own = page.filter(({ incarnation }) => holds(store.slots, incarnation));
     const living = own.filter(({ incarnation }) => !incarnation.deleted);
     const after = page[LOGS_MAX - 1]?.incarnation.name;
@@ -192,7 +192,7 @@ class Step {
     const { name, isPrefix, position } = this.#request;
     if (position.after !== OTHER_LOGS) for (const key of this.#ownKeys()) yield { key, position: key };
     // A key leaves the index when it is cleared, so each step reads that from the start.
-    for (const key of take(keysWithOutputsTo(store.deps.storage.latest.map, name, isPrefix), KEYS_MAX))
+    for (const key of take(keysWithOutputsTo(store.deps.logs.map, name, isPrefix), KEYS_MAX))
       yield { key, position: OTHER_LOGS };
   }
 

@@ -71,7 +71,7 @@ export function operate(store: HandlerStore, cleanup: Cleanup, request: HandlerR
         isDeclared: handler !== undefined,
         hasState: control.hasState,
         isReplaying: isReplaying(cursors),
-        index: store.deps.raft.state.lastIndex,
+        index: store.deps.indexes.last,
         clock: store.deps.host.now(),
       });
     case "pause":
@@ -140,9 +140,9 @@ function countReplay(
   handler: Declaration,
   { log, from, after }: Operation<"count">,
 ): Served {
-  const { storage } = cursors.store.deps;
+  const { logs } = cursors.store.deps;
   const range = { prefix: literalPrefix(handler.pattern), after, limit: PAGE_MAX };
-  const names = log === null ? storage.latest.names(range) : [log];
+  const names = log === null ? logs.names(range) : [log];
   const sources = names.flatMap((name) => sourceOf(cursors, handler, name) ?? []);
   const page = { logs: sources.length, next: names[PAGE_MAX - 1] ?? null };
   if (from === null) return result({ ...page, records: 0 });

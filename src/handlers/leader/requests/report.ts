@@ -44,13 +44,13 @@ export class Reporter {
 
   report(schedulers: readonly Scheduler[]): readonly ShardHandlerStatus[] {
     const store = this.#store;
-    const { host, now } = store.deps;
+    const { app, now } = store.deps;
     const isLarge = schedulers.some(
       ({ cursors }) => cursors.loaded.size + cursors.unprocessed.size > LARGE_LOGS,
     );
     if (isLarge && this.#last !== null && now() - this.#last.at < CACHE_MS) return this.#last.report;
 
-    const patterns = new Map(host.handlers.declarations.map(({ name, pattern }) => [name, pattern]));
+    const patterns = new Map(app.declarations.map(({ name, pattern }) => [name, pattern]));
     const report = Array.from(new Set([...patterns.keys(), ...store.handlers]), (name) => {
       const scheduler = schedulers.find(({ handler }) => handler.name === name);
       const control = store.control(name)?.value;
@@ -146,9 +146,9 @@ function* estimatesOf({ cursors, term }: Scheduler): Generator<Estimate> {
 
 /** Some of the logs that wait in the index by due time, and are not in memory. */
 function sampleOf({ cursors, term }: Scheduler, limit: number): readonly string[] {
-  const { storage } = term.deps;
+  const { logs } = term.deps;
   const range = { prefix: queues.cursors(cursors.handler), after: cursors.due.head, limit };
-  return storage.latest
+  return logs
     .due(range)
     .map(({ key }) => key.slice(handlerKeys.pending(cursors.handler).prefix.length))
     .filter((log) => !cursors.loaded.has(log));

@@ -45,11 +45,11 @@ export function pageOfStates(
   { log, after, limit }: HandlerOperation & { readonly kind: "states" },
 ): HandlerResults["states"] | null {
   const { store, handler } = cursors;
-  const { storage } = store.deps;
+  const { logs } = store.deps;
   const { pattern } = store.controlOf(handler);
   if (pattern === null) return { states: [], next: null };
   const range = { prefix: literalPrefix(pattern), after, limit: NAMES_MAX };
-  const names = log === null ? storage.latest.names(range) : [log];
+  const names = log === null ? logs.names(range) : [log];
   const states: StateOfLog[] = [];
   let next = names[NAMES_MAX - 1] ?? null;
   let bytes = 0;

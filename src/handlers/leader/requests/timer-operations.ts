@@ -79,13 +79,13 @@ export function makeTimersDue(cursors: Cursors, operation: Fire): HandlerResults
 
 /** The keys of the next timers. Without a log, those of other handlers are among them. */
 function inOrderOfFiring({ store, handler }: Cursors, { log, dueBy, after }: Fire) {
-  const { storage, host } = store.deps;
+  const { logs, host } = store.deps;
   if (log !== null) {
     const { prefix } = handlerKeys.timers(handler);
     return store.keys(`${prefix}${log} `, STEP_MAX, after).map((key) => ({ key, position: key }));
   }
   const range = { prefix: queues.timers, after: after ?? dueKey("timers", host.now()), limit: STEP_MAX };
-  return storage.latest
+  return logs
     .due(range)
     .filter(({ due }) => timeIn(due) <= dueBy)
     .map(({ key, due }) => ({ key, position: due }));

@@ -120,7 +120,7 @@ function appendOutputs(store: HandlerStore, decided: readonly Decided[]): void {
 
 function writeRest(cursors: Cursors, { item, incarnation, effects, delayed, refused }: Decided): void {
   const { handler, store, progress } = cursors;
-  const { host, raft } = store.deps;
+  const { host, indexes } = store.deps;
   const { name: log, state } = incarnation;
   const now = host.now();
   for (const { output, due, id: oldId } of effects.timers) {
@@ -131,13 +131,13 @@ function writeRest(cursors: Cursors, { item, incarnation, effects, delayed, refu
   changeLetters(cursors, [...effects.letters, ...refusalLetters(cursors, log, refused)]);
   writeAppState(cursors, incarnation, effects);
   const producer = () => outboxProducer(handler, progress.nonce, incarnation);
-  const outbox = delayed.length > 0 ? outboxOf(delayed, producer(), raft.state.lastIndex, now) : null;
+  const outbox = delayed.length > 0 ? outboxOf(delayed, producer(), indexes.last, now) : null;
   cursors.set(item, { ...effects.cursor, outbox: outbox ?? effects.cursor.outbox });
 }
 
 /** A name that the handler uses at no other Raft index, in no other shard and in no restored cluster. */
 const uniqueName = ({ progress, store }: Cursors): string =>
-  `${progress.nonce}.${store.slots.from}.${sortable(store.deps.raft.state.lastIndex)}`;
+  `${progress.nonce}.${store.slots.from}.${sortable(store.deps.indexes.last)}`;
 
 /** The dead letters for a log's refused outputs. They must be written in the current transaction. */
 export function refusalLetters(cursors: Cursors, log: string, refused: Decided["refused"]): LetterChange[] {

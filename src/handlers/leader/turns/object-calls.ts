@@ -12,33 +12,21 @@ import { byTimer } from "../../../isolate/time.ts";
 import type { Outcome } from "../../../log/outcome.ts";
 import { clusterNameOf } from "../../../log/slot.ts";
 import type { AppendCommand } from "../../../log/types.ts";
-import { DELIVERY_MS, type HandlerHost } from "../../../node/host.ts";
+import type { LayerObject } from "../../../node/layer/layer.ts";
 import { isInUse } from "../../../protocol/http/cluster-name.ts";
-import type { Env } from "../../../protocol/platform/env.ts";
 import { linkToObject, type ObjectLink } from "../../../protocol/transport/calls.ts";
 import { howToBind } from "../../../protocol/transport/classes.ts";
-import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import { reach, TransportError } from "../../../protocol/transport/transport-error.ts";
 import { packWire } from "../../../protocol/transport/wire-format.ts";
 import { declarations } from "../../isolate/declarations.ts";
 import type { Declaration, Invocation, JobResult, Report } from "../../rules/invocation.ts";
 import { PendingJobs, reportReader } from "../../wire/reports.ts";
+import { DELIVERY_MS, type HandlerHost } from "../host.ts";
 
 /**
  * A runner sends its response headers immediately. If they take longer than this, it counts as unreachable.
  */
 const HEADERS_MS = 10_000;
-
-interface Deps {
-  readonly id: DurableObjectId;
-  readonly env: Env;
-  /** Returns null while the node is starting, or if it belongs to no shard. */
-  readonly address: () => NodeAddress | null;
-  /** Awaits the work, and counts that time as billed duration. */
-  readonly until: <T>(work: Promise<T>) => Promise<T>;
-  /** Runs code as an event of the node. If the code throws, the object is reset. */
-  readonly guard: (run: () => void) => void;
-}
 
 /** An invocation on its way. Nothing in it may keep the jobs in memory while one of them hangs. */
 interface InFlight {
@@ -50,11 +38,11 @@ interface InFlight {
 }
 
 export class ObjectCalls implements HandlerHost {
-  readonly #deps: Deps;
+  readonly #deps: LayerObject;
   readonly #runners = new Map<string, ObjectLink>();
   #send: ((command: AppendCommand, version: number) => Promise<Outcome>) | null = null;
 
-  constructor(deps: Deps) {
+  constructor(deps: LayerObject) {
     this.#deps = deps;
   }
 

@@ -191,7 +191,7 @@ export class Pool {
     let isFirst = true;
     this.#term.subrequestsLeft -= 1;
     this.#computesUntil = sentAt + SLOW_MS;
-    deps.host.handlers.invoke(invocation, invocationMs(this.handler), (report) => {
+    deps.app.invoke(invocation, invocationMs(this.handler), (report) => {
       const records = this.#end(runner, open, report);
       if (isFirst) this.#learnKind(runner, report, open.size);
       if (records > 0) this.#learnSpeed(records, deps.now() - sentAt);

@@ -239,8 +239,8 @@ export class Scheduler implements HandlerParts {
   }
 
   #save(isAwaited: boolean): void {
-    const { raft } = this.term.deps;
-    this.#inFlight = this.#inFlight.filter((index) => index > raft.state.commitIndex);
+    const { indexes } = this.term.deps;
+    this.#inFlight = this.#inFlight.filter((index) => index > indexes.committed);
     // Waiting steps hold memory. Once a newcomer would find none, a pause delays it more than a write does.
     const keysMax = this.#pacer.mustWait() && hasMemory(this, "", "large") ? 0 : BULK_KEYS_MAX;
     const steps = [...this.finished].filter(({ bulkKeys }) => bulkKeys === 0 || keysMax > 0);
@@ -248,7 +248,7 @@ export class Scheduler implements HandlerParts {
     const inFlightMax = steps.some(({ hasResults }) => hasResults) ? CALL_TRANSACTIONS_MAX : TRANSACTIONS_MAX;
     if (this.#inFlight.length >= inFlightMax) return;
     if (!commitSome(this.term.store, this.cursors, this.finished, keysMax)) return;
-    this.#inFlight = [...this.#inFlight, raft.state.lastIndex];
+    this.#inFlight = [...this.#inFlight, indexes.last];
     const taken = steps.filter((step) => !this.finished.has(step));
     if (taken.reduce((sum, { bulkKeys }) => sum + bulkKeys, 0) >= BULK_KEYS_MAX) this.#pacer.proposed();
   }
@@ -272,7 +272,7 @@ export class Scheduler implements HandlerParts {
   #followControl(): boolean {
     const { cursors, term } = this;
     const control = term.store.control(this.handler.name);
-    if (control === null || control.version > term.deps.raft.state.commitIndex) return false;
+    if (control === null || control.version > term.deps.indexes.committed) return false;
     const { hasState, pattern } = control.value;
     if (hasState !== this.handler.hasState || pattern !== this.handler.pattern) return false;
     if (control.version === this.#controlVersion) return true;

@@ -16,7 +16,7 @@ import { isOnlyCursor, type JobEffects, type ResultContext } from "../../rules/r
 import type { Cursor } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { isLarge, type LoadedCursor } from "../cursors/loaded-cursor.ts";
-import type { HandlerDeps } from "../metadata/metadata.ts";
+import type { HandlerDeps } from "../host.ts";
 import type { TermContext } from "../term-context.ts";
 import { bulkKeysOf, type Finished, weightOf } from "./commit.ts";
 import { bytesOf, FAILING, type Pool } from "./pool.ts";
@@ -159,7 +159,7 @@ export class TurnContext {
   }
 
   *committed(index: number): Coroutine<void> {
-    while (this.deps.raft.state.commitIndex < index) yield;
+    while (this.deps.indexes.committed < index) yield;
   }
 
   /**
@@ -168,11 +168,9 @@ export class TurnContext {
    * check, it would pass that old record to the handler again, long after the newer ones.
    */
   *#confirmed(): Coroutine<void> {
-    const { raft, write } = this.deps;
-    while (raft.state.commitIndex <= this.term.sleptAt) {
-      // Any new entry will do, so add one only if there is none.
-      if (raft.state.lastIndex === this.term.sleptAt) raft.appendNoop();
-      write();
+    const { indexes, confirm } = this.deps;
+    while (indexes.committed <= indexes.sleptAt) {
+      confirm();
       yield;
     }
   }
@@ -186,7 +184,7 @@ export class TurnContext {
    */
   *run(job: Job): Coroutine<JobResult> {
     if (this.#parts.inDoubt.delete(job.log)) return { kind: "lost" };
-    if (this.deps.raft.state.commitIndex <= this.term.sleptAt) {
+    if (this.deps.indexes.committed <= this.deps.indexes.sleptAt) {
       yield* this.#confirmed();
       return { kind: "declined" };
     }

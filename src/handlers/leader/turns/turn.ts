@@ -9,8 +9,7 @@
 
 import { clipBatch } from "../../../log/records.ts";
 import { type StoredBatch, toSeq } from "../../../log/types.ts";
-import { BlocksMissing } from "../../../node/archive/reading.ts";
-import { DELIVERY_MS } from "../../../node/host.ts";
+import { BlocksMissing } from "../../../node/layer/layer.ts";
 import type { PageResult, PageStart } from "../../../protocol/transport/requests.ts";
 import { isFault, StorageError } from "../../../store/errors.ts";
 import { detached, type Job } from "../../rules/invocation.ts";
@@ -32,6 +31,7 @@ import {
   unreachedAgain,
 } from "../../rules/results.ts";
 import type { Cursor, Delay, Output } from "../../rules/state.ts";
+import { DELIVERY_MS } from "../host.ts";
 import { failedCallsIn, readAppState } from "../metadata/app-state.ts";
 import { hasLetter, lettersIn } from "../metadata/letters.ts";
 import { deliver } from "../outputs/delivery.ts";
@@ -63,7 +63,7 @@ const later = ({ deps }: TurnContext, ms = UNAVAILABLE_MS): Delay => ({ until: d
 /** `source` is null if a split has moved the log. */
 export function* takeTurn(turn: TurnContext, source: HandlerSource | null): Coroutine<TurnEnd> {
   const { item, deps } = turn;
-  item.readAt = deps.storage.appliedIndex;
+  item.readAt = deps.indexes.applied;
   item.tail = source === null ? 0 : committedTail(turn, source);
   turn.tailAtStart = item.tail;
   item.wasTooLarge = false;
@@ -82,7 +82,7 @@ export function* takeTurn(turn: TurnContext, source: HandlerSource | null): Coro
 
 function committedTail({ deps, cursors }: TurnContext, { incarnation }: HandlerSource): number {
   const isSource = isReadable(incarnation) && cursors.reads(incarnation.name);
-  return isSource && incarnation.id <= deps.storage.appliedIndex ? deps.replica.tail(incarnation.id) : 0;
+  return isSource && incarnation.id <= deps.indexes.applied ? deps.replica.tail(incarnation.id) : 0;
 }
 
 function* fetchBlocks(turn: TurnContext, missing: BlocksMissing): Coroutine<boolean> {

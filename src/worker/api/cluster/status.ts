@@ -3,7 +3,6 @@
 
 import type { BackupStatus, ClusterStatus } from "../../../client/cluster-status.ts";
 import { camelCased, snakeCased } from "../../../client/errors.ts";
-import { handlerSummary, knownHandlers } from "../../../handlers/api/status.ts";
 import { shardIdOf } from "../../../log/slot.ts";
 import { shardQuery } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
@@ -15,6 +14,7 @@ import type { ClusterFacts } from "../../../wording/members.ts";
 import { verdictsOf } from "../../../wording/verdicts/verdicts.ts";
 import { backupStatus } from "../../backup-record.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
+import type { LayerStatus } from "../layer-api.ts";
 import { reachShard, type ShardReport, statusOfCluster, statusOfShard, withGrace } from "./cluster-status.ts";
 import { comparisonOf, comparisonOutput } from "./comparison.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
@@ -29,12 +29,16 @@ type Reports = readonly [ShardReport, ...ShardReport[]];
  * Asks all members of the shard with this id, or else of all shards. Throws the problems `not-found`
  * and `cluster-not-found`.
  */
-async function statusOf(given: RequestContext, id: string | undefined): Promise<StatusOutput> {
+async function statusOf(
+  layer: LayerStatus,
+  given: RequestContext,
+  id: string | undefined,
+): Promise<StatusOutput> {
   const ctx = withGrace(given);
   const asking = id === undefined ? statusOfCluster(ctx) : reportOfOne(ctx, id);
   const [reports, backup] = await Promise.all([asking, backupOf(ctx)]);
   assertBootstrapped(reports);
-  return snakeCased(publicStatus(ctx, reports, backup));
+  return snakeCased(publicStatus(layer, ctx, reports, backup));
 }
 
 /** Undefined if the Worker has no bucket for backups. */
@@ -44,8 +48,14 @@ export async function backupOf({ api, call, shard }: RequestContext): Promise<Ba
 }
 
 /** The status with its verdicts, as the client returns it. */
-export function publicStatus(ctx: RequestContext, reports: Reports, backup?: BackupStatus): ClusterStatus {
-  const facts = { ...camelCased<ClusterFacts>(factsOf(ctx, reports)), backup };
+export function publicStatus(
+  layer: LayerStatus,
+  ctx: RequestContext,
+  reports: Reports,
+  backup?: BackupStatus,
+): ClusterStatus {
+  const reported = { ...factsOf(ctx, reports), ...layer.factsOf(reports) };
+  const facts = { ...camelCased<ClusterFacts>(reported), backup };
   return { ...facts, verdicts: verdictsOf(facts) };
 }
 
@@ -56,7 +66,6 @@ function factsOf({ api, call, shard }: RequestContext, reports: Reports): Omit<S
   const transfers = statuses.flatMap(({ lastTransfer }) => lastTransfer ?? []);
   const { configuration, members, ...state } = stateOf(shown);
   const jurisdiction = jurisdictionOf(call.env);
-  const handlers = knownHandlers(reports).map(({ logs: _, ...summary }) => summary);
   return {
     name: shard.name,
     ...(jurisdiction && { jurisdiction }),
@@ -69,7 +78,6 @@ function factsOf({ api, call, shard }: RequestContext, reports: Reports): Omit<S
     configuration,
     members,
     ...(reports.length > 1 && { shards: reports.map(summaryOf) }),
-    ...(handlers.length > 0 && { handlers }),
   };
 }
 
@@ -176,101 +184,93 @@ const shardOutput = z
 
 type ShardOutput = z.infer<typeof shardOutput>;
 
-export const statusOutput = z
-  .object({
-    name: z.string().describe("The cluster's name."),
-    verdicts: z.array(verdictOutput).describe("All that is wrong, the worst first. Empty if all is well."),
-    jurisdiction: z
-      .enum(["eu", "us"])
-      .optional()
-      .describe(
-        "The jurisdiction in which the cluster's Durable Objects run and store their data, if one is set.",
-      ),
-    shard: z
-      .string()
-      .optional()
-      .describe("The shard that this status describes, if the cluster has several."),
-    ...shardOutput.omit({ id: true, configuration: true, members: true }).shape,
-    account_limit: z
-      .object({
-        name: z.enum(accountLimits).describe("`spending`, or a daily limit of the free plan."),
-        until: z
-          .int()
-          .nullable()
-          .describe("When the limit resets, in ms since the epoch, or null if that is unknown."),
-        detail: z.string().describe("A human-readable explanation."),
-      })
-      .optional()
-      .describe("The limit of the Cloudflare account that keeps nodes from answering."),
-    configuration: shardOutput.shape.configuration,
-    comparison: comparisonOutput
-      .optional()
-      .describe("How far the nodes have compared their data. Absent without a leader, or with one node."),
-    follows_writers: z.boolean().describe("Whether leadership moves to the region where most appends enter."),
-    last_transfer: z
-      .object({
-        to: z.int().describe("The target of the transfer."),
-        cause: z
-          .enum(["writers", "sickness", "divergence", "request"])
-          .describe(
-            "`writers`: most appends entered near that node. `sickness`: the leader was slow or failing. " +
-              "`divergence`: its data differed from the others'. `request`: someone asked for it.",
-          ),
-        at: z.int().describe("When the transfer began, in ms since the epoch."),
-      })
-      .nullable()
-      .describe("The last transfer of leadership that a running node remembers. It may have failed."),
-    members: z.array(memberOutput).describe("The state of each member."),
-    shards: z
-      .array(shardOutput)
-      .optional()
-      .describe("A summary of each shard. Present if there are several, and the request did not select one."),
-    handlers: z
-      .array(handlerSummary)
-      .optional()
-      .describe(
-        "The progress of each handler in the shards that this status covers. Absent if there are no " +
-          "handlers.",
-      ),
-    backup: backupOutput
-      .optional()
-      .describe("How the scheduled backups are doing. Absent if the Worker has no bucket for them."),
-  })
-  .meta({
-    ...z.named("ClusterStatus"),
-    example: {
-      name: "main",
-      verdicts: [],
-      leader: 1,
-      term: 1,
-      commit_index: 9,
-      asleep: false,
-      storage_full: false,
-      follows_writers: true,
-      last_transfer: null,
-      configuration: configurationExample,
-      members: [
-        { id: 1, region: "weur", suffrage: "voter", state: "started", role: "leader", term: 1, lag: 0 },
-      ],
-    },
-  });
+/** Without the fields of the layer. */
+export const statusOutput = z.object({
+  name: z.string().describe("The cluster's name."),
+  verdicts: z.array(verdictOutput).describe("All that is wrong, the worst first. Empty if all is well."),
+  jurisdiction: z
+    .enum(["eu", "us"])
+    .optional()
+    .describe(
+      "The jurisdiction in which the cluster's Durable Objects run and store their data, if one is set.",
+    ),
+  shard: z.string().optional().describe("The shard that this status describes, if the cluster has several."),
+  ...shardOutput.omit({ id: true, configuration: true, members: true }).shape,
+  account_limit: z
+    .object({
+      name: z.enum(accountLimits).describe("`spending`, or a daily limit of the free plan."),
+      until: z
+        .int()
+        .nullable()
+        .describe("When the limit resets, in ms since the epoch, or null if that is unknown."),
+      detail: z.string().describe("A human-readable explanation."),
+    })
+    .optional()
+    .describe("The limit of the Cloudflare account that keeps nodes from answering."),
+  configuration: shardOutput.shape.configuration,
+  comparison: comparisonOutput
+    .optional()
+    .describe("How far the nodes have compared their data. Absent without a leader, or with one node."),
+  follows_writers: z.boolean().describe("Whether leadership moves to the region where most appends enter."),
+  last_transfer: z
+    .object({
+      to: z.int().describe("The target of the transfer."),
+      cause: z
+        .enum(["writers", "sickness", "divergence", "request"])
+        .describe(
+          "`writers`: most appends entered near that node. `sickness`: the leader was slow or failing. " +
+            "`divergence`: its data differed from the others'. `request`: someone asked for it.",
+        ),
+      at: z.int().describe("When the transfer began, in ms since the epoch."),
+    })
+    .nullable()
+    .describe("The last transfer of leadership that a running node remembers. It may have failed."),
+  members: z.array(memberOutput).describe("The state of each member."),
+  shards: z
+    .array(shardOutput)
+    .optional()
+    .describe("A summary of each shard. Present if there are several, and the request did not select one."),
+  backup: backupOutput
+    .optional()
+    .describe("How the scheduled backups are doing. Absent if the Worker has no bucket for them."),
+});
+
+const example = {
+  name: "main",
+  verdicts: [],
+  leader: 1,
+  term: 1,
+  commit_index: 9,
+  asleep: false,
+  storage_full: false,
+  follows_writers: true,
+  last_transfer: null,
+  configuration: configurationExample,
+  members: [{ id: 1, region: "weur", suffrage: "voter", state: "started", role: "leader", term: 1, lag: 0 }],
+};
 
 /** `GET /v1/cluster`. */
-export const clusterStatus = route({
-  summary: "Get the cluster's status",
-  allows: "read",
-  problems: ["cluster-not-found", "not-found"],
-  query: queryWith({
-    shard: shardQuery.shard
-      .unwrap()
-      .optional()
-      .meta({
-        description:
-          "Show only the shard with this id. By default, the status shows the first shard, and a " +
-          "summary of each shard.",
-        example: "8",
-      }),
-  }),
-  responses: { 200: json("Its status.", statusOutput) },
-  handle: async ({ c, query, context }) => c.json(await statusOf(await context(), query.shard)),
-});
+export const clusterStatus = (layer: LayerStatus) =>
+  route({
+    summary: "Get the cluster's status",
+    allows: "read",
+    problems: ["cluster-not-found", "not-found"],
+    query: queryWith({
+      shard: shardQuery.shard
+        .unwrap()
+        .optional()
+        .meta({
+          description:
+            "Show only the shard with this id. By default, the status shows the first shard, and a " +
+            "summary of each shard.",
+          example: "8",
+        }),
+    }),
+    responses: {
+      200: json(
+        "Its status.",
+        statusOutput.extend(layer.fields).meta({ ...z.named("ClusterStatus"), example }),
+      ),
+    },
+    handle: async ({ c, query, context }) => c.json(await statusOf(layer, await context(), query.shard)),
+  });

@@ -1,11 +1,11 @@
 // A change that is too large for one request. Each request takes bounded steps in every shard, and its
 // cursor says where each shard continues.
 
-import { changeEachShard } from "../../../handlers/api/operations.ts";
 import { firstSlotOf, SHARDS_MAX } from "../../../log/slot.ts";
 import { parsedText } from "../../../protocol/http/parameters.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import type { RequestContext } from "../../../routing/context.ts";
+import { inEachShard, type RequestContext } from "../../../routing/context.ts";
 import { cursorOf, nameIn } from "../../http/query-and-headers.ts";
 import { shardsKnown, statusOfCluster, withGrace } from "./cluster-status.ts";
 
@@ -57,3 +57,29 @@ export const isFinished = (positions: Positions<unknown>): boolean =>
 
 export const cursorAt = (positions: Positions<unknown>): string | null =>
   isFinished(positions) ? null : cursorOf(JSON.stringify(positions));
+
+/**
+ * Makes a change in each shard. `change` returns null for a shard that needs none. Once any shard may have
+ * applied the change, each failure is `outcome-unknown`: another problem would say that nothing was written.
+ */
+export async function changeEachShard<T>(
+  ctx: RequestContext,
+  change: (shard: RequestContext) => Promise<T> | null,
+): Promise<readonly T[]> {
+  const results: T[] = [];
+  const problems: ProblemError[] = [];
+  await inEachShard(ctx, async (shard) => {
+    try {
+      const changing = change(shard);
+      if (changing !== null) results.push(await changing);
+    } catch (error) {
+      if (!(error instanceof ProblemError)) throw error;
+      problems.push(error);
+    }
+  });
+  const problem = problems.find(({ kind }) => kind === "outcome-unknown") ?? problems[0];
+  if (problem === undefined) return results;
+  if (results.length === 0) throw problem;
+  const detail = `Some shards have applied the change, but not all have confirmed it (${problem.kind}).`;
+  throw new ProblemError("outcome-unknown", detail, { cause: problem });
+}

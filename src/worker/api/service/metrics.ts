@@ -1,8 +1,6 @@
 // `GET /metrics`. A scrape must not wake a sleeping cluster, or monitoring alone would keep it billed. It
 // must also succeed during an outage, so values that can't be fetched are left out.
 
-import { handlerMetrics } from "../../../handlers/api/metrics.ts";
-import { knownHandlers } from "../../../handlers/api/status.ts";
 import { CONSUMER_PREFIX, consumerIn } from "../../../log/metadata.ts";
 import { shardIdOf } from "../../../log/slot.ts";
 import { logName, logPrefix, naturalParameter } from "../../../protocol/http/parameters.ts";
@@ -16,6 +14,7 @@ import { memberStates } from "../cluster/member-status.ts";
 import { growthOf } from "../cluster/splits.ts";
 import { assertBootstrapped, backupOf, publicStatus } from "../cluster/status.ts";
 import { fetchUsage, type TenantUsage } from "../cluster/tenants.ts";
+import type { LayerStatus } from "../layer-api.ts";
 import { EXPOSITION_TYPE, exposition, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
 import { verdictMetrics } from "./verdict-metrics.ts";
 
@@ -50,52 +49,53 @@ const metricsQuery = z.strictObject({
 });
 
 /** `GET /metrics`. */
-export const metrics = route({
-  summary: "Get the cluster's metrics in the Prometheus text format",
-  description:
-    "Queries every member without waking it. An unreachable member has only `up` and the values that " +
-    "the leader reports for it.",
-  allows: "read",
-  problems: ["cluster-not-found"],
-  query: metricsQuery,
-  responses: {
-    200: {
-      description: "Lines for each metric. docs/reference/metrics.md explains them.",
-      content: { "text/plain": { schema: z.string() } },
+export const metrics = (layer: LayerStatus) =>
+  route({
+    summary: "Get the cluster's metrics in the Prometheus text format",
+    description:
+      "Queries every member without waking it. An unreachable member has only `up` and the values that " +
+      "the leader reports for it.",
+    allows: "read",
+    problems: ["cluster-not-found"],
+    query: metricsQuery,
+    responses: {
+      200: {
+        description: "Lines for each metric. docs/reference/metrics.md explains them.",
+        content: { "text/plain": { schema: z.string() } },
+      },
     },
-  },
-  async handle({ c, query, context }) {
-    const ctx = await context();
-    const { shard: cluster } = ctx;
-    const [reports, backup] = await Promise.all([statusOfCluster(ctx), backupOf(ctx)]);
-    assertBootstrapped(reports);
-    const nodes = nodesText(cluster, reports) + shardsText(cluster, reports);
-    const othersMs = Math.min(OTHERS_MS_MAX, query.timeout_ms);
-    // These queries come second, because a query creates the cluster if it does not exist.
-    const later = await context(othersMs);
-    // A problem does not end the request: the metrics of the nodes say more about what is wrong.
-    const [consumption, usage] = await Promise.all([
-      Promise.all(query.consumers.map((log) => consumersOf(later, log).catch(nullIfProblem))),
-      fetchUsage(later, [...new Set(query.tenants)], here).catch(nullIfProblem),
-    ]);
-    const whole = { cluster: cluster.name };
-    const others = [
-      exposition("timberline_", verdictMetrics, [publicStatus(ctx, reports, backup)], () => whole),
-      exposition("timberline_handler_", handlerMetrics, knownHandlers(reports), ({ name }) => ({
-        ...whole,
-        handler: name,
-      })),
-      exposition(
-        "timberline_consumer_",
-        consumerMetrics,
-        consumption.flatMap((ofLog) => ofLog ?? []),
-        ({ labels }) => labels,
-      ),
-      exposition("timberline_tenant_", tenantMetrics, usage, ({ prefix }) => ({ ...whole, tenant: prefix })),
-    ];
-    return c.text(nodes + others.join(""), 200, { "Content-Type": EXPOSITION_TYPE });
-  },
-});
+    async handle({ c, query, context }) {
+      const ctx = await context();
+      const { shard: cluster } = ctx;
+      const [reports, backup] = await Promise.all([statusOfCluster(ctx), backupOf(ctx)]);
+      assertBootstrapped(reports);
+      const nodes = nodesText(cluster, reports) + shardsText(cluster, reports);
+      const othersMs = Math.min(OTHERS_MS_MAX, query.timeout_ms);
+      // These queries come second, because a query creates the cluster if it does not exist.
+      const later = await context(othersMs);
+      // A problem does not end the request: the metrics of the nodes say more about what is wrong.
+      const [consumption, usage] = await Promise.all([
+        Promise.all(query.consumers.map((log) => consumersOf(later, log).catch(nullIfProblem))),
+        fetchUsage(later, [...new Set(query.tenants)], here).catch(nullIfProblem),
+      ]);
+      const whole = { cluster: cluster.name };
+      const others = [
+        exposition("timberline_", verdictMetrics, [publicStatus(layer, ctx, reports, backup)], () => whole),
+        layer.metricsOf(reports, cluster.name),
+        exposition(
+          "timberline_consumer_",
+          consumerMetrics,
+          consumption.flatMap((ofLog) => ofLog ?? []),
+          ({ labels }) => labels,
+        ),
+        exposition("timberline_tenant_", tenantMetrics, usage, ({ prefix }) => ({
+          ...whole,
+          tenant: prefix,
+        })),
+      ];
+      return c.text(nodes + others.join(""), 200, { "Content-Type": EXPOSITION_TYPE });
+    },
+  });
 
 function nodesText(cluster: Shard, reports: readonly ShardReport[]): string {
   const measured = reports.flatMap(({ shard, status }) =>

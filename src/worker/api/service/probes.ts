@@ -11,6 +11,7 @@ import type { ShardStatus } from "../../../routing/shard-status.ts";
 import { json, route } from "../../http/api-route.ts";
 import { statusOfCluster, withGrace } from "../cluster/cluster-status.ts";
 import { backupOf, isNew, publicStatus } from "../cluster/status.ts";
+import type { LayerStatus } from "../layer-api.ts";
 
 /** How long a probe waits for the status of the nodes. */
 const STATUS_MS = 2_000;
@@ -69,25 +70,28 @@ type Readiness = "ready" | "leaderless" | "refusing";
 const readiness = new Probe<Readiness>((result) => (result === "leaderless" ? 100 : 1_000));
 
 /** `GET /readyz`. */
-export const readyz = route({
-  summary: "Check that the cluster takes appends",
-  description:
-    "This route needs no token, wakes no node and creates nothing. The cluster is ready once it is " +
-    "bootstrapped, every shard has a leader, and no verdict has the level `down`. The result may be a few " +
-    "seconds old.",
-  responses: { 200: json("Every shard takes appends.", healthOutput) },
-  async handle({ c, api, context }) {
-    const result = await readiness.get(api, async () => readinessOf(await context(STATUS_MS)));
-    if (result === "leaderless") throw new ProblemError("no-leader", "The cluster is not ready.");
-    if (result === "refusing") throw new ProblemError("unavailable", "The cluster takes no appends now.");
-    return c.json({ status: "ready" });
-  },
-});
+export const readyz = (layer: LayerStatus) =>
+  route({
+    summary: "Check that the cluster takes appends",
+    description:
+      "This route needs no token, wakes no node and creates nothing. The cluster is ready once it is " +
+      "bootstrapped, every shard has a leader, and no verdict has the level `down`. The result may be a few " +
+      "seconds old.",
+    responses: { 200: json("Every shard takes appends.", healthOutput) },
+    async handle({ c, api, context }) {
+      const result = await readiness.get(api, async () => readinessOf(layer, await context(STATUS_MS)));
+      if (result === "leaderless") throw new ProblemError("no-leader", "The cluster is not ready.");
+      if (result === "refusing") throw new ProblemError("unavailable", "The cluster takes no appends now.");
+      return c.json({ status: "ready" });
+    },
+  });
 
-async function readinessOf(ctx: RequestContext): Promise<Readiness> {
+async function readinessOf(layer: LayerStatus, ctx: RequestContext): Promise<Readiness> {
   const reports = await statusOfCluster(ctx);
   if (!reports.every(({ status }) => hasLeader(status))) return "leaderless";
-  return publicStatus(ctx, reports).verdicts.some(({ level }) => level === "down") ? "refusing" : "ready";
+  return publicStatus(layer, ctx, reports).verdicts.some(({ level }) => level === "down")
+    ? "refusing"
+    : "ready";
 }
 
 /**
@@ -107,30 +111,35 @@ function hasLeader({ leader, configuration, found }: ShardStatus): boolean {
 const alerting = new Probe<boolean>(() => 15_000);
 
 /** `GET /alertz`. */
-export const alertz = route({
-  summary: "Check whether an operator must act",
-  description:
-    "This route is for an uptime monitor. It fails with 503 `unavailable` while a verdict has `must_act`, " +
-    "but not during an election, or for a fault that the cluster copes with. It needs no token, gives no " +
-    "details, and does not wake a healthy cluster. The result may be 20 seconds old, and may take 10 " +
-    "seconds during an outage.",
-  responses: { 200: json("Nothing needs an operator.", healthOutput) },
-  async handle({ c, api, context }) {
-    const check = () =>
-      needsOperator(api, context).catch((error: unknown) => {
-        console.error("the cluster can't be checked:", error);
-        return true;
-      });
-    if (await alerting.get(api, check))
-      throw new ProblemError("unavailable", "The cluster needs an operator. Run `timberline status`.");
-    return c.json({ status: "ok" });
-  },
-});
+export const alertz = (layer: LayerStatus) =>
+  route({
+    summary: "Check whether an operator must act",
+    description:
+      "This route is for an uptime monitor. It fails with 503 `unavailable` while a verdict has `must_act`, " +
+      "but not during an election, or for a fault that the cluster copes with. It needs no token, gives no " +
+      "details, and does not wake a healthy cluster. The result may be 20 seconds old, and may take 10 " +
+      "seconds during an outage.",
+    responses: { 200: json("Nothing needs an operator.", healthOutput) },
+    async handle({ c, api, context }) {
+      const check = () =>
+        needsOperator(layer, api, context).catch((error: unknown) => {
+          console.error("the cluster can't be checked:", error);
+          return true;
+        });
+      if (await alerting.get(api, check))
+        throw new ProblemError("unavailable", "The cluster needs an operator. Run `timberline status`.");
+      return c.json({ status: "ok" });
+    },
+  });
 
 /** One look can find these in any deployment or election, or because a call was lost. */
 const fleeting: readonly VerdictKind[] = ["no-leader", "no-majority"];
 
-async function needsOperator(api: Api, context: (ms: number) => Promise<RequestContext>): Promise<boolean> {
+async function needsOperator(
+  layer: LayerStatus,
+  api: Api,
+  context: (ms: number) => Promise<RequestContext>,
+): Promise<boolean> {
   const until = api.world.now() + CONFIRM_MS;
   // The shards that were down at every look. Suppose that a sick region has the leaders of many idle shards.
   // Almost every look then misses one of them, but each time another.
@@ -140,7 +149,7 @@ async function needsOperator(api: Api, context: (ms: number) => Promise<RequestC
     const ctx = withGrace(await context(STATUS_MS));
     const [reports, backup] = await Promise.all([statusOfCluster(ctx), backupOf(ctx)]);
     if (isNew(reports)) return false;
-    const urgent = publicStatus(ctx, reports, backup).verdicts.filter(({ mustAct }) => mustAct);
+    const urgent = publicStatus(layer, ctx, reports, backup).verdicts.filter(({ mustAct }) => mustAct);
     if (urgent.some(({ kind }) => !fleeting.includes(kind))) return true;
     down = urgent.map(({ shard }) => shard).filter((shard) => down?.includes(shard) ?? true);
     if (down.length === 0 || isLast) return down.length > 0;

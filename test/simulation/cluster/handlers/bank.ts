@@ -1,5 +1,6 @@
 import { isProblem } from "../../../../src/client/errors.ts";
 import type { Timberline } from "../../../../src/client/timberline.ts";
+import { unwrapAnswer, wrapRequest } from "../../../../src/handlers/wire/envelope.ts";
 import { SLOTS, slotOf } from "../../../../src/log/slot.ts";
 import { historyBefore } from "../../../bank/checker.ts";
 import { drawCommand, drawSimpleCommand } from "../../../bank/commands.ts";
@@ -136,8 +137,10 @@ export class Bank {
     const invoked = this.#world.scheduler.now;
     for (const name of this.#accounts) {
       const leaders = network.leadersOf(name);
+      const request = { kind: "state", handler: BANK, name } as const;
       for (const leader of leaders.length > 1 ? leaders : [])
-        leader.request({ kind: "state", handler: BANK, name }, this.#world.timeoutMs, false, (answer) => {
+        leader.request(wrapRequest(request), this.#world.timeoutMs, false, (given) => {
+          const answer = given.kind === "layer" ? unwrapAnswer(request, given) : given;
           if (answer.kind !== "state") return;
           const state = answer.state === null ? bankOptions.state : accountIn(JSON.parse(answer.state.json));
           this.#teller.noteRead(name, invoked, state);

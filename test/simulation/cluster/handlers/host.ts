@@ -1,3 +1,4 @@
+import { DELIVERY_MS, type HandlerHost } from "../../../../src/handlers/leader/host.ts";
 import type { Invocation, JobResult, Report } from "../../../../src/handlers/rules/invocation.ts";
 import type { Definition } from "../../../../src/handlers/runner/definition.ts";
 import { Runner } from "../../../../src/handlers/runner/runner.ts";
@@ -5,7 +6,6 @@ import { PendingJobs } from "../../../../src/handlers/wire/reports.ts";
 import { Clocks, reportingSlow } from "../../../../src/isolate/time.ts";
 import type { Outcome } from "../../../../src/log/outcome.ts";
 import type { AppendCommand } from "../../../../src/log/types.ts";
-import { DELIVERY_MS, type HandlerHost } from "../../../../src/node/host.ts";
 import { ProblemError } from "../../../../src/protocol/http/problem.ts";
 import { type Api, createApi } from "../../../../src/routing/context.ts";
 import { isolate } from "../../../../src/routing/isolate.ts";

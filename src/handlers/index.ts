@@ -1,0 +1,11 @@
+// What handlers add to the exports of `timberline`.
+
+export { handle, handleBatch } from "./handle.ts";
+export type {
+  EmitOptions,
+  HandlerContext,
+  HandlerOptions,
+  HandlerRecord,
+} from "./runner/definition.ts";
+export { NonRetryableError, RetryAfterError } from "./runner/errors.ts";
+export { TimberlineRunner } from "./runner/timberline-runner.ts";

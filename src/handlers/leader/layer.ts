@@ -1,0 +1,15 @@
+import type { Layer } from "../../node/layer/layer.ts";
+import { handlerKeys } from "../rules/keys.ts";
+import { Handlers } from "./handlers.ts";
+import type { HandlerHost } from "./host.ts";
+
+/** Handlers as the layer of a node. */
+export function handlerLayer(app: HandlerHost): Layer {
+  return {
+    get isActive() {
+      return app.declarations.length > 0;
+    },
+    beginTerm: (term, hints) => new Handlers(term, app, hints),
+    storedDelay: (logs) => handlerKeys.due().get(logs)?.value ?? null,
+  };
+}

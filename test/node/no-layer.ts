@@ -1,0 +1,37 @@
+import type { Layer } from "../../src/node/layer/layer.ts";
+
+function unexpected(): never {
+  throw new Error("a node without a layer has done work for one");
+}
+
+/** Leaves the log alone: it forbids nothing, adds nothing, and takes no requests. */
+export const noLayer: Layer = {
+  isActive: false,
+  storedDelay: unexpected,
+  beginTerm: ({ propose }) => ({
+    run: unexpected,
+    tick: unexpected,
+    renewSubrequests: () => {},
+    afterCycle: () => {},
+    dueAt: Infinity,
+    isBusy: false,
+    hasNewCode: false,
+    isCalling: false,
+    prepareSleep: unexpected,
+    sleep: () => ({}),
+    end: () => {},
+
+    refusalOf: () => null,
+    permittedTrim: (_, before) => before,
+    recordVersion: unexpected,
+    propose,
+
+    serve: unexpected,
+    watch: unexpected,
+    acceptsCall: unexpected,
+    awaitResult: unexpected,
+    erase: unexpected,
+    restore: unexpected,
+    status: () => null,
+  }),
+};
