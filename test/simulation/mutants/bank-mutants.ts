@@ -167,7 +167,7 @@ export const expiryMutants: readonly TestedMutant[] = [
   {
     name: "results: each expires in a cycle of its own",
     file: "src/handlers/leader/metadata/app-state.ts",
-    original: "storage.hasUnwritten",
+    original: "sharedCycles.isWriting",
     fault: "true",
     tests: "test/handlers/leader/state.test.ts",
     named: "writes anyway",
