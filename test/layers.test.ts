@@ -3,7 +3,16 @@ import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 
 /** The places without I/O, which run anywhere. */
-const pure = ["raft", "base", "store/map", "log", "backup/format", "handlers/rules"];
+const pure = [
+  "raft",
+  "base",
+  "store/map",
+  "log",
+  "backup/format",
+  "handlers/rules",
+  "handlers/map",
+  "handlers/backup",
+];
 const shared = ["handlers/wire", "handlers/isolate"];
 const inWorker = [...pure, "isolate", "protocol", "routing", "client", "wording", "worker"];
 
@@ -13,18 +22,20 @@ const places: Readonly<Record<string, readonly string[]>> = {
   base: ["raft", "log"],
   store: ["raft", "base"],
   "store/map": ["raft", "base"],
-  log: ["raft", "base", "store/map", "handlers/rules"],
+  log: ["raft", "base", "store/map"],
   isolate: pure,
   protocol: [...pure, "isolate"],
   routing: [...pure, "isolate", "protocol"],
   node: [...pure, "store", "isolate", "protocol", "routing"],
   worker: [...inWorker, "backup/api"],
-  "backup/format": pure,
-  "backup/api": [...inWorker, "handlers/wire"],
+  "backup/format": ["raft", "base", "store/map", "log"],
+  "backup/api": inWorker,
   "handlers/rules": ["base", "log"],
+  "handlers/map": ["raft", "base", "store/map", "log", "handlers/rules"],
+  "handlers/backup": pure,
   "handlers/leader": [...pure, "store", "isolate", "protocol", "routing", "node", ...shared],
   "handlers/runner": [...pure, "isolate", "protocol", "client", ...shared],
-  "handlers/api": [...inWorker, ...shared],
+  "handlers/api": [...inWorker, "backup/api", ...shared],
   "handlers/wire": [...pure, "protocol"],
   "handlers/isolate": ["handlers/rules"],
   entry: [...inWorker, "node", "handlers"],

@@ -58,6 +58,12 @@ export const toPosition = (field: unknown): Seq => toSeq(toNatural(field));
 
 export const toRaftIndex = (field: unknown): Index => toIndex(toNatural(field));
 
+/** For times and delays, which may have a fraction. */
+export function toNumber(field: unknown): number {
+  if (typeof field === "number") return field;
+  throw new CodecError("expected a number");
+}
+
 export function toText(field: unknown): string {
   if (typeof field === "string") return field;
   throw new CodecError("expected a string");
@@ -83,6 +89,12 @@ export interface Codec<T, Written = unknown> {
   write(value: T): Written;
   read(field: unknown): T;
 }
+
+/** Packs a single value. */
+export const encodeWith = <T>(codec: Codec<T>, value: NoInfer<T>): Uint8Array => pack([codec.write(value)]);
+
+/** The inverse of `encodeWith`. Throws `CodecError`. */
+export const decodeWith = <T>(codec: Codec<T>, bytes: Uint8Array): T => codec.read(unpack(bytes)[0]);
 
 /** How a field is encoded. A value that is written unchanged only needs a reader, such as `toText`. */
 type Form<T> = Codec<T> | ((field: unknown) => T);
@@ -117,6 +129,46 @@ export function tuple<T>(layout: Layout<T>): Codec<T, unknown[]> {
   };
 }
 
+/**
+ * The codec of an object that is written as a map. That is larger than a `tuple`, but it keeps unknown
+ * fields, so code that is rolled back does not drop them. Only an `optional` field may be missing.
+ */
+export function objectOf<T extends object>(layout: Layout<T>): Codec<T> {
+  const fields = Object.entries<Form<unknown>>(layout).map(([name, form]) => ({ name, ...codecOf(form) }));
+  return {
+    write: (value) => {
+      const map = { ...value } as Record<string, unknown>;
+      for (const { name, write } of fields) if (map[name] !== undefined) map[name] = write(map[name]);
+      return map;
+    },
+    read: (field) => {
+      if (typeof field !== "object" || field === null) throw new CodecError("expected a map");
+      const map: Record<string, unknown> = { ...field };
+      for (const { name, read } of fields) {
+        const value = read(map[name]);
+        if (name in map) map[name] = value;
+        else if (value !== undefined) throw new CodecError(`expected the field ${name}`);
+      }
+      return map as T;
+    },
+  };
+}
+
+/** Either of two codecs from `objectOf`. Only the objects of the first have the field `name`. */
+export function eitherObject<A, B>(name: keyof A, first: Codec<A>, second: Codec<B>): Codec<A | B> {
+  const codecFor = (map: unknown): Codec<A | B> => (name in Object(map) ? first : second);
+  return { write: (value) => codecFor(value).write(value), read: (field) => codecFor(field).read(field) };
+}
+
+/** A field that an object from `objectOf` may lack. */
+export function optional<T>(form: Form<T>): Codec<T | undefined> {
+  const { write, read } = codecOf(form);
+  return {
+    write: (value) => (value === undefined ? undefined : write(value)),
+    read: (field) => (field === undefined ? undefined : read(field)),
+  };
+}
+
 /** A field that may be null, or missing at the end of a shorter list. */
 export function nullable<T>(form: Form<T>): Codec<T | null> {
   const { write, read } = codecOf(form);
@@ -126,10 +178,21 @@ export function nullable<T>(form: Form<T>): Codec<T | null> {
   };
 }
 
-export const listOf = <T>({ write, read }: Codec<T>): Codec<readonly T[]> => ({
-  write: (values) => values.map(write),
-  read: (field) => toList(field).map(read),
-});
+export function listOf<T>(form: Form<T>): Codec<readonly T[]> {
+  const { write, read } = codecOf(form);
+  return { write: (values) => values.map(write), read: (field) => toList(field).map(read) };
+}
+
+export function pairOf<A, B>(firstForm: Form<A>, secondForm: Form<B>): Codec<readonly [A, B]> {
+  const [first, second] = [codecOf(firstForm), codecOf(secondForm)];
+  return {
+    write: ([a, b]) => [first.write(a), second.write(b)],
+    read: (field) => {
+      const [a, b] = toList(field);
+      return [first.read(a), second.read(b)];
+    },
+  };
+}
 
 /** Thrown for bytes that this version can't decode, because they are damaged or from a newer version. */
 export class CodecError extends Error {

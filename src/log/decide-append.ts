@@ -337,10 +337,10 @@ const conditions = (Object.keys(plainAppend) as (keyof typeof plainAppend)[]).fi
 );
 
 /**
- * Whether an append can share an entry with others: it has no producer and no condition but its media type.
+ * Whether an append can share an entry with others: it has no producer, sender, or condition but its type.
  */
 export const canCoalesce = (command: AppendCommand): boolean =>
-  conditions.every((key) => command[key] === plainAppend[key]);
+  command.sender === undefined && conditions.every((key) => command[key] === plainAppend[key]);
 
 /** Anything that carries an append command. */
 interface WithAppend {

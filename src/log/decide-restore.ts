@@ -8,8 +8,6 @@
  * - A finished log has no gaps after its earliest record.
  */
 
-import { toCursor } from "../handlers/rules/keys.ts";
-import { decodeWith } from "../handlers/rules/typed-metadata.ts";
 import { metadataChange } from "./decide-metadata.ts";
 import {
   alteration,
@@ -36,7 +34,6 @@ import {
   type ConsumerStep,
   type FinishStep,
   type ForgottenStep,
-  type HandlerStep,
   type LogEntry,
   type LogState,
   type ProducerTuple,
@@ -78,18 +75,14 @@ export function decideRestore(command: RestoreCommand, view: LogView, now: numbe
       return restoreConsumer(step, subject);
     case "snapshot":
       return restoreAppSnapshot(step, subject);
-    case "results":
-    case "letters":
-    case "timer":
-    case "cursor":
-      return checkHandlerStep(step, tail.seq);
+    case "layer":
+      // The log accepts the step, and the node then hands it to the layer.
+      return progress(tail.seq);
     case "finish":
       // A time to live counts from the last entry. With its original timestamp, the log could expire at once.
       return finish(step, { ...subject, now: typeof step.state.ttlS === "number" ? now : step.timestamp });
   }
 }
-
-export const isHandlerStep = (step: RestoreStep): step is HandlerStep => "handler" in step;
 
 /** About the memory that a decoded epoch takes. */
 const EPOCH_BYTES = 64;
@@ -97,7 +90,6 @@ const EPOCH_BYTES = 64;
 /** The bytes of the records, the value or the epochs in a step. */
 export function stepBytes(step: RestoreStep): number {
   if (step.kind === "begin") return (step.epochs?.length ?? 0) * EPOCH_BYTES;
-  if (step.kind === "cursor") return step.value.length + (step.state?.length ?? 0);
   if ("value" in step) return step.value.length;
   return step.kind === "batch" ? step.records.length : 0;
 }
@@ -217,15 +209,6 @@ function restoreAppSnapshot(step: AppSnapshotStep, subject: Subject): Decision {
   const { seq: tail } = subject.tail;
   if (step.before > tail) return refuse({ reason: "beyond-tail", tail });
   return proposed(metadataChange(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(step)), tail);
-}
-
-/** If a handler's step is not refused, the node carries it out: see `handlers/leader/requests/restore.ts`. */
-function checkHandlerStep({ kind, value }: HandlerStep, tail: Seq): Decision {
-  if (kind !== "cursor") return progress(tail);
-  const { position, replay } = decodeWith(toCursor, value);
-  return Math.max(position, replay?.until ?? 0) > tail
-    ? refuse({ reason: "beyond-tail", tail })
-    : progress(tail);
 }
 
 function finish({ tail: end, state, producer, deleted }: FinishStep, subject: Subject): Decision {

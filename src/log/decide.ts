@@ -8,7 +8,6 @@
  * refusal, may therefore only reach the client once those entries are committed (decision 1).
  */
 
-import { isFenced } from "../handlers/rules/fences.ts";
 import { toIndex } from "../raft/types.ts";
 import {
   decideAppend,
@@ -98,7 +97,7 @@ export function isOvertaken(command: Command, view: LogView, now: number, beganA
   if (command.kind === "append" && command.sender) {
     // Suppose that an output is refused after its sender's clock has jumped ahead. A late copy would seem
     // newer than a recreated log, and be stored although it has a dead letter. So the sender must try again.
-    if (isFenced(command.sender, view) || beganAt > now + ESTIMATE_ERROR_MS_MAX) return true;
+    if (beganAt > now + ESTIMATE_ERROR_MS_MAX) return true;
   }
   // It is never too late to delete an expired log.
   if (beganAt >= now || command.kind === "renew") return false;

@@ -9,8 +9,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { concat, viewOf } from "../base/bytes.ts";
 import { CodecError, pack, toBytes, toList, toNatural, toPosition, unpack } from "../base/packed.ts";
-import { SOURCE_PREFIX } from "../handlers/rules/keys.ts";
-import { FORGOTTEN_LOG, HANDLERS_LOG, systemLogs } from "./limits.ts";
+import { FORGOTTEN_LOG, LAYER_LOG, LAYER_PREFIX, systemLogs } from "./limits.ts";
 import { slotOf } from "./slot.ts";
 import { type Seq, toSeq } from "./types.ts";
 import type { LogView } from "./view.ts";
@@ -130,10 +129,10 @@ export function* nameWrites(
     yield* nameWrites(own, view, child);
 }
 
-/** Whether only the leader itself writes a key, so that no late command needs its tombstone. */
-export function isInternalKey(name: string, key: string): boolean {
-  if (name === HANDLERS_LOG) return true;
-  return !systemLogs.includes(name) && key.startsWith(SOURCE_PREFIX);
+/** Whether a key is the layer's. Only the leader writes those, so no late command needs their tombstones. */
+export function isLayerKey(name: string, key: string): boolean {
+  if (name === LAYER_LOG) return true;
+  return !systemLogs.includes(name) && key.startsWith(LAYER_PREFIX);
 }
 
 /** The time of the latest removal whose tombstone is gone, in ms since the epoch, or 0 if there is none. */

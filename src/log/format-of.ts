@@ -21,6 +21,6 @@ export const formatOf = (entry: LogEntry): number => formats[entry.kind];
 
 /**
  * The format that every transaction needs. The format can't be raised between its entries, and those are not
- * known in advance. So this must cover all that handlers and the cleaner write, new fields included.
+ * known in advance. So this must cover all that the layer and the cleaner write, new fields included.
  */
 export const TRANSACTION_FORMAT = Math.max(formats.create, formats.append, formats.metadata);

@@ -79,8 +79,11 @@ export const ALIASES_LOG = "_aliases";
 /** The log whose metadata entries are the steps of a shard's splits (decision 25). */
 export const SHARDS_LOG = "_shards";
 
-/** The log whose metadata entries are the state of handlers (decision 36). */
-export const HANDLERS_LOG = "_handlers";
+/** The log whose metadata entries belong to the layer: see `state-machine/layer-keys.ts`. */
+export const LAYER_LOG = "_handlers";
+
+/** Begins the layer's keys in the metadata of a user's log, and no key of a client. */
+export const LAYER_PREFIX = "h:";
 
 /** The log whose metadata entries take the place of old tombstones (decision 46). */
 export const FORGOTTEN_LOG = "_forgotten";
@@ -91,7 +94,7 @@ export const systemLogs: readonly string[] = [
   TENANTS_LOG,
   ALIASES_LOG,
   SHARDS_LOG,
-  HANDLERS_LOG,
+  LAYER_LOG,
   FORGOTTEN_LOG,
 ];
 

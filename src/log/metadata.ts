@@ -89,7 +89,7 @@ export interface Quota extends TenantLimits {
 export interface Usage {
   readonly logs: number;
   /**
-   * The size of all records that a log or a fork can still read, plus snapshots, what handlers store for
+   * The size of all records that a log or a fork can still read, plus snapshots, what the layer stores for
    * these logs, and the overhead of `ITEM_BYTES` and `producerBytes`.
    */
   readonly bytes: number;

@@ -11,7 +11,7 @@ import type { BatchPosition, Incarnation, LogView } from "./view.ts";
 
 /**
  * The entry that deletes an expired log or applies its retention, or null if there is nothing to do now.
- * `permitted` gets the position up to which retention would trim, and returns how far handlers allow that.
+ * `permitted` gets the position up to which retention would trim, and returns how far the layer allows it.
  */
 export function sweep(subject: Subject, permitted: (before: number) => number): LogEntry | null {
   const { incarnation, tail, now } = subject;

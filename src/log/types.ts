@@ -221,7 +221,7 @@ export interface AppendCommand extends Batch {
    * before the producer started over (see `predatesProducer`). Clients can't set this.
    */
   readonly followsFirstBatch?: true;
-  /** For a handler's output from another shard: that shard's commit index. See `handlers/rules/fences.ts`. */
+  /** If the layer sends this from another shard: that shard's commit index. The layer may refuse old ones. */
   readonly sender?: ShardIndex;
 }
 
@@ -236,7 +236,7 @@ export interface TrimCommand {
   readonly kind: "trim";
   readonly name: string;
   readonly before: number;
-  /** Drops even records that a handler with state has not handled. */
+  /** Drops even records that the layer still needs. */
   readonly force?: boolean | undefined;
   /** See `DeleteCommand`. */
   readonly incarnation?: string | undefined;
@@ -330,7 +330,7 @@ export type RestoreStep =
   | SkipStep
   | ConsumerStep
   | AppSnapshotStep
-  | HandlerStep
+  | LayerStep
   | FinishStep
   | ForgottenStep;
 
@@ -385,18 +385,11 @@ export interface AppSnapshotStep extends AppSnapshot {
   readonly kind: "snapshot";
 }
 
-/** Restores what a handler had in the log. Its cursor comes last. */
-export type HandlerStep = {
-  readonly handler: string;
-  /** An encoded list of `CallResult`, list of `Letter`, `Timer` or `Cursor`. */
+/** Restores some of the layer's keys for the log. Only the layer can decode `value`. */
+export interface LayerStep {
+  readonly kind: "layer";
   readonly value: Uint8Array;
-  /** Whether the targets of outputs come from the same backup, and so still know their producers. */
-  readonly hasTargets: boolean;
-} & (
-  | { readonly kind: "results" | "letters" | "timer" }
-  /** `state` is an encoded `AppState`. A position must never be stored without its state. */
-  | { readonly kind: "cursor"; readonly state: Uint8Array | null }
-);
+}
 
 /** Completes the restore, and sets the rest of the log's state. */
 export interface FinishStep {

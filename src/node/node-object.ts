@@ -100,9 +100,14 @@ export class NodeObject extends DurableObject<NodeEnv> {
   readonly #startedAt = Date.now();
   readonly #counters = new ObjectCounters(() => Date.now());
 
-  constructor(ctx: DurableObjectState, env: NodeEnv, layerOf: (object: LayerObject) => Layer) {
+  constructor(
+    ctx: DurableObjectState,
+    env: NodeEnv,
+    layerOf: (object: LayerObject) => Layer,
+    misreadLayerRows: typeof misreadRows,
+  ) {
     super(ctx, env);
-    misread ??= misreadRows();
+    misread ??= [...misreadRows(), ...misreadLayerRows()];
     if (misread.length > 0) throw new Error(`${BAD_BUILD} It fails on these rows: ${misread.join(", ")}.`);
     assertSqlite(ctx);
     softInvariants.areFatal = env.TIMBERLINE_LOCAL === "on";

@@ -7,6 +7,7 @@ import { ENCODED_ENTRY_BYTES_MAX } from "../log/limits.ts";
 import { holds } from "../log/slot.ts";
 import { withBookkeeping } from "../log/state-machine/bookkeeping.ts";
 import { withDerived } from "../log/state-machine/derived.ts";
+import type { LayerKeys } from "../log/state-machine/layer-keys.ts";
 import type { MapReads } from "../log/state-machine/reads.ts";
 import { schema } from "../log/state-machine/schema.ts";
 import type { LogEntry } from "../log/types.ts";
@@ -22,6 +23,7 @@ interface Deps {
   readonly splits: Splits;
   readonly write: () => void;
   readonly logs: MapReads;
+  readonly layerKeys: LayerKeys;
   readonly storageLimit: { readonly redactedBytesMax: number };
   readonly divergence: { readonly hasDiverged: boolean };
   readonly store: { countRecords(records: number, bytes: number): void };
@@ -73,7 +75,8 @@ export function proposeEntry(deps: Deps, proposal: NewEntry): ProposeResult {
   if (transactions.mustWait) return "waits-for-checkpoint";
   const id = { index: toIndex(lastIndex + 1), term };
   const redactedBytesMax = redactedBytesMaxOf(deps, proposal);
-  const whole = withBookkeeping(withDerived(entry, id, logs.map, redactedBytesMax), id, logs.map);
+  const freeing = withDerived(entry, id, logs.map, redactedBytesMax);
+  const whole = withBookkeeping(freeing, id, logs.map, deps.layerKeys);
   const [data, ...overflow] = transactions.isOpen ? encodeInParts(whole) : [encodeLogEntry(whole)];
   // Each node that tried to store such an entry would crash.
   if (data.length > ENCODED_ENTRY_BYTES_MAX) return "entry-too-large";

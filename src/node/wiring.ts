@@ -71,10 +71,24 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop
     !divergence.hasDiverged && transactions.run(body, format);
   const { store } = storage;
   const { write } = loop;
+  const layerKeys = host.layer.keys;
   // Proposals need the quotas and some tasks, which are created below. No constructor proposes.
   const proposeToRaft = (entry: NewEntry): ProposeResult =>
     proposeEntry(
-      { write, raft, transactions, splits, logs, store, quotas, sweeper, growth, storageLimit, divergence },
+      {
+        write,
+        raft,
+        transactions,
+        splits,
+        logs,
+        layerKeys,
+        store,
+        quotas,
+        sweeper,
+        growth,
+        storageLimit,
+        divergence,
+      },
       entry,
     );
   const sharedCycles = new SharedCycles({ ...loop, host, storage, now });

@@ -1,4 +1,5 @@
 import { expect, it, vi } from "vitest";
+import { mapKeys } from "../../src/handlers/map/map-keys.ts";
 import { define, type HandlerContext, type HandlerRecord } from "../../src/handlers/runner/definition.ts";
 import { metadataChange } from "../../src/log/decide-metadata.ts";
 import { ENCODED_ENTRY_BYTES_MAX, ENTRY_BYTES_MAX } from "../../src/log/limits.ts";
@@ -45,6 +46,6 @@ it("the largest outbox is stored with its whole index, in entries that fit into 
   const sizes = write.mock.calls.flatMap(([{ append }]) => append.map(({ data }) => data.length));
   expect(sizes.reduce((sum, size) => sum + size)).toBeGreaterThan(ENCODED_ENTRY_BYTES_MAX);
   expect(Math.max(...sizes)).toBeLessThanOrEqual(ENCODED_ENTRY_BYTES_MAX);
-  expect(storedKeys(follower.database, schema.waitingOutputs().all.from)).toHaveLength(targets.length);
+  expect(storedKeys(follower.database, mapKeys.waitingOutputs().all.from)).toHaveLength(targets.length);
   expect(storedKeys(follower.database).filter((key) => key.endsWith("overflow"))).toEqual([]);
 });

@@ -7,6 +7,7 @@ function unexpected(): never {
 /** Leaves the log alone: it forbids nothing, adds nothing, and takes no requests. */
 export const noLayer: Layer = {
   isActive: false,
+  keys: { payerOf: unexpected, indexChanges: unexpected },
   storedDelay: unexpected,
   beginTerm: ({ propose }) => ({
     run: unexpected,

@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { defaultStoreOptions } from "../../src/base/store-options.ts";
-import { SOURCE_PREFIX } from "../../src/handlers/rules/keys.ts";
-import { BACKUPS_LOG } from "../../src/log/limits.ts";
+import { BACKUPS_LOG, LAYER_PREFIX } from "../../src/log/limits.ts";
 import { slotOf } from "../../src/log/slot.ts";
 import { NEVER } from "../../src/log/splits.ts";
 import { createCommand } from "../../src/log/state.ts";
@@ -280,7 +279,7 @@ describe("a shard by itself", () => {
     const cluster = new ScriptedCluster({
       options: { ...growing, split, storageBytesMax: 4_000_000, sleepAfterMs: 0 },
     });
-    const state = { key: `${SOURCE_PREFIX}cart state`, value: new Uint8Array(30_000), expectedVersion: null };
+    const state = { key: `${LAYER_PREFIX}cart state`, value: new Uint8Array(30_000), expectedVersion: null };
     for (let at = 0; at < 60; at += 1) {
       cluster.ask("main/1", doing(createCommand(`cart-${at}`)));
       cluster.ask("main/1", doing({ kind: "metadata", name: `cart-${at}`, ...state }));

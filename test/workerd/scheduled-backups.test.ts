@@ -1,10 +1,10 @@
 import { createScheduledController } from "cloudflare:test";
 import { env, exports } from "cloudflare:workers";
 import { beforeAll, expect, it, vi } from "vitest";
-import { contentsOf } from "../../src/backup/format/contents.ts";
 import { sectionsOf } from "../../src/backup/format/sections.ts";
 import type { ClusterStatus } from "../../src/client/cluster-status.ts";
 import { serveOwn } from "../../src/entry/own-client.ts";
+import { readBackup } from "../../src/handlers/backup/read-backup.ts";
 import { slotOf } from "../../src/log/slot.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { backupStatus, longestGapMs, recordingRun } from "../../src/worker/backup-record.ts";
@@ -33,7 +33,7 @@ const keys = async (): Promise<readonly string[]> => (await bucket.list()).objec
 async function tailsIn(key: string): Promise<Readonly<Record<string, number>>> {
   const object = await bucket.get(key);
   if (object === null) throw new Error(`there is no ${key}`);
-  const { logs } = await contentsOf(sectionsOf(object.body));
+  const { logs } = await readBackup(sectionsOf(object.body));
   return Object.fromEntries(logs.map(({ name, tail }) => [name, tail]));
 }
 

@@ -1,8 +1,6 @@
 // Sends the steps of a restore to the shards that hold their logs. The steps of one log must stay in order,
 // and a fork must stay in order with its source. Every step is idempotent, so when in doubt we send it again.
 
-import type { Control } from "../../handlers/rules/state.ts";
-import { wrapRequest } from "../../handlers/wire/envelope.ts";
 import { FORGOTTEN_LOG } from "../../log/limits.ts";
 import { isRefused } from "../../log/outcome.ts";
 import { createCommand } from "../../log/state.ts";
@@ -122,12 +120,6 @@ async function sendToShard(
     return commands.slice(at);
   }
   return [];
-}
-
-/** Restores a handler's control state in every shard. Throws the problems of `Router.toLeader`. */
-export async function restoreControl(ctx: RequestContext, handler: string, control: Control): Promise<void> {
-  const request = wrapRequest({ kind: "handler", handler, operation: { kind: "restore", control } });
-  await inEachShard(ctx, ({ api, call, shard }) => api.router.toLeader(call, shard, request));
 }
 
 /** How many pages of forgotten names one call can change. */

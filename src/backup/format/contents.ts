@@ -3,21 +3,19 @@
  * `replay.ts` then reads it again for the records.
  */
 
-import type { Control } from "../../handlers/rules/state.ts";
 import { decodeNames, encodeNames, NAMES_PREFIX, slotOfDigest } from "../../log/forgotten.ts";
 import { FORGOTTEN_LOG, systemLogs, TENANTS_LOG } from "../../log/limits.ts";
 import { decodeLimits, hasLimits, type TenantLimits } from "../../log/metadata.ts";
 import type { RecordRange } from "../../log/needed.ts";
 import { hasSlot, holds, type Slots, shardIdOf, slotOf } from "../../log/slot.ts";
 import type { LogId, LogState } from "../../log/types.ts";
-import { firstReadable } from "../../log/view.ts";
+import { firstReadable, type Incarnation } from "../../log/view.ts";
 import { type FoundLog, withoutGaps } from "./found-logs.ts";
 import { FoundShard, itemsOf } from "./found-shard.ts";
 import { BackupError } from "./frames.ts";
-import type { Extent } from "./handler-steps.ts";
-import { handlersIn, handlersOf, mergedControls } from "./handlers.ts";
+import type { Extent, LayerPart } from "./layer.ts";
 import type { Loss, Section, WholeShard } from "./sections.ts";
-import { type FoundLoss, pausedIfSuspect, withSuspicion } from "./suspect-states.ts";
+import { type FoundLoss, withSuspicion } from "./suspect-states.ts";
 
 /** The contents of a backup, without the records. */
 export interface Contents {
@@ -28,27 +26,31 @@ export interface Contents {
   readonly logs: readonly FoundLog[];
   /** The newest stored limits of tenants. */
   readonly limits: readonly (readonly [prefix: string, limits: TenantLimits])[];
-  /** The newest control of each handler, by name. */
-  readonly controls: ReadonlyMap<string, Control>;
   /** The names of the logs that were deleted long ago: see `encodeNames`. */
   readonly forgotten: readonly Uint8Array[];
   /** What a salvage could not read. */
   readonly losses: readonly FoundLoss[];
 }
 
+/** Finds the layer's keys. It is called for each shard in slot order, and its result for each log there. */
+type LayerReader = (shard: FoundShard, slots: Slots) => (log: Incarnation) => LayerPart;
+
 /** A cluster-wide key for an incarnation. Log ids are only unique within a shard. */
 export const logKey = (shard: string, id: LogId): string => `${shard} ${id}`;
 
 /**
- * Reads a whole backup. It keeps logs, consumers and the state of handlers in memory, but no records or
+ * Reads a whole backup. It keeps logs, consumers and the keys of the layer in memory, but no records or
  * snapshots. Throws `BackupError`.
  */
-export async function contentsOf(sections: AsyncIterable<Section>): Promise<Contents> {
+export async function contentsOf(
+  sections: AsyncIterable<Section>,
+  readLayer: LayerReader,
+): Promise<Contents> {
   const read = await readShards(sections);
   const [first] = read;
   if (first === undefined) throw new BackupError("truncated", "It is empty.");
   const shards = read.map(({ head, end }) => ({ head, end }));
-  const parts = read.map(contentsOfShard);
+  const parts = read.map((shard) => contentsOfShard(shard, readLayer));
   const logs = withUniqueNames(
     parts.flatMap((part) => part.logs),
     shards,
@@ -62,7 +64,6 @@ export async function contentsOf(sections: AsyncIterable<Section>): Promise<Cont
     shards,
     logs,
     limits: limits.filter(([, stored]) => hasLimits(stored)),
-    controls: pausedIfSuspect(mergedControls(parts.map(({ handlers }) => handlers)), logs),
     forgotten: read.flatMap(({ found, end }) => forgottenIn(found, end.slots)),
     losses: parts.flatMap(({ losses }) => losses),
   };
@@ -91,18 +92,16 @@ async function readShards(sections: AsyncIterable<Section>): Promise<readonly Re
   return [...shards.values()].sort((a, b) => a.end.slots.from - b.end.slots.from);
 }
 
-function contentsOfShard({ head, end, found, losses: reported }: ReadShard) {
+function contentsOfShard({ head, end, found, losses: reported }: ReadShard, readLayer: LayerReader) {
   // After a split, each half deletes the other half's logs. Those deletions must not be restored.
   const own = found.finish().filter((log) => !systemLogs.includes(log.name) && holds(end.slots, log));
-  const handlers = handlersIn(found, end.slots);
-  const logs = own
-    .sort((a, b) => a.id - b.id)
-    .map((log): FoundLog => ({ ...found.logOf(log), ...handlersOf(log, found, handlers) }));
+  const partOf = readLayer(found, end.slots);
+  const logs = own.sort((a, b) => a.id - b.id).map((log) => found.logOf(log, partOf(log)));
   const losses = reported.map(({ cause, at, keys }) => {
     return { shard: head.shard, cause, at, logs: keys === null ? [] : found.namesIn(keys) };
   });
-  if (head.salvagedFrom === undefined) return { logs, handlers, losses };
-  return { logs: withoutGaps(logs).map((log) => withSuspicion(log, losses)), handlers, losses };
+  if (head.salvagedFrom === undefined) return { logs, losses };
+  return { logs: withoutGaps(logs).map((log) => withSuspicion(log, losses)), losses };
 }
 
 /**

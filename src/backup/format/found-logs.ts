@@ -3,27 +3,9 @@
  * is a backup that is read from the surviving nodes when a shard has lost its majority (decision 16).
  */
 
-import type { CallResult } from "../../handlers/rules/app-state.ts";
-import type { Letter } from "../../handlers/rules/letters.ts";
-import type { Control, Cursor, HandlerProgress, Timer } from "../../handlers/rules/state.ts";
 import type { RecordRange } from "../../log/needed.ts";
 import { type LogId, type LogState, type ProducerTuple, type Seq, toSeq } from "../../log/types.ts";
-import type { Incarnation } from "../../log/view.ts";
-
-/** All that one handler has in one log, as of the backup's end. */
-export interface FoundHandler {
-  readonly name: string;
-  readonly control: Control;
-  readonly passes: Pick<HandlerProgress, "scans" | "replay">;
-  /** The log as its shard had it, before a restore adapts its state. */
-  readonly incarnation: Incarnation;
-  readonly cursor: Cursor;
-  /** The encoded `AppState`. A restore brings back these bytes. */
-  readonly appState: Uint8Array | null;
-  readonly results: readonly CallResult[];
-  readonly letters: readonly Letter[];
-  readonly timers: readonly Timer[];
-}
+import type { LayerPart } from "./layer.ts";
 
 /** A log as it is found in a backup. */
 export interface FoundLog {
@@ -43,9 +25,7 @@ export interface FoundLog {
   readonly closedBy: ProducerTuple | null;
   /** The positions of consumers, by name. */
   readonly consumers: ReadonlyMap<string, Seq>;
-  readonly handlers: readonly FoundHandler[];
-  /** Whether a handler keeps a state in the log, even one that `handlers` lacks. */
-  readonly hasState: boolean;
+  readonly layer: LayerPart;
   /** Set if a salvage lacks rows, so that a state may not match its position. */
   readonly isSuspect?: true;
   /** The version of the log's snapshot, if it has one. */

@@ -1,8 +1,6 @@
 /** Adds up one shard's changes in a backup, which gives its map as of the backup's end. */
 
 import type { KeyRange, MapChange } from "../../base/map-change.ts";
-import { SOURCE_PREFIX, toCallResult } from "../../handlers/rules/keys.ts";
-import { decodeWith } from "../../handlers/rules/typed-metadata.ts";
 import { systemLogs } from "../../log/limits.ts";
 import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX, decodeConsumer } from "../../log/metadata.ts";
 import { unionOf } from "../../log/needed.ts";
@@ -13,6 +11,7 @@ import type { Incarnation, MetadataEntry } from "../../log/view.ts";
 import { Memtable } from "../../store/map/memtable.ts";
 import { decodeChanges } from "./changes.ts";
 import { denseUpTo, type FoundLog } from "./found-logs.ts";
+import type { LayerPart } from "./layer.ts";
 import type { Section } from "./sections.ts";
 
 export type FoundBatch = Omit<BatchStep, "kind">;
@@ -104,6 +103,12 @@ export class FoundShard {
     return log === null ? [] : this.view.listMetadata({ log, prefix, after: null, limit: Infinity });
   }
 
+  /** One metadata entry of a log, even if a salvage lacks that log's state. */
+  entry(name: string, key: string): MetadataEntry | null {
+    const log = schema.names().at(name).get(this.#map);
+    return log === null ? null : this.view.metadata(log, key);
+  }
+
   /** The names of the logs that may have had keys in a range. */
   namesIn(keys: KeyRange): readonly string[] {
     const overlaps = ({ from, until }: KeyRange): boolean => from < keys.until && until > keys.from;
@@ -111,23 +116,10 @@ export class FoundShard {
     return names.flatMap(([name, log]) => (overlaps(keyRanges.log(log)) ? name : []));
   }
 
-  /**
-   * Suppose that a salvage lacks the page with a log's tail and its last record, but has its result.
-   * If the log ended before the record, the next call would get its position, and so its result.
-   */
-  #handledEnd(log: LogId, name: string): number {
-    const positions = Array.from(schema.cursors(log).values(this.#map), ({ position }) => position);
-    const results = this.metadata(name, SOURCE_PREFIX).filter(({ key }) => key.includes(" result "));
-    const ends = results.map(({ value }) => decodeWith(toCallResult, value).seq + 1);
-    return [...positions, ...ends].reduce((a, b) => Math.max(a, b), 0);
-  }
-
-  logOf({ id, name, state, deleted }: Incarnation): Omit<FoundLog, "handlers" | "hasState"> {
+  logOf({ id, name, state, deleted }: Incarnation, layer: LayerPart): FoundLog {
     const ranges = unionOf(this.#records.get(id) ?? []);
     const { seq: tail, timestamp } = schema.tail(id).get(this.#map) ?? {
-      seq: toSeq(
-        Math.max(state.start, state.earliest, ranges.at(-1)?.until ?? 0, this.#handledEnd(id, name)),
-      ),
+      seq: toSeq(Math.max(state.start, state.earliest, ranges.at(-1)?.until ?? 0, layer.reached)),
       timestamp: state.createdAt,
     };
     const consumers = this.metadata(name, CONSUMER_PREFIX).map(
@@ -145,6 +137,7 @@ export class FoundShard {
       ranges,
       closedBy: this.#closedBy.get(id) ?? null,
       consumers: new Map(consumers),
+      layer,
       snapshotVersion: this.view.metadata(id, APP_SNAPSHOT_KEY)?.version ?? null,
     };
   }

@@ -4,7 +4,7 @@
  * - Each log gets its records in order.
  * - A fork only begins once its source has the records that they share, and before the source skips a gap.
  * - Snapshots come after all records, in a separate pass.
- * - Timers and outboxes come after all logs have begun. An output would otherwise create its target.
+ * - The layer's steps come after all logs have begun. It might otherwise append to one, and so create it.
  * - Logs are finished last, because finishing a source may trim records that its forks need.
  */
 
@@ -18,7 +18,7 @@ import { type LogId, type RestoreCommand, type RestoreStep, type Seq, toSeq } fr
 import { logKey, type RestoreSource, type RestoreTarget, type Selection } from "./contents.ts";
 import { type FoundBatch, type Item, itemsOf } from "./found-shard.ts";
 import { BackupError } from "./frames.ts";
-import { type Extent, HandlerPositions, handlerSteps } from "./handler-steps.ts";
+import { type Extent, SoughtPositions } from "./layer.ts";
 import type { Section } from "./sections.ts";
 
 export interface BackupReplayOptions {
@@ -57,8 +57,8 @@ export async function* stepsOf(
     if (!replay.hasAllRecords) yield* replay.records();
     if (replay.moves === moves) throw new BackupError("damaged", "Some records are missing from the backup.");
   }
-  // Any earlier, and a fork that has reused a forgotten name would get no alias. Any later, and a handler's
-  // output could bring a deleted log back.
+  // Any earlier, and a fork that has reused a forgotten name would get no alias. Any later, and the layer's
+  // appends could bring a deleted log back.
   for (const value of selection.forgotten ?? [])
     yield { kind: "restore", name: FORGOTTEN_LOG, from: options.from, step: { kind: "forgotten", value } };
   if (selection.targets.some(({ log }) => log.snapshotVersion !== null)) yield* replay.snapshots();
@@ -71,7 +71,7 @@ class Replay {
   readonly #options: BackupReplayOptions;
   /** The current tail of each log whose restore has begun. */
   readonly #tails = new Map<RestoreTarget, Seq>();
-  readonly #positions = new Map<RestoreTarget, HandlerPositions>();
+  readonly #positions = new Map<RestoreTarget, SoughtPositions>();
   /** The forks of each source that no gap has passed yet. The one that branches off first is the last. */
   readonly #forks = new Map<RestoreTarget, RestoreTarget[]>();
   /** The batches in the gaps of these logs, the first one last. None is missing before `#knownUntil`. */
@@ -82,7 +82,8 @@ class Replay {
 
   constructor(read: () => AsyncIterable<Section>, selection: Selection, options: BackupReplayOptions) {
     for (const target of selection.targets)
-      if (target.log.handlers.length > 0) this.#positions.set(target, new HandlerPositions(target.log));
+      if (target.log.layer.soughtTimes.length > 0)
+        this.#positions.set(target, new SoughtPositions(target.log.layer));
     this.#read = read;
     this.#selection = selection;
     this.#options = options;
@@ -232,8 +233,9 @@ class Replay {
     if (isIncomplete(log) && !deleted) return;
     for (const [consumer, position] of log.consumers)
       yield this.#step(target, { kind: "consumer", consumer, position: toSeq(Math.min(position, tail)) });
-    const positions = this.#positions.get(target);
-    for (const step of positions ? handlerSteps(log, positions, extent) : []) yield this.#step(target, step);
+    const seek = (time: number): number => this.#positions.get(target)?.at(time) ?? 0;
+    for (const value of log.layer.steps({ extent, tail, seek }))
+      yield this.#step(target, { kind: "layer", value });
     const forever = this.#options.keepsAll && { retention: keepAll, ttlS: null, expiresAt: null };
     const settings = settingsOf({ ...state, ...forever });
     const { closed, closedBy, writerSeq, fencingToken } = state;

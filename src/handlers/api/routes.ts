@@ -44,4 +44,5 @@ const routes = [
 export const handlerApi: LayerApi = {
   routes,
   status: async () => (await import("./cluster-status.ts")).handlerStatus,
+  restore: () => import("./restore.ts"),
 };

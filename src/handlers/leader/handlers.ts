@@ -12,13 +12,14 @@
 import { costMs } from "../../isolate/rate-limiter.ts";
 import { isInForce } from "../../log/metadata.ts";
 import type { Refusal } from "../../log/outcome.ts";
-import type { Command, HandlerStep } from "../../log/types.ts";
+import type { Command } from "../../log/types.ts";
 import type { Incarnation } from "../../log/view.ts";
 import type { LayerTerm, LeaderTerm, NewEntry, ProposeResult, WaitingCall } from "../../node/layer/layer.ts";
 import type { EraseAnswer, EraseRequest } from "../../protocol/transport/erasure.ts";
 import type { CallTerms, LayerAnswer, LayerRequest } from "../../protocol/transport/layer.ts";
 import type { FailureReason, RequestHeader } from "../../protocol/transport/requests.ts";
 import { isCallTo } from "../rules/app-state.ts";
+import { isFenced } from "../rules/fences.ts";
 import { handlerKeys } from "../rules/keys.ts";
 import { type AnswerBody, isRequestBody, type RequestBody, wrapAnswer } from "../wire/envelope.ts";
 import type { IdleRequest, ShardHandlerStatus } from "../wire/requests.ts";
@@ -136,6 +137,7 @@ export class Handlers implements LayerTerm {
     const { store } = this.#current;
     if (command.kind === "trim") return store.retention.refusalOfTrim(command);
     if (command.kind !== "append") return null;
+    if (command.sender && isFenced(command.sender, store.deps.logs)) return { reason: "overtaken" };
     // If the old name came back, it would apply a stored call, and the caller could never get its result.
     for (const { name } of this.#declared) {
       const why = store.whyNotAdmitted(name);
@@ -200,7 +202,7 @@ export class Handlers implements LayerTerm {
     return this.#current.erasures.serve(request);
   }
 
-  restore(log: string, step: HandlerStep): boolean {
+  restore(log: string, step: Uint8Array): Refusal | "busy" | null {
     return restoreHandler(this.#current.store, log, step);
   }
 

@@ -1,4 +1,5 @@
 import type { Layer } from "../../node/layer/layer.ts";
+import { layerKeys } from "../map/map-keys.ts";
 import { handlerKeys } from "../rules/keys.ts";
 import { Handlers } from "./handlers.ts";
 import type { HandlerHost } from "./host.ts";
@@ -9,6 +10,7 @@ export function handlerLayer(app: HandlerHost): Layer {
     get isActive() {
       return app.declarations.length > 0;
     },
+    keys: layerKeys,
     beginTerm: (term, hints) => new Handlers(term, app, hints),
     storedDelay: (logs) => handlerKeys.due().get(logs)?.value ?? null,
   };

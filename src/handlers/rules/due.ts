@@ -2,7 +2,8 @@
  * The keys of the index by due time (`SetMetadataEntry.due`). The index has several queues, each with its own
  * prefix. A leader reads a queue from its start until it meets an entry that is not due yet.
  */
-import { type Control, type Delay, sortable } from "./state.ts";
+import { sortable } from "../../base/sortable.ts";
+import type { Control, Delay } from "./state.ts";
 
 export const queues = {
   cursors: (handler: string) => `cursors ${handler} `,

@@ -1,96 +1,174 @@
 /**
- * All metadata keys of handlers, with their types. They are stored and backed up, so a change here is a
- * change of the format. Names contain no spaces, so a space ends each part of a key.
+ * Builds and parses the keys of `key-table.ts`. A kind's owner, and what a deletion does with it, decide
+ * where it is stored. Names contain no spaces, so a space ends each part of a key.
+ *
+ * | owner   | deletion | in the metadata of | key                             |
+ * |---------|----------|--------------------|---------------------------------|
+ * | shard   | keeps    | `LAYER_LOG`        | `<kind>`                        |
+ * | handler | keeps    | `LAYER_LOG`        | `<kind> <handler>`              |
+ * | log     | keeps    | `LAYER_LOG`        | `<kind> <handler> <log> <more>` |
+ * | log     | removes  | that log           | `h:<handler> <kind> <more>`     |
  */
 
-import { toBoolean, toBytes, toNatural, toRaftIndex, toText, tuple } from "../../base/packed.ts";
-import { HANDLERS_LOG } from "../../log/limits.ts";
-import type { ShardIndex } from "../../log/types.ts";
-import type { AppState, CallResult, StoredState } from "./app-state.ts";
-import type { Letter } from "./letters.ts";
-import type {
-  Control,
-  Cursor,
-  HandlerProgress,
-  KeyCounts,
-  LogCursor,
-  Outbox,
-  Pending,
-  Replay,
-  RetryState,
-  RunningReplay,
-  Scan,
-} from "./state.ts";
-import { type Delay, type NewestVersion, type Output, sortable, type Timer } from "./state.ts";
+import { type Codec, decodeWith, encodeWith } from "../../base/packed.ts";
+import { sortable } from "../../base/sortable.ts";
+import { LAYER_LOG, LAYER_PREFIX } from "../../log/limits.ts";
+import type { LogView } from "../../log/view.ts";
 import {
-  arrayOf,
-  decodeWith,
-  MetadataFamily,
-  MetadataKey,
-  objectOf,
-  optional,
-  orNull,
-  pairOf,
-  type Reader,
-  toNumber,
-} from "./typed-metadata.ts";
+  type KindName,
+  kindNames,
+  type OutlivingKind,
+  outlivingKinds,
+  rowOf,
+  type ValueOf,
+} from "./key-table.ts";
+import type { Output } from "./state.ts";
 
-/** The keys in `HANDLERS_LOG`. They can outlive the logs that they describe. */
+/** The keys in `LAYER_LOG`. They can outlive the logs that they describe. */
 export const handlerKeys = {
   /** By handler. */
-  controls: () => new MetadataFamily(HANDLERS_LOG, "control ", toControl),
-  progress: (handler: string) => new MetadataKey(HANDLERS_LOG, `progress ${handler}`, toProgress),
-  /** By log. Each is in the index by due time. The cursors are in `log/state-machine/schema.ts`. */
-  pending: (handler: string) => new MetadataFamily(HANDLERS_LOG, `pending ${handler} `, toPending),
+  controls: () => familyFor("control"),
+  progress: (handler: string) => keyFor("progress", handler),
+  /** By log. Each is in the index by due time. */
+  pending: (handler: string) => familyFor("pending", handler),
   /** The open dead letters, by `letterId`. */
-  letters: (handler: string) => new MetadataFamily(HANDLERS_LOG, logKeyPrefix("letter", handler), toLetter),
+  letters: (handler: string) => familyFor("letter", handler),
   /** The waiting timers, by `timerId`. Each is in the index by due time. */
-  timers: (handler: string) => new MetadataFamily(HANDLERS_LOG, logKeyPrefix("timer", handler), toTimer),
-
-  /** When a sleeping shard has work. */
-  due: () => new MetadataKey(HANDLERS_LOG, "due", toDelay),
-  /** One for each shard: see `fences.ts`. A restore skips them, because its indexes start again. */
-  fences: () => new MetadataKey(HANDLERS_LOG, "fences", arrayOf(toShardIndex)),
-  version: () => new MetadataKey(HANDLERS_LOG, "version", toNewestVersion),
+  timers: (handler: string) => familyFor("timer", handler),
+  due: () => keyFor("due"),
+  fences: () => keyFor("fences"),
+  version: () => keyFor("version"),
 } as const;
 
 /** The keys in a source log. They move with it in a split, and end with it. */
 export const sourceKeys = {
   /** The results of calls. The newest lies next to the state, so the two usually share a page. */
-  results: (handler: string, log: string) =>
-    new MetadataFamily(log, `${sourcePrefix(handler)}result `, toCallResult),
+  results: (handler: string, log: string) => familyFor("result", handler, log),
   /** Each is in the index by due time, which is how it expires. */
-  result: (handler: string, log: string, seq: number): MetadataKey<CallResult> =>
-    sourceKeys.results(handler, log).at(sortable(seq)),
-  state: (handler: string, log: string) => new MetadataKey(log, `${sourcePrefix(handler)}state`, toAppState),
+  result: (handler: string, log: string, seq: number) => familyFor("result", handler, log).at(sortable(seq)),
+  state: (handler: string, log: string) => keyFor("state", handler, log),
 } as const;
 
-/** Begins all of `sourceKeys`, and no key of a client. */
-export const SOURCE_PREFIX = "h:";
+/** A stored value and the index of its entry. */
+export interface Versioned<T> {
+  readonly value: T;
+  readonly version: number;
+}
 
-export const sourcePrefix = (handler: string): string => `${SOURCE_PREFIX}${handler} `;
+/** One key in the metadata of the log named `log`. */
+class MetadataKey<Value> {
+  readonly log: string;
+  readonly key: string;
+  readonly #codec: Codec<Value>;
 
-/**
- * The families whose ids begin with a log's name. Letters come last, because an output in either of the
- * others can become one while a scan is running.
- */
-export const logKeyKinds = ["pending", "timer", "letter"] as const;
+  constructor(log: string, key: string, codec: Codec<Value>) {
+    this.log = log;
+    this.key = key;
+    this.#codec = codec;
+  }
 
-/** The parts of a key in one of those families. */
+  get(view: LogView): Versioned<Value> | null {
+    const incarnation = view.incarnation(this.log);
+    const entry = incarnation && view.metadata(incarnation.id, this.key);
+    return entry && { value: this.decode(entry.value), version: entry.version };
+  }
+
+  encode(value: Value): Uint8Array {
+    return encodeWith(this.#codec, value);
+  }
+
+  decode(bytes: Uint8Array): Value {
+    return decodeWith(this.#codec, bytes);
+  }
+}
+
+/** The keys with one prefix. The rest of a key is its id. */
+class MetadataFamily<Value> {
+  readonly log: string;
+  readonly prefix: string;
+  readonly #codec: Codec<Value>;
+
+  constructor(log: string, prefix: string, codec: Codec<Value>) {
+    this.log = log;
+    this.prefix = prefix;
+    this.#codec = codec;
+  }
+
+  at(id: string): MetadataKey<Value> {
+    return new MetadataKey(this.log, this.prefix + id, this.#codec);
+  }
+
+  /** The id in a key, or null if the key belongs to another family. */
+  idOf(key: string): string | null {
+    return key.startsWith(this.prefix) ? key.slice(this.prefix.length) : null;
+  }
+}
+
+// Only the types are exported, so that nobody can build a key whose kind is not in the table.
+export type { MetadataFamily, MetadataKey };
+
+/** The only key of a kind that its owner has. A log's keys with further ids begin with this and a space. */
+export function keyFor<Name extends KindName>(
+  name: Name,
+  handler = "",
+  log = "",
+): MetadataKey<ValueOf<Name>> {
+  const { owner, deletion } = rowOf(name);
+  if (owner === "shard") return storedKey(name, LAYER_LOG, name);
+  if (deletion === "removes") return storedKey(name, log, sourcePrefix(handler) + name);
+  return familyFor(name, handler).at(owner === "handler" ? handler : log);
+}
+
+/** The keys of a kind, by id. The kinds in `LAYER_LOG` have their owner's name at the start of the id. */
+export function familyFor<Name extends KindName>(
+  name: Name,
+  handler = "",
+  log = "",
+): MetadataFamily<ValueOf<Name>> {
+  const { owner, deletion } = rowOf(name);
+  if (deletion === "removes")
+    return new MetadataFamily(log, `${sourcePrefix(handler)}${name} `, codecOf(name));
+  return new MetadataFamily(LAYER_LOG, owner === "log" ? `${name} ${handler} ` : `${name} `, codecOf(name));
+}
+
+/** Gives its type to a key that was found in an index. */
+export function storedKey<Name extends KindName>(
+  name: Name,
+  log: string,
+  key: string,
+): MetadataKey<ValueOf<Name>> {
+  return new MetadataKey(log, key, codecOf(name));
+}
+
+const codecOf = <Name extends KindName>(name: Name) => rowOf(name).codec as Codec<ValueOf<Name>>;
+
+/** Begins a handler's keys in a source log. */
+export const sourcePrefix = (handler: string): string => `${LAYER_PREFIX}${handler} `;
+
+/** The kind of one of the layer's keys in the metadata of `log`, or null if this version has no such kind. */
+export function kindOfKey(log: string, key: string): KindName | null {
+  const [first, second] = key.split(" ", 2);
+  const [word, deletion] = log === LAYER_LOG ? [first, "keeps"] : [second, "removes"];
+  return kindNames.find((name) => name === word && rowOf(name).deletion === deletion) ?? null;
+}
+
+/** The parts of a key that outlives its log. */
 export interface LogKey {
-  readonly kind: (typeof logKeyKinds)[number];
+  readonly kind: OutlivingKind;
   readonly handler: string;
   readonly log: string;
   readonly id: string;
 }
 
-export const logKeyPrefix = (kind: LogKey["kind"], handler: string): string => `${kind} ${handler} `;
+/** The prefixes of all such keys of a handler, in the order of the table. A log's name comes next. */
+export const logKeyPrefixes = (handler: string): readonly string[] =>
+  outlivingKinds.map((kind) => familyFor(kind, handler).prefix);
 
-/** Returns null for the other keys of `HANDLERS_LOG`. */
+/** Returns null for the other keys of `LAYER_LOG`. */
 export function parseLogKey(key: string): LogKey | null {
   const [first, handler = "", log = ""] = key.split(" ", 3);
-  const kind = logKeyKinds.find((one) => one === first);
-  return kind ? { kind, handler, log, id: key.slice(logKeyPrefix(kind, handler).length) } : null;
+  const kind = outlivingKinds.find((one) => one === first);
+  return kind ? { kind, handler, log, id: key.slice(familyFor(kind, handler).prefix.length) } : null;
 }
 
 /** Empty for a key that belongs to no log. */
@@ -98,142 +176,6 @@ export const logOfKey = (key: string): string => parseLogKey(key)?.log ?? "";
 
 /** The outputs that wait in a key's value. */
 export function outputsIn({ kind }: LogKey, value: Uint8Array): readonly Output[] {
-  if (kind === "pending") return decodeWith(toPending, value).outbox?.outputs ?? [];
-  const { output } = kind === "timer" ? decodeWith(toTimer, value) : decodeWith(toLetter, value);
-  return output === null ? [] : [output];
+  const { codec, erasure } = rowOf(kind);
+  return typeof erasure === "string" ? [] : erasure.outputsIn(decodeWith(codec, value));
 }
-
-export const timerId = ({ log, id }: Timer): string => `${log} ${id}`;
-
-export const toDelay = objectOf<Delay>({ until: toNumber, ms: toNumber });
-const toShardIndex = objectOf<ShardIndex>({ slot: toNatural, index: toRaftIndex });
-const toNewestVersion = objectOf<NewestVersion>({ version: toNumber, seenAt: toNumber });
-
-const outputFields = {
-  log: toText,
-  count: toNatural,
-  records: toBytes,
-  isJson: toBoolean,
-  seq: toNatural,
-  origin: optional(toText),
-};
-const toOutput = objectOf<Output>(outputFields);
-
-export const toTimer = objectOf<Timer>({
-  handler: toText,
-  log: toText,
-  createdAt: toNumber,
-  id: toText,
-  at: toNumber,
-  output: toOutput,
-});
-
-export const toLetter = objectOf<Letter>({
-  log: toText,
-  seq: toNatural,
-  origin: toText,
-  count: toNatural,
-  timestamp: orNull(toNumber),
-  record: orNull(toBytes),
-  output: orNull(toOutput),
-  error: toText,
-  attempts: toNatural,
-  failedAt: toNumber,
-  emits: toBoolean,
-  replayedAt: optional(toNumber),
-});
-
-export const toAppState = objectOf<AppState>({
-  state: objectOf<StoredState>({ json: toText, version: toNatural, fields: arrayOf(toText) }),
-  revision: toNatural,
-});
-
-const toReturned = objectOf<Extract<CallResult, { json: unknown }>>({
-  seq: toNatural,
-  at: toNumber,
-  json: orNull(toText),
-});
-const toFailed = objectOf<Extract<CallResult, { error: unknown }>>({
-  seq: toNatural,
-  at: toNumber,
-  error: toText,
-});
-
-export const toCallResult: Reader<CallResult> = (field) =>
-  "error" in Object(field) ? toFailed(field) : toReturned(field);
-
-const toControl = objectOf<Control>({
-  createdAt: toNumber,
-  from: toNumber,
-  secrets: arrayOf(pairOf(toNatural, toText)),
-  pattern: orNull(toText),
-  hasState: toBoolean,
-  isPaused: toBoolean,
-  resumedAt: toNumber,
-  changedAt: toNumber,
-  isDeleted: optional(toBoolean),
-});
-
-const scanFields = { pattern: toText, after: orNull(toText) };
-const pendingCounts = { failing: toNatural, stopped: toNatural, replaying: toNatural };
-
-const toReplayStart: Reader<Replay["from"]> = (field) =>
-  "seq" in Object(field)
-    ? objectOf<{ seq: number }>({ seq: toNatural })(field)
-    : objectOf<{ timestamp: number }>({ timestamp: toNumber })(field);
-
-const toProgress = objectOf<HandlerProgress>({
-  nonce: toText,
-  scans: arrayOf(objectOf<Scan>(scanFields)),
-  replay: orNull(
-    objectOf<Replay & Scan>({ ...scanFields, at: toNumber, from: toReplayStart, emits: toBoolean }),
-  ),
-  counts: objectOf<KeyCounts>({
-    ...pendingCounts,
-    letters: toNatural,
-    timers: toNatural,
-    waiting: toNatural,
-  }),
-  lastFailedCall: optional(objectOf({ log: toRaftIndex, seq: toNatural, at: toNumber })),
-  slots: toNatural,
-});
-
-const toRetryState = objectOf<RetryState>({
-  error: toText,
-  since: toNumber,
-  at: toNumber,
-  failures: toNatural,
-  attempts: toNatural,
-  backoff: orNull(toDelay),
-  resumedAt: toNumber,
-});
-
-const toOutbox = objectOf<Outbox>({
-  decidedAt: toNumber,
-  producer: toText,
-  outputs: arrayOf(objectOf<Outbox["outputs"][number]>({ ...outputFields, epoch: toNatural })),
-  retry: orNull(toRetryState),
-});
-
-const obligationFields = {
-  outbox: orNull(toOutbox),
-  redrives: arrayOf(objectOf<Cursor["redrives"][number]>({ after: toText, last: toText })),
-};
-
-const toPending = objectOf<Pending>({ ...obligationFields, due: toText, counts: objectOf(pendingCounts) });
-
-const logCursorFields = {
-  position: toNatural,
-  notBefore: toNumber,
-  suspects: orNull(objectOf<NonNullable<Cursor["suspects"]>>({ until: toNatural, size: toNatural })),
-  lostCalls: toNatural,
-  retry: orNull(toRetryState),
-  replay: orNull(objectOf<RunningReplay>({ at: toNumber, until: toNatural, emits: toBoolean })),
-  replayedAt: toNumber,
-};
-
-/** Each log has one for each handler, so it is a list of about ten bytes, without the names of its fields. */
-export const logCursorCodec = tuple<LogCursor>(logCursorFields);
-
-/** Reads a cursor in a step of a restore. */
-export const toCursor = objectOf<Cursor>({ ...logCursorFields, ...obligationFields, log: toNatural });

@@ -1,5 +1,6 @@
 /** Dead letters and their ids. */
-import { type Output, sortable, type Timer } from "./state.ts";
+import { sortable } from "../../base/sortable.ts";
+import type { Output, Timer } from "./state.ts";
 
 /**
  * An open dead letter: a record that the handler gave up on, a range of records that it never got, or an

@@ -5,7 +5,48 @@
  * Each log then gets the rest before it is complete (`handlers/leader/requests/restore.ts`). Finally the
  * controls are written again, which resumes the handlers that were running.
  */
+
+import {
+  CodecError,
+  listOf,
+  nullable,
+  objectOf,
+  pairOf,
+  toBoolean,
+  toBytes,
+  toText,
+} from "../../base/packed.ts";
+import { type RestoredKind, restoredKinds } from "./key-table.ts";
 import type { Control } from "./state.ts";
+
+/** The value of a `LayerStep`: some of what one handler had in the log. */
+export interface HandlerStep {
+  readonly handler: string;
+  /** Whether the targets of outputs come from the same backup, and so still know their producers. */
+  readonly hasTargets: boolean;
+  readonly values: readonly StepValue[];
+  /** An encoded `Cursor`. Only the handler's last step has one. */
+  readonly cursor: Uint8Array | null;
+}
+
+/** A key's value, as it was stored. The key follows from it. */
+export type StepValue = readonly [kind: RestoredKind, value: Uint8Array];
+
+/** Each value of a step may become an entry, and they all form one transaction. */
+export const STEP_VALUES_MAX = 100;
+
+export const handlerStepCodec = objectOf<HandlerStep>({
+  handler: toText,
+  hasTargets: toBoolean,
+  values: listOf(pairOf(toRestoredKind, toBytes)),
+  cursor: nullable(toBytes),
+});
+
+function toRestoredKind(field: unknown): RestoredKind {
+  const kind = restoredKinds.find((name) => name === field);
+  if (kind === undefined) throw new CodecError("expected a kind of key");
+  return kind;
+}
 
 /**
  * The control to write at the beginning or the end of a restore. The end has the higher stamp, so a repeated

@@ -5,6 +5,7 @@
  * in one transaction (`handlers/leader/turns/commit.ts`).
  */
 
+import { sortable } from "../../base/sortable.ts";
 import { sliceBatch } from "../../log/records.ts";
 import type { Incarnation } from "../../log/view.ts";
 import { type CallResult, isCallTo } from "./app-state.ts";
@@ -20,7 +21,7 @@ import {
   opening,
 } from "./letters.ts";
 import { handles } from "./plan.ts";
-import { type Control, type Cursor, type RetryState, sortable } from "./state.ts";
+import type { Control, Cursor, RetryState } from "./state.ts";
 
 /** A handler and its source log, plus what the leader knows when a result arrives. */
 export interface ResultContext {

@@ -1,6 +1,6 @@
 /**
  * What a shard stores about its handlers (decisions 36 and 43). Each handler has one `Control` and one
- * `HandlerProgress`, and a `Cursor` in each log. `keys.ts` says where they are.
+ * `HandlerProgress`, and a `Cursor` in each log. `key-table.ts` lists all kinds.
  *
  * Times are in ms since the epoch. A *stamp* is an increasing number that orders the changes that operators
  * make.
@@ -221,12 +221,11 @@ export interface Timer {
   readonly output: Output;
 }
 
+export const timerId = ({ log, id }: Timer): string => `${log} ${id}`;
+
 /** The newest code that has written to the shard, and when it first did. A restore leaves this out. */
 export interface NewestVersion {
   /** When that code was uploaded. */
   readonly version: number;
   readonly seenAt: number;
 }
-
-/** A natural number as a part of a key, so that keys sort by it. */
-export const sortable = (number: number): string => String(Math.ceil(number)).padStart(16, "0");

@@ -21,6 +21,7 @@ import {
   toSeq,
 } from "../types.ts";
 import type { Tail } from "../view.ts";
+import { removedByDeletion } from "./log-keys.ts";
 import { toProducerBatch, zoneOf } from "./producers.ts";
 import { dueId, schema } from "./schema.ts";
 
@@ -140,10 +141,7 @@ const keyOfBatch = (entry: LogEntry, { index, start, count }: LoggedBatch) =>
 /** Forks may still read the records, so the entry's `derived` says which of those go. */
 function* remove({ name, log }: DeleteEntry): Generator<MapChange> {
   yield schema.existingNames().at(name).delete();
-  yield deleteRange(schema.cursors(log).all);
-  yield deleteRange(schema.metadata(log).all);
-  yield deleteRange(schema.producers(log).all);
-  yield deleteRange(schema.removals(log).all);
+  yield* removedByDeletion(log).map(deleteRange);
 }
 
 function* setMetadata(entry: SetMetadataEntry, version: Index): Generator<MapChange> {

@@ -1,25 +1,33 @@
-/** Lets each entry keep two things exact: its name's usage, and the time at which its log is next swept. */
+/** Each entry keeps three things exact: its name's usage, its log's next sweep, and the layer's indexes. */
 
 import type { MapChange } from "../../base/map-change.ts";
 import { invariant } from "../../raft/types.ts";
 import type { MapView } from "../../store/map/keys.ts";
+import { LAYER_LOG } from "../limits.ts";
 import { sweepTime } from "../sweep.ts";
 import type { LogEntry } from "../types.ts";
 import type { Incarnation } from "../view.ts";
 import { type EntryId, logOfEntry, tailOfEntry } from "./apply.ts";
 import { viewAfter } from "./derived.ts";
+import type { LayerKeys } from "./layer-keys.ts";
 import { MapReads } from "./reads.ts";
 import { schema } from "./schema.ts";
 import { usageChanges } from "./usage.ts";
 
 /** Call this after `withDerived`, with the same arguments, because it counts what the entry frees. */
-export function withBookkeeping(entry: LogEntry, id: EntryId, latest: MapView): LogEntry {
+export function withBookkeeping(entry: LogEntry, id: EntryId, latest: MapView, layer: LayerKeys): LogEntry {
   const before = new MapReads(latest);
   // An entry without a state frees no records, so nothing below needs to see it applied.
   const after = "state" in entry ? viewAfter(entry, id, latest) : before;
   const log = after.incarnationOf(logOfEntry(entry, id.index));
   invariant(log !== null, "an entry has no log");
-  const changes = [...usageChanges(entry, log, before, after), ...sweepChanges(entry, log, before, after)];
+
+  const isIndexed = entry.kind === "metadata" && log.name === LAYER_LOG;
+  const changes = [
+    ...(isIndexed ? layer.indexChanges(entry, latest) : []),
+    ...usageChanges(entry, log, before, after, layer),
+    ...sweepChanges(entry, log, before, after),
+  ];
   return changes.length === 0 ? entry : { ...entry, derived: [...(entry.derived ?? []), ...changes] };
 }
 

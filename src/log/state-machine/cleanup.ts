@@ -130,8 +130,8 @@ export class CleanupStep {
     const time = Math.max(...Object.values(state.changedAt));
     // If the name hashes to another shard, a split or a restore would not take its digest along.
     if (!this.#isOld(time) || !hasSlot(this.#scope.slots, slotOf(name))) return;
-    // Splits and restores find a name's letters and timers through its newest incarnation.
-    if (isHeld(id, this.#view, this.#held) || this.#usage.get(name).handlers > 0) return;
+    // Splits and restores find a name's keys in `LAYER_LOG` through its newest incarnation.
+    if (isHeld(id, this.#view, this.#held) || this.#usage.get(name).layer > 0) return;
     const end = endOfName(name, this.#view);
     this.names.push({ digest: digestOf(name), end });
     if (state.restored && !isIncomplete(log))

@@ -8,7 +8,7 @@ import { deleteRange, type KeyRange, type MapChange } from "../../base/map-chang
 import type { MapView } from "../../store/map/keys.ts";
 import { Memtable } from "../../store/map/memtable.ts";
 import { batchOf } from "../entry-codec.ts";
-import { isInternalKey } from "../forgotten.ts";
+import { isLayerKey } from "../forgotten.ts";
 import { BATCH_BYTES_MAX } from "../limits.ts";
 import { gapsIn, neededRanges, type RecordRange, rangesOverlap, storedUntil } from "../needed.ts";
 import { isIncomplete } from "../state.ts";
@@ -26,7 +26,6 @@ import { applyLogEntry, type EntryId } from "./apply.ts";
 import { MapReads } from "./reads.ts";
 import { cutBatches, redaction } from "./redaction.ts";
 import { dueId, keyRanges, schema } from "./schema.ts";
-import { indexOutputs } from "./waiting-outputs.ts";
 
 /** The most gaps that an entry frees in one log. Any others go when the forks next to them do. */
 const GAPS_MAX = 256;
@@ -51,7 +50,7 @@ export function withDerived(
     case "archive":
       return entry;
     case "metadata":
-      return freeing(changing(entry, indexOutputs(entry, latest)), replacedByMetadata(entry, latest));
+      return freeing(entry, replacedByMetadata(entry, latest));
     case "alter":
       return entry.trims ? releasing(entry.log) : entry;
     case "delete":
@@ -169,8 +168,7 @@ function* replacedByMetadata({ log, key, value }: SetMetadataEntry, latest: MapV
   if (old !== null && old.due !== null) yield schema.due().at(dueId(old.due, old.version)).range;
   const removal = schema.removals(log).at(key);
   if (value !== null && old === null && removal.get(latest) !== null) yield removal.range;
-  // An entry frees last, so this undoes its own note of the removal. Otherwise each timer that has fired
-  // would leave a key, with the name of a customer who may be erased.
-  if (value === null && isInternalKey(schema.incarnation(log).get(latest)?.name ?? "", key))
-    yield removal.range;
+  // An entry frees last, so this undoes its own note of the removal. Otherwise each key of the layer
+  // would leave one, with the name of a customer who may be erased.
+  if (value === null && isLayerKey(schema.incarnation(log).get(latest)?.name ?? "", key)) yield removal.range;
 }

@@ -19,9 +19,7 @@ import {
   toText,
   tuple,
 } from "../../base/packed.ts";
-import { logCursorCodec } from "../../handlers/rules/keys.ts";
-import type { UnprocessedRecords } from "../../handlers/rules/state.ts";
-import { sortable } from "../../handlers/rules/state.ts";
+import { sortable } from "../../base/sortable.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import { batchCodec, segmentCodec } from "../entry-codec.ts";
 import { logStateCodec } from "../state-codec.ts";
@@ -37,7 +35,7 @@ import {
   TypedKey,
 } from "./typed-keys.ts";
 
-/** The keys, in their order. */
+/** The keys, in their order. `layer-keys.ts` lists the prefixes that are left to the layer. */
 export const schema = {
   /** The metadata entries that come due, by `dueId`. Those of a deleted log stay until `cleanup.ts` runs. */
   due: () => new KeyFamily("d/", escapedText, dueTarget),
@@ -53,11 +51,7 @@ export const schema = {
   /** Its tail and its state. They stay after a deletion, until the name is forgotten or used again. */
   tail: (log: LogId) => new TypedKey(`${inLog(log)}h`, tail),
   incarnation: (log: LogId) => new TypedKey(`${inLog(log)}i`, incarnation),
-  /** Where each handler is in it. */
-  cursors: (log: LogId) => new KeyFamily(`${inLog(log)}k/`, escapedText, logCursorCodec),
-  /**
-   * Its consumers, its snapshot, and the keys of `handlers/rules/keys.ts`. System logs have only metadata.
-   */
+  /** Its consumers, its snapshot, and some keys of the layer. System logs have only metadata. */
   metadata: (log: LogId) => new KeyFamily(`${inLog(log)}m/`, escapedText, metadata),
   /** Each producer's last batch in each zone of the log, the newest first: see `producers.ts`. */
   producers: (log: LogId) => new KeyFamily(`${inLog(log)}p/`, producerAndZone, producerBatch),
@@ -66,8 +60,6 @@ export const schema = {
 
   /** The newest incarnation of each name, deleted or not. */
   names: () => new KeyFamily("n/", escapedText, logId),
-  /** A log's name, a space, and a key of `HANDLERS_LOG` with an output for it: see `waiting-outputs.ts`. */
-  waitingOutputs: () => new KeyFamily("o/", escapedText, nothing),
   /** A log's segments, by their ends. They lie apart, so that one read tells whether a shard has any. */
   segments: (log: LogId) =>
     new KeyFamily(`${SEGMENTS}${ascendingNumber.write(log)}/`, ascendingNumber, segmentCodec),
@@ -75,16 +67,15 @@ export const schema = {
   sweeps: () => new KeyFamily("t/", timeAndLog, nothing),
   /** What each name uses: see `usage.ts`. */
   usage: () => new KeyFamily("v/", escapedText, usage),
-  /**
-   * The names of the logs that have new records for a handler: see `handlers/leader/cursors/unprocessed.ts`.
-   */
-  unprocessed: (handler: string) => new KeyFamily(`w/${handler}/`, escapedText, unprocessed),
 } as const;
 
 const LOGS = "l/";
 const SEGMENTS = "s/";
 
 const inLog = (log: LogId): string => `${LOGS}${ascendingNumber.write(log)}/`;
+
+/** Begins the layer's small keys in a log. They lie between its tail and its metadata. */
+export const layerPrefixOf = (log: LogId): string => `${inLog(log)}k/`;
 
 /** Ranges that span several families. */
 export const keyRanges = {
@@ -121,10 +112,10 @@ export interface NameUsage {
   readonly logs: number;
   /** The records that the log or a fork can read, archived or not. */
   readonly records: number;
-  /** The name itself, and what ends with its log: consumers, producers, the snapshot, states and results. */
+  /** The name itself, and what ends with its log: consumers, producers, the snapshot, keys of the layer. */
   readonly keys: number;
-  /** What outlives its log: dead letters, timers and outboxes. */
-  readonly handlers: number;
+  /** Its keys in `LAYER_LOG`, which outlive its log. */
+  readonly layer: number;
 }
 
 const timeAndLog: KeyPart<readonly [time: number, log: LogId]> = {
@@ -143,11 +134,10 @@ const producerAndZone: KeyPart<readonly [producer: string, zone: number]> = {
   },
 };
 
-const nothing: Codec<null> = { write: () => null, read: () => null };
+export const nothing: Codec<null> = { write: () => null, read: () => null };
 const time: Codec<number> = { write: (ms) => ms, read: toNatural };
 const logId: Codec<LogId> = { write: (log) => log, read: toRaftIndex };
 const dueTarget = tuple({ log: toRaftIndex, key: toText });
-const unprocessed = tuple<UnprocessedRecords>({ start: toNatural, end: toNatural, timestamp: toNatural });
 const tail = tuple<Tail>({ seq: toPosition, bytes: toNatural, timestamp: toNatural });
 
 const usage = tuple<NameUsage>({
@@ -155,7 +145,7 @@ const usage = tuple<NameUsage>({
   logs: toNatural,
   records: toNatural,
   keys: toNatural,
-  handlers: toNatural,
+  layer: toNatural,
 });
 
 const incarnation = tuple<Incarnation>({

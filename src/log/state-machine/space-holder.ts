@@ -18,11 +18,11 @@ const SAMPLE_MAX = 1_000;
 export function spaceHolderOf(view: MapReads, usedBytes: number, tombstoneMs: number): SpaceHolder | null {
   const usages = view.usages({ prefix: "", after: null, limit: SAMPLE_MAX });
   const sum = (part: keyof NameUsage): number => usages.reduce((all, [, usage]) => all + usage[part], 0);
-  const [records, keys, handlers] = [sum("records"), sum("keys"), sum("handlers")];
-  if (records >= Math.max(keys, handlers)) return null;
+  const [records, keys, layer] = [sum("records"), sum("keys"), sum("layer")];
+  if (records >= Math.max(keys, layer)) return null;
   // A shard that is almost empty is full too, if its account is.
-  if (usages.length < SAMPLE_MAX && keys + handlers < usedBytes / 4) return null;
-  if (handlers > keys) return { kind: "handlers" };
+  if (usages.length < SAMPLE_MAX && keys + layer < usedBytes / 4) return null;
+  if (layer > keys) return { kind: "handlers" };
 
   const [name, largest] = usages.reduce((a, b) => (b[1].keys > a[1].keys ? b : a));
   const deleted = usages.filter(([, { logs }]) => logs === 0);

@@ -3,6 +3,7 @@
 import type { MapView } from "../../store/map/keys.ts";
 import { holds, type Slots } from "../slot.ts";
 import type { LogId } from "../types.ts";
+import { copiedBySplit } from "./log-keys.ts";
 import { ownerOfKey, schema } from "./schema.ts";
 
 /**
@@ -32,7 +33,4 @@ export function isInheritedBy(slots: Slots, map: MapView): (key: string) => bool
 }
 
 const describesLog = (key: string, log: LogId): boolean =>
-  key === schema.incarnation(log).key ||
-  key === schema.tail(log).key ||
-  key === schema.sweepTime(log).key ||
-  key.startsWith(schema.forks(log).all.from);
+  copiedBySplit(log).some(({ from, until }) => from <= key && key < until);

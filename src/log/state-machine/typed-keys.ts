@@ -1,7 +1,7 @@
 /** Gives types to the keys and values of the ordered map, which only knows ASCII strings and bytes. */
 
 import type { KeyRange, MapChange, MapPut } from "../../base/map-change.ts";
-import { type Codec, pack, packShared, unpack } from "../../base/packed.ts";
+import { type Codec, decodeWith, encodeWith, packShared } from "../../base/packed.ts";
 import { AFTER_KEYS, type MapView } from "../../store/map/keys.ts";
 
 /** One key. Reads throw `StorageError` for a damaged page, and `CodecError` for a value of another type. */
@@ -25,11 +25,11 @@ export class TypedKey<Value> {
   }
 
   decode(bytes: Uint8Array): Value {
-    return this.#codec.read(unpack(bytes)[0]);
+    return decodeWith(this.#codec, bytes);
   }
 
   put(value: Value): MapPut {
-    return { kind: "put", key: this.key, value: pack([this.#codec.write(value)]) };
+    return { kind: "put", key: this.key, value: encodeWith(this.#codec, value) };
   }
 
   /** The value of `put`, in the buffer of `packShared`. */
@@ -84,13 +84,13 @@ export class KeyFamily<Id, Value> {
   /** What a change puts, or null if its key belongs to another family. */
   decode({ key, value }: MapPut): readonly [Id, Value] | null {
     if (!key.startsWith(this.#prefix)) return null;
-    return [this.#id.read(key.slice(this.#prefix.length)), this.#codec.read(unpack(value)[0])];
+    return [this.#id.read(key.slice(this.#prefix.length)), decodeWith(this.#codec, value)];
   }
 
   /** It reads no further than its caller does. `range` must lie within this family. */
   *scan(map: MapView, range = this.all): Generator<readonly [Id, Value], undefined> {
     for (const [key, bytes] of map.scan(range.from, range.until))
-      yield [this.#id.read(key.slice(this.#prefix.length)), this.#codec.read(unpack(bytes)[0])];
+      yield [this.#id.read(key.slice(this.#prefix.length)), decodeWith(this.#codec, bytes)];
   }
 
   /** The puts and deletes of single keys in this family, with their ids. */
@@ -108,7 +108,7 @@ export class KeyFamily<Id, Value> {
 
   /** Like `scan`, without decoding the ids. */
   *values(map: MapView, range = this.all): Generator<Value, undefined> {
-    for (const [, bytes] of map.scan(range.from, range.until)) yield this.#codec.read(unpack(bytes)[0]);
+    for (const [, bytes] of map.scan(range.from, range.until)) yield decodeWith(this.#codec, bytes);
   }
 }
 

@@ -7,24 +7,25 @@
 
 import type { MapChange } from "../../base/map-change.ts";
 import { lowered } from "../../base/soft-invariant.ts";
-import { logOfKey, SOURCE_PREFIX } from "../../handlers/rules/keys.ts";
 import type { MapView } from "../../store/map/keys.ts";
 import { batchOf } from "../entry-codec.ts";
-import { ALIASES_LOG, HANDLERS_LOG, systemLogs } from "../limits.ts";
+import { isLayerKey } from "../forgotten.ts";
+import { ALIASES_LOG, LAYER_LOG, systemLogs } from "../limits.ts";
 import { ITEM_BYTES, metadataGrowth, producerBytes } from "../metadata.ts";
 import { neededRanges } from "../needed.ts";
 import { slotOf, slotOfLog } from "../slot.ts";
 import type { LogEntry, LogId, SetMetadataEntry } from "../types.ts";
 import type { Incarnation } from "../view.ts";
+import type { LayerKeys } from "./layer-keys.ts";
 import type { MapReads } from "./reads.ts";
 import { type NameUsage, ownerOfKey, schema } from "./schema.ts";
 
-/** What a handler's key is charged besides its own length and its value's. It covers the indexes. */
-export const HANDLER_KEY_BYTES = 300;
+/** What a key of the layer is charged besides its own length and its value's. It covers the indexes. */
+export const LAYER_KEY_BYTES = 300;
 
-const unused = { logs: 0, records: 0, keys: 0, handlers: 0 };
+const unused = { logs: 0, records: 0, keys: 0, layer: 0 };
 
-export const chargedBytes = ({ records, keys, handlers }: NameUsage): number => records + keys + handlers;
+export const chargedBytes = ({ records, keys, layer }: NameUsage): number => records + keys + layer;
 
 /** Collects one entry's changes to the counters. */
 export class UsageChanges {
@@ -45,7 +46,7 @@ export class UsageChanges {
   }
 
   /** `bytes` is negative for what is freed. */
-  add(name: string, part: "records" | "keys" | "handlers", bytes: number): void {
+  add(name: string, part: "records" | "keys" | "layer", bytes: number): void {
     if (bytes === 0) return;
     const usage = this.get(name);
     this.#changed.set(name, { ...usage, [part]: Math.max(0, lowered(usage[part], -bytes, "a usage")) });
@@ -65,10 +66,11 @@ export function usageChanges(
   log: Incarnation,
   before: MapReads,
   after: MapReads,
+  layer: LayerKeys,
 ): readonly MapChange[] {
   const usage = new UsageChanges(before.map);
   const { name } = log;
-  if (entry.kind === "metadata") chargeMetadata(usage, entry, name, before);
+  if (entry.kind === "metadata") chargeMetadata(usage, entry, name, before, layer);
   if (entry.kind === "metadata" || systemLogs.includes(name)) return usage.changes;
 
   if (entry.kind === "create" || entry.kind === "delete")
@@ -137,21 +139,24 @@ function nextStored(log: LogId, seq: number, isArchived: boolean, view: MapReads
   return batch ? { until: batch.start + batch.count, bytesBefore: batch.bytes - batch.records.length } : null;
 }
 
-/**
- * What handlers store is charged to the source log, even a deleted one. Otherwise a tenant could append
- * invalid records and delete their log, over and over, and fill the shard with letters that nobody pays for.
- */
-function chargeMetadata(usage: UsageChanges, entry: SetMetadataEntry, name: string, view: MapReads): void {
+function chargeMetadata(
+  usage: UsageChanges,
+  entry: SetMetadataEntry,
+  name: string,
+  view: MapReads,
+  layer: LayerKeys,
+): void {
   const { key } = entry;
-  if (name === HANDLERS_LOG && logOfKey(key) !== "")
-    usage.add(logOfKey(key), "handlers", handlerGrowth(entry, view));
-  // An alias stays for ever. It has its own counter, because a log of that name would have another slot.
-  else if (name === ALIASES_LOG) usage.set(`${key}#alias`, { slot: slotOf(key), keys: ITEM_BYTES });
-  else if (!systemLogs.includes(name))
-    usage.add(name, "keys", (key.startsWith(SOURCE_PREFIX) ? handlerGrowth : metadataGrowth)(entry, view));
+  if (isLayerKey(name, key)) {
+    const payer = layer.payerOf(name, key);
+    if (payer !== null) usage.add(payer, name === LAYER_LOG ? "layer" : "keys", layerGrowth(entry, view));
+  } else if (name === ALIASES_LOG) {
+    // An alias stays for ever. It has its own counter, because a log of that name would have another slot.
+    usage.set(`${key}#alias`, { slot: slotOf(key), keys: ITEM_BYTES });
+  } else if (!systemLogs.includes(name)) usage.add(name, "keys", metadataGrowth(entry, view));
 }
 
-function handlerGrowth({ log, key, value }: SetMetadataEntry, view: MapReads): number {
-  const charge = (of?: Uint8Array | null) => (of ? HANDLER_KEY_BYTES + key.length + of.length : 0);
+function layerGrowth({ log, key, value }: SetMetadataEntry, view: MapReads): number {
+  const charge = (of?: Uint8Array | null) => (of ? LAYER_KEY_BYTES + key.length + of.length : 0);
   return charge(value) - charge(view.metadata(log, key)?.value);
 }

@@ -6,6 +6,7 @@
  * The values make no sense as data. No two fields of one are equal, so that a swap shows.
  */
 
+import { type GoldenRow, golden, misreadAmong } from "../../base/golden-row.ts";
 import { deleteRange } from "../../base/map-change.ts";
 import { type Codec, pack, unpack } from "../../base/packed.ts";
 import { decodeLogEntry, encodeLogEntry } from "../../log/entry-codec.ts";
@@ -33,26 +34,8 @@ import { decodeRow, encodeRow } from "../../store/row-data.ts";
 import { goldenBytes } from "./golden-bytes.ts";
 import { nodeRowCodec } from "./node-row.ts";
 
-export interface GoldenRow {
-  /** Encodes the value. */
-  write(): Uint8Array;
-  /** Decodes bytes, and encodes the result. */
-  rewrite(bytes: Uint8Array): Uint8Array;
-}
-
 /** The names of the rows that this build reads or writes wrongly. */
-export const misreadRows = (): readonly string[] =>
-  Object.entries(goldenRows()).flatMap(([name, row]) => (agrees(row, goldenBytes[name] ?? "") ? [] : name));
-
-function agrees({ write, rewrite }: GoldenRow, base64: string): boolean {
-  const text = atob(base64);
-  const isGolden = (bytes: Uint8Array): boolean => String.fromCharCode(...bytes) === text;
-  try {
-    return isGolden(write()) && isGolden(rewrite(Uint8Array.from(text, (one) => one.charCodeAt(0))));
-  } catch {
-    return false;
-  }
-}
+export const misreadRows = (): readonly string[] => misreadAmong(goldenRows(), goldenBytes);
 
 export const goldenRows = (): Readonly<Record<string, GoldenRow>> => ({
   ...singleRows(),
@@ -62,14 +45,6 @@ export const goldenRows = (): Readonly<Record<string, GoldenRow>> => ({
   page: page(),
   blob: golden(pack, unpack, [blobChecksum(7, data)]),
 });
-
-function golden<T>(
-  encode: (value: T) => Uint8Array,
-  decode: (bytes: Uint8Array) => T,
-  value: NoInfer<T>,
-): GoldenRow {
-  return { write: () => encode(value), rewrite: (bytes) => encode(decode(bytes)) };
-}
 
 function checked<T>(codec: Codec<T, unknown[]>, value: NoInfer<T>): GoldenRow {
   const decode = (bytes: Uint8Array): T => readChecked(codec, bytes.slice().buffer, "a golden row");
@@ -222,18 +197,14 @@ function page(): GoldenRow {
       ),
     ] as const;
   const batch = { index, term: 1, start, count: 2, timestamp: 3 };
-  const retry = { error: "e", since: 1, at: 2, failures: 3, attempts: 4, backoff: null, resumedAt: 5 };
-  const cursor = { position: 1, notBefore: 2, lostCalls: 3, replayedAt: 4, retry, replay: null };
   const items = [
     item(schema.due().at("due"), { log, key: "key" }),
     item(schema.batches(log).at(100), { ...batch, bytes: 4, producer, records: data }),
     item(schema.tail(log), { seq: start, bytes: 1, timestamp: 2 }),
     item(schema.incarnation(log), { id: log, name: "name", deleted: true, index, state }),
-    item(schema.cursors(log).at("handler"), { ...cursor, suspects: { until: 5, size: 6 } }),
     item(schema.metadata(log).at("key"), { version: index, timestamp: 1, due: "due", value: data }),
     item(schema.producers(log).at(["p", 100]), { ...batch, ...producer }),
-    item(schema.usage().at("name"), { slot: 1, logs: 2, records: 3, keys: 4, handlers: 5 }),
-    item(schema.unprocessed("handler").at("name"), { start: 1, end: 2, timestamp: 3 }),
+    item(schema.usage().at("name"), { slot: 1, logs: 2, records: 3, keys: 4, layer: 5 }),
   ];
   const rowOf = (values: readonly PageItem[]) => withChecksum(pageCodec, MapPage.of("a", "z", values).stored);
   return {

@@ -10,8 +10,9 @@
 import type { RateLimiter } from "../../isolate/rate-limiter.ts";
 import type { Refusal } from "../../log/outcome.ts";
 import type { Slots } from "../../log/slot.ts";
+import type { LayerKeys } from "../../log/state-machine/layer-keys.ts";
 import type { MapReads } from "../../log/state-machine/reads.ts";
-import type { Command, HandlerStep } from "../../log/types.ts";
+import type { Command } from "../../log/types.ts";
 import type { Incarnation } from "../../log/view.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import type { NodeOptions } from "../../protocol/platform/node-options.ts";
@@ -37,6 +38,7 @@ export interface HostWithLayer extends Host {
 export interface Layer {
   /** Whether records can give the layer work. If not, it is not run, and no node sets an alarm for it. */
   readonly isActive: boolean;
+  readonly keys: LayerKeys;
   /** `hints` has what `LayerTerm.sleep` returned, if the leader has restarted since. Must not propose. */
   beginTerm(term: LeaderTerm, hints: object): LayerTerm;
   /** Reads the wait that `LayerTerm.prepareSleep` has stored, on any member. Null if no work is left. */
@@ -139,6 +141,8 @@ export interface LayerRules {
   permittedTrim(log: Incarnation, before: number): number;
   /** Precedes each write that has a `RequestHeader.version`. Returns false if it has to be sent again. */
   recordVersion(version: number): boolean;
+  /** Takes a `LayerStep` for a log that is being restored. Returns why it can't, or null if it has. */
+  restore(log: string, step: Uint8Array): Refusal | "busy" | null;
   /** Passes each of the node's entries on to `LeaderTerm.propose`, with what must commit together with it. */
   propose(proposal: NewEntry): ProposeResult;
 }
@@ -157,8 +161,6 @@ export interface LayerRequests {
   /** Returns a function that ends the wait. The node uses it even after the final outcome. */
   awaitResult(call: WaitingCall): () => void;
   erase(request: EraseRequest): EraseAnswer | null;
-  /** Stores what the layer had in a log that is being restored. */
-  restore(log: string, step: HandlerStep): boolean;
   /** See `Status.layer`. Must not propose. */
   status(): unknown;
 }

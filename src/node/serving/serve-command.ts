@@ -9,11 +9,10 @@ import { lowered } from "../../base/soft-invariant.ts";
 import { costMs } from "../../isolate/rate-limiter.ts";
 import { decide, isOvertaken } from "../../log/decide.ts";
 import { canCoalesce, coalesce, groupsOf, partOf } from "../../log/decide-append.ts";
-import { isHandlerStep } from "../../log/decide-restore.ts";
 import { type Proposal, refuse } from "../../log/decision.ts";
 import { batchOf, encodeLogEntry } from "../../log/entry-codec.ts";
 import type { Quota } from "../../log/metadata.ts";
-import { isRefused, type Outcome } from "../../log/outcome.ts";
+import { isRefused, type Outcome, type Refusal } from "../../log/outcome.ts";
 import { autoCreates } from "../../log/state.ts";
 import type { Command, LogEntry } from "../../log/types.ts";
 import { answerTo } from "../../protocol/transport/answers.ts";
@@ -123,24 +122,31 @@ function serveAs(
   const refusal = decided.kind === "propose" ? deps.layer.term?.refusalOf(command) : null;
   const decision = refusal ? refuse(refusal) : decided;
   if (decision.kind === "propose") return serveProposal(deps, command.name, decision, recipients);
-  const lack = decision.unwritten
+  const obstacle = decision.unwritten
     ? lackOfSpace(deps, decision.unwritten, recipients[0]?.caller.quotas ?? [])
-    : serveHandlerStep(deps, command, decision.outcome);
-  if (lack) return failAll(deps, lack, recipients);
-  const answer = toAnswer(decision.outcome);
+    : serveLayerStep(deps, command, decision.outcome);
+  if (typeof obstacle === "string") return failAll(deps, obstacle, recipients);
+
+  const outcome: Outcome = obstacle === null ? decision.outcome : { kind: "refused", refusal: obstacle };
+  const answer = toAnswer(outcome);
   // This answer has no entry whose commit would prove that this node still leads. A deposed leader could
   // refuse an append because of a stale tail, so the answer is confirmed like a read (decision 1).
   for (const { pending } of recipients.map(({ caller }) => caller))
     confirmLeadership(deps, deps.raft.state.lastIndex, pending, () => pending.answer(answer));
-  return isRefused(decision.outcome) ? answer : null;
+  return isRefused(outcome) ? answer : null;
 }
 
-/** Carries out a handler's step of a restore, if that is what was accepted. Returns why it can't. */
-function serveHandlerStep(deps: CommandDeps, command: Command, outcome: Outcome): FailureReason | null {
+/** Carries out the layer's step of a restore, if that is what was accepted. Returns why it can't. */
+function serveLayerStep(
+  deps: CommandDeps,
+  command: Command,
+  outcome: Outcome,
+): Refusal | FailureReason | null {
   const isIncomplete = outcome.kind === "restored" && !outcome.whole;
-  if (command.kind !== "restore" || !isHandlerStep(command.step) || !isIncomplete) return null;
+  if (command.kind !== "restore" || command.step.kind !== "layer" || !isIncomplete) return null;
   if (deps.storageLimit.isFull) return deps.storageLimit.lack;
-  return deps.layer.term?.restore(command.name, command.step) ? null : "busy";
+  const { term } = deps.layer;
+  return term ? term.restore(command.name, command.step.value) : "busy";
 }
 
 /** About how large an entry is. An append is not encoded just to find out. */

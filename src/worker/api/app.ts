@@ -71,7 +71,7 @@ const modules = (layer: LayerApi) => [
     holdOutputs: `post ${CLUSTER}/backup/hold`,
     releaseOutputs: `post ${CLUSTER}/backup/release`,
   }),
-  routesIn(() => import("../../backup/api/restore.ts"), "cluster", {
+  routesWith(layer.restore, () => import("../../backup/api/restore.ts"), "cluster", {
     restoreLogs: `post ${CLUSTER}/restore`,
   }),
   routesIn(() => import("./cluster/purge.ts"), "cluster", { purgeCluster: `post ${CLUSTER}/purge` }),

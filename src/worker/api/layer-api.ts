@@ -2,6 +2,7 @@
 // the first route that needs it.
 
 import type * as z from "../../protocol/http/zod.ts";
+import type { RequestContext } from "../../routing/context.ts";
 import type { RouteModule } from "../http/lazy-app.ts";
 import type { ShardReport } from "./cluster/cluster-status.ts";
 
@@ -9,6 +10,15 @@ export interface LayerApi {
   /** The layer's own routes. */
   readonly routes: readonly RouteModule[];
   readonly status: () => Promise<LayerStatus>;
+  readonly restore: () => Promise<LayerRestore>;
+}
+
+/** Takes the layer's values in the body of a restore. Both functions throw the problem `invalid-body`. */
+export interface LayerRestore {
+  /** Checks the value of a `LayerStep`, which a leader then trusts. */
+  checkStep(value: Uint8Array): void;
+  /** Restores keys that belong to no log. It also throws the problems of `Router.toLeader`. */
+  restoreShared(ctx: RequestContext, value: Uint8Array): Promise<void>;
 }
 
 /** Presents what the leaders have reported in `Status.layer`. */

@@ -3,10 +3,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { copyStart, encodeChanges } from "../../../src/backup/format/changes.ts";
-import { contentsOf } from "../../../src/backup/format/contents.ts";
 import { type End, encodeSection, type Head, type Section } from "../../../src/backup/format/sections.ts";
 import { Connection } from "../../../src/client/connection.ts";
 import { download } from "../../../src/client/download-backup.ts";
+import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { BackupFile } from "../../../src/tools/cli/backup/back-up.ts";
 import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
@@ -117,7 +117,7 @@ test("a backup whose holds never last fails, and its file is not whole", async (
   const attempts = Array.from({ length: 5 }, () => [...heldRound(false), ...roundWith()]).flat();
   const cluster = clusterOf([...roundWith(part(0, 2)), ...attempts], []);
   await expect(download(cluster, await open())).rejects.toThrow("one consistent state");
-  await expect(contentsOf(sectionsIn(join(directory, "file")))).rejects.toThrow("end is missing");
+  await expect(readBackup(sectionsIn(join(directory, "file")))).rejects.toThrow("end is missing");
 });
 
 test("a backup does not go on with a cluster that ends before it", async () => {

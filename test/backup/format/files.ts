@@ -2,11 +2,12 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { allLogs, contentsOf, oneLog } from "../../../src/backup/format/contents.ts";
+import { allLogs, oneLog } from "../../../src/backup/format/contents.ts";
 import { frame, framesOf } from "../../../src/backup/format/frames.ts";
 import { stepsOf } from "../../../src/backup/format/replay.ts";
 import { Connection } from "../../../src/client/connection.ts";
 import { download } from "../../../src/client/download-backup.ts";
+import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
 import { slotOf } from "../../../src/log/slot.ts";
 import type { RestoreCommand } from "../../../src/log/types.ts";
 import { BackupFile } from "../../../src/tools/cli/backup/back-up.ts";
@@ -62,7 +63,7 @@ export async function resumed(api: Harness, path: string): Promise<string> {
 
 /** The steps for all logs, or for `log` under the name `copy`. */
 export async function stepsIn(path: string, log?: string): Promise<AsyncIterable<RestoreCommand>> {
-  const contents = await contentsOf(sectionsIn(path));
+  const contents = await readBackup(sectionsIn(path));
   const selection = log === undefined ? allLogs(contents) : oneLog(contents, log, "copy");
   if (selection === null) throw new Error(`there is no ${log}`);
   const options = { from: "file", epoch: 1, keepsAll: false, tails: new Map() };

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { isCopyStart } from "../../../src/backup/format/changes.ts";
-import { contentsOf } from "../../../src/backup/format/contents.ts";
+import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
 import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
 import { appendTo } from "../../node/database/fixture.ts";
 import { Harness, newNodes } from "../../worker/api/harness.ts";
@@ -45,7 +45,7 @@ async function slowBackup(beforePart = (_api: Harness, _number: number): void =>
   let scans = 0;
   for await (const section of sectionsIn(file))
     if (section.kind === "changes" && isCopyStart(section.from)) scans += 1;
-  expect((await contentsOf(sectionsIn(file))).logs).toMatchObject([
+  expect((await readBackup(sectionsIn(file))).logs).toMatchObject([
     { denseFrom: 0, tail: parts - 1 },
     { denseFrom: 0, tail: 40 + parts },
   ]);

@@ -1,10 +1,11 @@
 import { BackupSource } from "../../../src/backup/api/backup-source.ts";
 import { restoreCommands } from "../../../src/backup/api/restore.ts";
 import { copyStart } from "../../../src/backup/format/changes.ts";
-import { allLogs, type Contents, contentsOf, type Selection } from "../../../src/backup/format/contents.ts";
+import { allLogs, type Contents, type Selection } from "../../../src/backup/format/contents.ts";
 import { type BackupReplayOptions, stepsOf } from "../../../src/backup/format/replay.ts";
 import { encodeSection, sectionsOf } from "../../../src/backup/format/sections.ts";
 import { pack } from "../../../src/base/packed.ts";
+import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
 import { firstSlotsOf, SLOTS, type Slots } from "../../../src/log/slot.ts";
 import { isIncomplete } from "../../../src/log/state.ts";
 import type { RestoreCommand } from "../../../src/log/types.ts";
@@ -58,7 +59,7 @@ export async function stepsFrom(
   options: Partial<BackupReplayOptions> = {},
   select: (contents: Contents) => Selection = allLogs,
 ): Promise<readonly RestoreCommand[]> {
-  const contents = await contentsOf(sectionsOf(inPieces(file)));
+  const contents = await readBackup(sectionsOf(inPieces(file)));
   const all = { from: "file", epoch: 1, keepsAll: false, tails: new Map<string, number>(), ...options };
   const steps: RestoreCommand[] = [];
   for await (const step of stepsOf(() => sectionsOf(inPieces(file)), select(contents), all, 2))

@@ -2,9 +2,9 @@ import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { holdCommand } from "../../../src/backup/format/hold.ts";
 import { runErasure } from "../../../src/client/erasure.ts";
+import { mapKeys } from "../../../src/handlers/map/map-keys.ts";
 import { BACKUPS_LOG, LOG_NAME_LENGTH_MAX } from "../../../src/log/limits.ts";
 import { createCommand } from "../../../src/log/state.ts";
-import { schema } from "../../../src/log/state-machine/schema.ts";
 import type { EraseRequest, ErasurePosition } from "../../../src/protocol/transport/erasure.ts";
 import { backedUp, connectionTo } from "../../backup/format/files.ts";
 import { rowsContaining, storedKeys } from "../../node/database/stored.ts";
@@ -155,7 +155,7 @@ it("finds a timer between two logs whose names make the longest keys", async () 
 
 it("finds more outputs to a log than fit in a step, and leaves none in the index", async () => {
   const app = await deploy(new HandlerApp({ nodes: 1 }));
-  const indexed = () => storedKeys(app.cluster.machine(1).database, schema.waitingOutputs().all.from);
+  const indexed = () => storedKeys(app.cluster.machine(1).database, mapKeys.waitingOutputs().all.from);
   app.append(bob, ["out", 1, "1m"], ...range(0, 450).map((at) => [anna, null, 5 * minuteMs + at]));
   await app.until(() => app.status()?.timers === 451);
   expect(indexed()).toHaveLength(451);

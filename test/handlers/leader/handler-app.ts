@@ -19,7 +19,7 @@ import {
   wrapRequest,
 } from "../../../src/handlers/wire/envelope.ts";
 import type { HandlerOperation } from "../../../src/handlers/wire/requests.ts";
-import { HANDLERS_LOG } from "../../../src/log/limits.ts";
+import { LAYER_LOG } from "../../../src/log/limits.ts";
 import { clipBatch } from "../../../src/log/records.ts";
 import { slotOf } from "../../../src/log/slot.ts";
 import { appendCommand } from "../../../src/log/state.ts";
@@ -245,7 +245,7 @@ export class HandlerApp {
   }
 
   /** The keys with a prefix in the metadata of a log. */
-  keys(prefix: string, name = HANDLERS_LOG, shard = "main"): readonly string[] {
+  keys(prefix: string, name = LAYER_LOG, shard = "main"): readonly string[] {
     const view = new MapReads(storedMap(this.cluster.machine(this.leader(shard)).database));
     const log = view.incarnation(name)?.id;
     return log ? view.presentKeys({ log, prefix, after: null, limit: 1e6 }) : [];

@@ -1,11 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { letterId } from "../../../src/handlers/rules/letters.ts";
-import { encodeValue } from "../../../src/handlers/rules/typed-metadata.ts";
-import { HANDLERS_LOG } from "../../../src/log/limits.ts";
+import { LAYER_LOG } from "../../../src/log/limits.ts";
 import { createCommand } from "../../../src/log/state.ts";
 import { isLogName } from "../../../src/protocol/http/log-name.ts";
 import { asking } from "../../node/splitting.ts";
-import { range } from "../rules/records.ts";
+import { encodeValue, range } from "../rules/records.ts";
 import { HandlerApp, nameIn, Service } from "./handler-app.ts";
 
 /** The log `in/a` has these records, and each of them is a dead letter. */
@@ -128,8 +127,8 @@ it("a dead letter is in no log that a tenant could have created, or that a handl
   expect(app.calls).toHaveLength(1);
   expect(app.read("dead-letters/bill")).toEqual([]);
   const listing = app.ask(asking({ kind: "names", prefix: "", after: null, limit: 9 }));
-  expect(listing).toMatchObject({ result: { names: [HANDLERS_LOG, "dead-letters/bill", "in/a"] } });
-  expect(isLogName(HANDLERS_LOG)).toBe(false);
+  expect(listing).toMatchObject({ result: { names: [LAYER_LOG, "dead-letters/bill", "in/a"] } });
+  expect(isLogName(LAYER_LOG)).toBe(false);
 });
 
 it("a dismissed letter stays closed when the next leader delivers its outbox again", async () => {

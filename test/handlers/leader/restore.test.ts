@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { allLogs, type Contents, contentsOf, oneLog } from "../../../src/backup/format/contents.ts";
+import { allLogs, type Contents, oneLog } from "../../../src/backup/format/contents.ts";
 import { sectionsOf } from "../../../src/backup/format/sections.ts";
+import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
 import { letterId } from "../../../src/handlers/rules/letters.ts";
 import { define, type HandlerContext, type HandlerRecord } from "../../../src/handlers/runner/definition.ts";
 import { CALL_HEADER } from "../../../src/log/limits.ts";
@@ -52,7 +53,7 @@ test("a replay that has not reached a log yet repeats its records after the rest
 
 test("a half-deleted handler is left out of a backup, and a restore replaces it", async () => {
   const app = await new HandlerApp({ nodes: 1 }).deploy();
-  const controls = async () => (await contentsOf(sectionsOf(inPieces(await fileOf(app))))).controls;
+  const controls = async () => (await readBackup(sectionsOf(inPieces(await fileOf(app))))).controls;
   const before = await controls();
   await app.deployAll([]);
   app.fill(range(0, 200));

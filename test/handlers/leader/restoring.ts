@@ -1,7 +1,8 @@
 import { restoreCommands } from "../../../src/backup/api/restore.ts";
-import { contentsOf } from "../../../src/backup/format/contents.ts";
 import { sectionsOf } from "../../../src/backup/format/sections.ts";
 import { pack } from "../../../src/base/packed.ts";
+import { checkStep } from "../../../src/handlers/api/restore.ts";
+import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
 import { controlAt } from "../../../src/handlers/rules/restore.ts";
 import type { RestoreCommand } from "../../../src/log/types.ts";
 import { backUp, inPieces, stepsFrom } from "../../backup/format/rounds.ts";
@@ -28,7 +29,7 @@ export async function fileOf(app: HandlerApp, shards = ["main"]): Promise<File> 
 
 /** Sends each step twice, and restarts the nodes before any log is complete. */
 export async function restore(app: HandlerApp, file: File, { shards = ["main"] } = {}) {
-  const { controls } = await contentsOf(sectionsOf(inPieces(file)));
+  const { controls } = await readBackup(sectionsOf(inPieces(file)));
   const sendControls = (phase: "begin" | "end"): void => {
     for (const [handler, control] of controls)
       for (const shard of shards)
@@ -40,6 +41,7 @@ export async function restore(app: HandlerApp, file: File, { shards = ["main"] }
   const steps = restoreCommands(new Uint8Array(pack(await stepsFrom(file)))) as RestoreCommand[];
   sendControls("begin");
   for (const command of steps) {
+    if (command.step.kind === "layer") checkStep(command.step.value);
     if (command.step.kind === "finish") app.restart();
     app.do(command);
     app.do(command);

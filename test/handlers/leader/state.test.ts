@@ -1,8 +1,9 @@
 import { describe, expect, it } from "vitest";
 import * as z from "zod";
 import { RESULT_MEMORY_MS } from "../../../src/handlers/rules/app-state.ts";
-import { SOURCE_PREFIX, sourceKeys } from "../../../src/handlers/rules/keys.ts";
+import { sourceKeys } from "../../../src/handlers/rules/keys.ts";
 import { letterId } from "../../../src/handlers/rules/letters.ts";
+import { LAYER_PREFIX } from "../../../src/log/limits.ts";
 import { createCommand } from "../../../src/log/state.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
 import { storedMap } from "../../node/database/stored.ts";
@@ -116,10 +117,10 @@ describe("a log's state", () => {
   it("is deleted with its handler, so that a new one starts afresh", async () => {
     const app = await new Ledger().open();
     await app.call(1, "first");
-    expect(app.keys(SOURCE_PREFIX, "in/a")).toHaveLength(2);
+    expect(app.keys(LAYER_PREFIX, "in/a")).toHaveLength(2);
     await app.deployAll([]);
     expect(app.operate({ kind: "delete" })).toMatchObject({ result: { isDone: true } });
-    expect(app.keys(SOURCE_PREFIX, "in/a")).toEqual([]);
+    expect(app.keys(LAYER_PREFIX, "in/a")).toEqual([]);
     await app.open();
     await app.untilIdle();
     expect(app.state()).toEqual([1, 1]);

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from "vitest";
+import { mapKeys } from "../../../src/handlers/map/map-keys.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
-import { schema } from "../../../src/log/state-machine/schema.ts";
 import { storedKeys, storedMap } from "../../node/database/stored.ts";
 import { doing } from "../../node/splitting.ts";
 import { range } from "../rules/records.ts";
@@ -8,7 +8,7 @@ import { appending, HandlerApp, nameIn, Service } from "./handler-app.ts";
 
 const diskOf = (app: HandlerApp, shard = "main") => app.cluster.machine(app.leader(shard)).database;
 const unprocessedIn = (app: HandlerApp, shard = "main") => [
-  ...schema.unprocessed("bill").ids(storedMap(diskOf(app, shard))),
+  ...mapKeys.unprocessed("bill").ids(storedMap(diskOf(app, shard))),
 ];
 
 /** A handler that has handled a record of `in/a`, and is then removed from the code. */

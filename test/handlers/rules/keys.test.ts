@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import { CodecError } from "../../../src/base/packed.ts";
-import { handlerKeys, parseLogKey, sourceKeys, timerId } from "../../../src/handlers/rules/keys.ts";
-import { encodeValue } from "../../../src/handlers/rules/typed-metadata.ts";
-import { batchOf } from "./records.ts";
+import { handlerKeys, parseLogKey, sourceKeys } from "../../../src/handlers/rules/keys.ts";
+import { timerId } from "../../../src/handlers/rules/state.ts";
+import { batchOf, encodeValue } from "./records.ts";
 
 const output = { ...batchOf([1]), log: "out", isJson: true, seq: 0 };
 const timer = { handler: "bill", log: "in/a", createdAt: 1, id: "7.x", at: 7.5, output };

@@ -1,3 +1,4 @@
+import { pack } from "../../../src/base/packed.ts";
 import { decodeRecords, encodeRecords } from "../../../src/log/records.ts";
 import type { Batch } from "../../../src/log/types.ts";
 
@@ -24,3 +25,6 @@ export const textsIn = (batches: readonly Batch[]): string[] =>
 
 export const valuesIn = (batches: readonly Batch[]): unknown[] =>
   textsIn(batches).map((text) => JSON.parse(text));
+
+/** Encodes an object as a key stores it, but whatever its fields are. */
+export const encodeValue = (value: object): Uint8Array => pack([value]);

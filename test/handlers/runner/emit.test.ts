@@ -1,11 +1,10 @@
 import { describe, expect, it } from "vitest";
 import * as z from "zod";
 import { STATE_BYTES_MAX } from "../../../src/handlers/rules/app-state.ts";
-import { encodeValue } from "../../../src/handlers/rules/typed-metadata.ts";
 import type { HandlerContext, HandlerOptions } from "../../../src/handlers/runner/definition.ts";
-import { BATCH_BYTES_MAX, CALL_HEADER, ENTRY_BYTES_MAX, HANDLERS_LOG } from "../../../src/log/limits.ts";
+import { BATCH_BYTES_MAX, CALL_HEADER, ENTRY_BYTES_MAX, LAYER_LOG } from "../../../src/log/limits.ts";
 import { decodeRecords, encodeRecords } from "../../../src/log/records.ts";
-import { batchOfTexts, range, textsIn, valuesIn } from "../rules/records.ts";
+import { batchOfTexts, encodeValue, range, textsIn, valuesIn } from "../rules/records.ts";
 import { eachRecord, jobOf, runner } from "./invoking.ts";
 
 type Emit = HandlerContext["emit"];
@@ -61,7 +60,7 @@ describe("emit", () => {
 
   it.each<[string, (emit: Emit) => unknown, string]>([
     ["a log of the handler's own pattern", (emit) => emit("in/b", { json: 1 }), "allowLoops"],
-    ["a system log", (emit) => emit(HANDLERS_LOG, { json: 1 }), "not a valid log name"],
+    ["a system log", (emit) => emit(LAYER_LOG, { json: 1 }), "not a valid log name"],
     ["a record without a value", (emit) => emit("out", { json: undefined }), "exactly one of"],
     ["no record", (emit) => emit("out", undefined as never), "exactly one of"],
     ["a value that JSON does not have", (emit) => emit("out", { json: 1n }), "BigInt"],

@@ -1,13 +1,13 @@
 import fc from "fast-check";
 import { it } from "vitest";
-import { encodeValue } from "../../../src/handlers/rules/typed-metadata.ts";
 import { archival } from "../../../src/log/archive.ts";
-import { ALIASES_LOG, HANDLERS_LOG, PRODUCER_MEMORY_MS } from "../../../src/log/limits.ts";
+import { ALIASES_LOG, LAYER_LOG, PRODUCER_MEMORY_MS } from "../../../src/log/limits.ts";
 import { APP_SNAPSHOT_KEY } from "../../../src/log/metadata.ts";
 import { aliasCommand } from "../../../src/log/slot.ts";
 import { createCommand, plainSettings } from "../../../src/log/state.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
 import { type Command, toSeq } from "../../../src/log/types.ts";
+import { encodeValue } from "../../handlers/rules/records.ts";
 import { appendTo, forkOf } from "../../node/database/fixture.ts";
 import { checkBookkeeping } from "../../simulation/checks/recount.ts";
 import { segmentOf } from "./archived.ts";
@@ -40,9 +40,7 @@ const command = fc.oneof(
   name.map((log): Command => ({ kind: "delete", name: log })),
   name.map((log) => aliasCommand(`${log}-far`, 1)),
   fc.tuple(name, fc.constantFrom("c:c", "h:h state", APP_SNAPSHOT_KEY), value).map((parts) => set(...parts)),
-  fc
-    .tuple(name, value)
-    .map(([log, bytes]) => set(HANDLERS_LOG, `timer h ${log} 1`, bytes && timerWith(bytes))),
+  fc.tuple(name, value).map(([log, bytes]) => set(LAYER_LOG, `timer h ${log} 1`, bytes && timerWith(bytes))),
 );
 
 /** The producer's next batch. One of 600 records soon reaches a new zone. */
@@ -107,7 +105,7 @@ const step = fc.oneof(
 it("the counters and the due keys equal a recount, whatever happens to the logs", () => {
   const agrees = fc.property(fc.array(step, { minLength: 80, maxLength: 100 }), (steps) => {
     const machine = new Machine();
-    for (const log of [ALIASES_LOG, HANDLERS_LOG]) machine.run(createCommand(log));
+    for (const log of [ALIASES_LOG, LAYER_LOG]) machine.run(createCommand(log));
     for (const take of steps) {
       take(machine);
       checkBookkeeping(machine.map);

@@ -1,3 +1,4 @@
+import { layerKeys } from "../../../src/handlers/map/map-keys.ts";
 import { decide } from "../../../src/log/decide.ts";
 import type { Outcome } from "../../../src/log/outcome.ts";
 import { allSlots } from "../../../src/log/slot.ts";
@@ -31,7 +32,8 @@ export class Machine {
     this.lastIndex = toIndex(this.lastIndex + 1);
     const id = { index: this.lastIndex, term: 1 };
     const whole = withDerived(entry, id, this.map, this.redactedBytesMax);
-    for (const change of applyLogEntry(withBookkeeping(whole, id, this.map), id)) this.map.apply(change);
+    for (const change of applyLogEntry(withBookkeeping(whole, id, this.map, layerKeys), id))
+      this.map.apply(change);
   }
 
   /** Runs a whole pass of the cleanup, in steps of `limit` keys. */

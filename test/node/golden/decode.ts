@@ -2,13 +2,14 @@
 
 import { equal, ok } from "node:assert/strict";
 import { decodeChanges, encodeChanges } from "../../../src/backup/format/changes.ts";
-import { holdKey } from "../../../src/backup/format/hold.ts";
+import { HOLD_KEY, holdCodec } from "../../../src/backup/format/hold.ts";
 import { encodeSection, sectionsOf } from "../../../src/backup/format/sections.ts";
 import { concat } from "../../../src/base/bytes.ts";
 import type { MapPut } from "../../../src/base/map-change.ts";
-import { type Codec, pack, unpack } from "../../../src/base/packed.ts";
-import { handlerKeys, sourceKeys } from "../../../src/handlers/rules/keys.ts";
-import { encodeValue, type MetadataFamily, MetadataKey } from "../../../src/handlers/rules/typed-metadata.ts";
+import { type Codec, decodeWith, encodeWith, pack, unpack } from "../../../src/base/packed.ts";
+import { mapKeys } from "../../../src/handlers/map/map-keys.ts";
+import { kindNames, rowOf } from "../../../src/handlers/rules/key-table.ts";
+import { keyFor } from "../../../src/handlers/rules/keys.ts";
 import { nameOf } from "../../../src/log/archive.ts";
 import {
   continues,
@@ -129,7 +130,7 @@ function* entryLines(entry: Entry): Generator<string> {
 function keyLine(put: MapPut): string {
   const log = ownerOfKey(put.key) ?? toIndex(0);
   const [name, stored] = schema.metadata(log).decode(put) ?? [];
-  for (const [kind, keysOf] of Object.entries(schema)) {
+  for (const [kind, keysOf] of Object.entries({ ...schema, ...mapKeys })) {
     const keys = keysOf((kind === "unprocessed" ? "bill" : log) as never) as
       | TypedKey<unknown>
       | KeyFamily<unknown, unknown>;
@@ -146,17 +147,21 @@ function keyLine(put: MapPut): string {
   throw new Error(`the schema has no key ${put.key}`);
 }
 
-function typed(keys: MetadataKey<object> | MetadataFamily<object>): readonly [string, Reader] {
-  const key = keys instanceof MetadataKey ? keys : keys.at("");
-  return [key.key, reading((bytes) => key.decode(bytes), encodeValue)];
-}
+const typed = (codec: Codec<object>): Reader =>
+  reading(
+    (bytes) => decodeWith(codec, bytes),
+    (value) => encodeWith(codec, value),
+  );
 
 /** The kinds of metadata entries, by the start of their keys. */
 export const metadataKinds: readonly (readonly [prefix: string, read: Reader])[] = [
-  ...Object.values(handlerKeys).map((keysOf) => typed(keysOf("bill"))),
-  typed(sourceKeys.results("bill", "")),
-  typed(sourceKeys.state("bill", "")),
-  typed(holdKey),
+  ...kindNames
+    .filter((kind) => kind !== "cursor")
+    .map(
+      (kind) =>
+        [keyFor(kind, rowOf(kind).owner === "handler" ? "" : "bill").key, typed(rowOf(kind).codec)] as const,
+    ),
+  [HOLD_KEY, typed(holdCodec)],
   [metadata.consumerKey(""), reading(metadata.decodeConsumer, metadata.encodeConsumer)],
   [metadata.APP_SNAPSHOT_KEY, reading(metadata.decodeAppSnapshot, metadata.encodeAppSnapshot)],
   ["tenant/", reading(metadata.decodeLimits, metadata.encodeLimits)],

@@ -2,7 +2,10 @@
  * If a test here fails, you have changed a format. Undo that, or give the format a new number and run
  * `npm run golden`: see docs/development/formats.md.
  */
+
 import { expect, it, vi } from "vitest";
+import { handlerRows, misreadHandlerRows } from "../../../src/handlers/map/golden-rows.ts";
+import { mapKeys } from "../../../src/handlers/map/map-keys.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
 import { goldenRows, misreadRows } from "../../../src/node/database/golden-rows.ts";
 import { entryKinds } from "../../../src/raft/messages.ts";
@@ -33,7 +36,7 @@ it.each(Object.keys(names) as Kind[])(
 );
 
 it.each([
-  ["rows", goldenRows()],
+  ["rows", { ...goldenRows(), ...handlerRows() }],
   ["wire", goldenMessages],
 ] as const)("the build reads the golden %s file, and writes the same bytes", (kind, rows) => {
   const golden = new Map(linesOf(names[kind]).map((line) => line.split(" ") as [string, string]));
@@ -79,7 +82,7 @@ it("the golden files have every kind of entry, key and section", () => {
   const entries = ["create", "append", "alter", "delete", "metadata", "archive"];
   const kinds = [
     ...[...entries, ...entryKinds.filter((kind) => kind !== "command")].map((kind) => `entry:${kind}`),
-    ...Object.keys(schema).map((kind) => `key:${kind}`),
+    ...Object.keys({ ...schema, ...mapKeys }).map((kind) => `key:${kind}`),
     ...metadataKinds.map(([prefix]) => `metadata:${prefix}`),
     ...["head", "changes", "archived", "loss", "end", "seal"].map((kind) => `section:${kind}`),
   ];
@@ -88,7 +91,7 @@ it("the golden files have every kind of entry, key and section", () => {
 });
 
 it("the test at a node's start passes, and notices a build that only reads wrongly", () => {
-  expect(misreadRows()).toEqual([]);
+  expect([...misreadRows(), ...misreadHandlerRows()]).toEqual([]);
   const { read } = headerCodec;
   vi.spyOn(headerCodec, "read").mockImplementationOnce((field) => ({ ...read(field), term: 0 }));
   expect(misreadRows()).toEqual(["logHeader"]);

@@ -2,7 +2,9 @@
 
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type GoldenRow, goldenRows } from "../../../src/node/database/golden-rows.ts";
+import type { GoldenRow } from "../../../src/base/golden-row.ts";
+import { handlerRows } from "../../../src/handlers/map/golden-rows.ts";
+import { goldenRows } from "../../../src/node/database/golden-rows.ts";
 import { decoders } from "./decode.ts";
 import {
   base64,
@@ -23,20 +25,25 @@ const textOf = (rows: Readonly<Record<string, GoldenRow>>): string =>
     .map(([name, row]) => `${name} ${base64(row.write())}\n`)
     .join("");
 
-function sourceOfRows(): string {
-  const rows = linesOf(names.rows).map((line) => {
-    const [name, bytes = ""] = line.split(" ");
+function sourceOf(constant: string, own: Readonly<Record<string, GoldenRow>>): string {
+  const rows = linesOf(names.rows).flatMap((line) => {
+    const [name = "", bytes = ""] = line.split(" ");
+    if (!(name in own)) return [];
     return `  ${name}: \`${bytes.replace(/.{1,100}/g, "\n    $&")}\`,`;
   });
   return [
     "/** The bytes of `golden-rows.ts`, in Base64. `npm run golden` writes this file. */",
-    "export const goldenBytes: Readonly<Record<string, string>> = {",
+    `export const ${constant}: Readonly<Record<string, string>> = {`,
     ...rows,
     "};\n",
   ].join("\n");
 }
 
-const contents = { rows: textOf(goldenRows()), wire: textOf(goldenMessages), ...(await goldenShard()) };
+const contents = {
+  rows: textOf({ ...goldenRows(), ...handlerRows() }),
+  wire: textOf(goldenMessages),
+  ...(await goldenShard()),
+};
 
 mkdirSync(pathOf(""), { recursive: true });
 for (const kind of Object.keys(names) as Kind[]) {
@@ -50,4 +57,6 @@ for (const kind of Object.keys(names) as Kind[]) {
   appendFileSync(pathOf(HASHES), `${hashLine(kind)}\n`);
   console.log(`${names[kind]} is new.`);
 }
-writeFileSync(join(import.meta.dirname, "../../../src/node/database/golden-bytes.ts"), sourceOfRows());
+const src = join(import.meta.dirname, "../../../src");
+writeFileSync(join(src, "node/database/golden-bytes.ts"), sourceOf("goldenBytes", goldenRows()));
+writeFileSync(join(src, "handlers/map/golden-bytes.ts"), sourceOf("handlerBytes", handlerRows()));

@@ -4,6 +4,7 @@
  */
 
 import { concat } from "../../../src/base/bytes.ts";
+import type { GoldenRow } from "../../../src/base/golden-row.ts";
 import type { Invocation, Report } from "../../../src/handlers/rules/invocation.ts";
 import {
   type AnswerBody,
@@ -15,7 +16,6 @@ import { frameOf, reportReader } from "../../../src/handlers/wire/reports.ts";
 import type { Outcome } from "../../../src/log/outcome.ts";
 import { appendCommand, createCommand, plainState } from "../../../src/log/state.ts";
 import { type Command, toSeq } from "../../../src/log/types.ts";
-import type { GoldenRow } from "../../../src/node/database/golden-rows.ts";
 import { decodeMessages, encodeMessages } from "../../../src/protocol/transport/message-codec.ts";
 import {
   decodeCall,

@@ -1,6 +1,8 @@
 /** Tests the golden files themselves. Two fields that are equal in all of them could be swapped unnoticed. */
+
 import { expect, it, vi } from "vitest";
 import type * as Packed from "../../../src/base/packed.ts";
+import { misreadHandlerRows } from "../../../src/handlers/map/golden-rows.ts";
 import "../../../src/node/node.ts";
 import { misreadRows } from "../../../src/node/database/golden-rows.ts";
 import { decoders } from "./decode.ts";
@@ -28,6 +30,7 @@ vi.mock("../../../src/base/packed.ts", async (original) => {
 
 it("any two fields of any layout differ somewhere in the golden files", async () => {
   misreadRows();
+  misreadHandlerRows();
   for (const { write, rewrite } of Object.values(goldenMessages)) rewrite(write());
   for (const decode of Object.values(decoders)) await decode();
   const unnoticed = [...layouts].flatMap(([fields, lists]) => {

@@ -1,11 +1,10 @@
-import { logOfKey, SOURCE_PREFIX } from "../../../src/handlers/rules/keys.ts";
-import { ALIASES_LOG, HANDLERS_LOG, systemLogs } from "../../../src/log/limits.ts";
+import { ALIASES_LOG, LAYER_LOG, LAYER_PREFIX, systemLogs } from "../../../src/log/limits.ts";
 import { APP_SNAPSHOT_KEY, ITEM_BYTES, producerBytes } from "../../../src/log/metadata.ts";
 import { allSlots, hasSlot, holds, type Slots, slotOf, slotOfLog } from "../../../src/log/slot.ts";
 import type { LogHead } from "../../../src/log/state-machine/ranges.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
-import { chargedBytes, HANDLER_KEY_BYTES } from "../../../src/log/state-machine/usage.ts";
+import { chargedBytes, LAYER_KEY_BYTES } from "../../../src/log/state-machine/usage.ts";
 import { sweepTime } from "../../../src/log/sweep.ts";
 import type { LogId } from "../../../src/log/types.ts";
 import { firstNeeded } from "../../../src/log/view.ts";
@@ -46,6 +45,9 @@ function requireSame(what: string, ...lists: readonly (readonly unknown[])[]): v
     `the ${what} are ${stored}, but a recount finds ${recounted}`);
 }
 
+/** A key of `LAYER_LOG` that belongs to a log has that log's name as its third word. */
+const logOfKey = (key: string): string => key.split(" ")[2] ?? "";
+
 function recountBytes(view: MapReads, heads: readonly LogHead[], slots: Slots): Map<string, number> {
   const sums = new Map<string, number>();
   const add = (name: string, bytes: number) => sums.set(name, (sums.get(name) ?? 0) + bytes);
@@ -56,11 +58,11 @@ function recountBytes(view: MapReads, heads: readonly LogHead[], slots: Slots): 
   for (const head of heads) {
     const { id, name } = head.incarnation;
     for (const [key, { value }] of schema.metadata(id).scan(view.map)) {
-      const ofHandler = HANDLER_KEY_BYTES + key.length + value.length;
+      const ofHandler = LAYER_KEY_BYTES + key.length + value.length;
       const ofClient = ITEM_BYTES + (key === APP_SNAPSHOT_KEY ? value.length : 0);
-      if (name === HANDLERS_LOG && isOwn(logOfKey(key))) add(logOfKey(key), ofHandler);
+      if (name === LAYER_LOG && isOwn(logOfKey(key))) add(logOfKey(key), ofHandler);
       if (name === ALIASES_LOG && hasSlot(slots, slotOf(key))) add(`${key}#alias`, ITEM_BYTES);
-      if (!systemLogs.includes(name)) add(name, key.startsWith(SOURCE_PREFIX) ? ofHandler : ofClient);
+      if (!systemLogs.includes(name)) add(name, key.startsWith(LAYER_PREFIX) ? ofHandler : ofClient);
     }
     if (systemLogs.includes(name)) continue;
     add(name, ITEM_BYTES * (1 + [...schema.removals(id).ids(view.map)].length) + recordBytes(head, view));

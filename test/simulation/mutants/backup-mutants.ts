@@ -10,7 +10,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: salvaged,
     original: "yield { from, until }",
     fault: "yield* []",
-    tests: "test/backup/format/salvaged-states.test.ts",
+    tests: "test/handlers/backup/salvaged-states.test.ts",
     named: "a damaged state",
   },
   {

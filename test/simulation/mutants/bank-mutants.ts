@@ -66,7 +66,7 @@ export const bankMutants: readonly HandlerMutant[] = [
   },
   {
     name: "bank: a timer that has fired stays in the index of outputs",
-    file: "src/log/state-machine/waiting-outputs.ts",
+    file: "src/handlers/map/map-keys.ts",
     original: "if (!after.has(target))",
     fault: "if (!after.has(target) && parsed.kind !== 'timer')",
   },
@@ -100,8 +100,8 @@ export const bankMutants: readonly HandlerMutant[] = [
   },
   {
     name: "bank: a restore loses the timers",
-    file: "src/backup/format/handler-steps.ts",
-    original: "!hasEnded(timer)",
+    file: "src/handlers/rules/key-table.ts",
+    original: "!hasEnded(timer, source)",
     fault: "false",
     needs: ending("restore"),
   },

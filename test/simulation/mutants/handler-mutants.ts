@@ -155,8 +155,8 @@ export const handlerMutants: readonly HandlerMutant[] = [
   {
     name: "handlers: the letters of a moved log still count",
     file: "src/handlers/leader/metadata/cleanup.ts",
-    original: "changeLetters(cursors, [[id, null]]);",
-    fault: "cursors.store.delete(handlerKeys.letters(cursors.handler).at(id));",
+    original: "removeKey(cursors, parsed);",
+    fault: "parsed.kind === 'letter' ? store.delete({ log: LAYER_LOG, key }) : removeKey(cursors, parsed);",
     needs: ({ splitEveryMs }) => splitEveryMs > 0,
   },
   {
@@ -176,8 +176,8 @@ export const handlerMutants: readonly HandlerMutant[] = [
   {
     name: "handlers: an erasure leaves the letters of refused outputs",
     file: "src/handlers/leader/requests/erasure.ts",
-    original: "outputs[0]?.log ?? log",
-    fault: "log",
+    original: "outputs.length === 0 ? [log]",
+    fault: "true ? [log]",
     needs: feature("erasures"),
   },
   {

@@ -43,16 +43,16 @@ export const stateMachineMutants: readonly Mutant[] = [
   {
     name: "state machine: a deleted log keeps its metadata",
     suits: isLively,
-    file: apply,
-    original: "yield deleteRange(schema.metadata(log).all);",
-    fault: "",
+    file: "src/log/state-machine/log-keys.ts",
+    original: 'metadata: { deletion: "removes"',
+    fault: 'metadata: { deletion: "keeps"',
   },
   {
     name: "state machine: a deleted log keeps its producers",
     suits: hasForks,
-    file: apply,
-    original: "yield deleteRange(schema.producers(log).all);",
-    fault: "",
+    file: "src/log/state-machine/log-keys.ts",
+    original: 'producers: { deletion: "removes"',
+    fault: 'producers: { deletion: "keeps"',
   },
   {
     name: "state machine: a fork that is over keeps its key",

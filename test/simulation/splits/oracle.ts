@@ -5,7 +5,7 @@
 
 import { toList, toText, unpack } from "../../../src/base/packed.ts";
 import { continues, toLogEntry } from "../../../src/log/entry-codec.ts";
-import { ALIASES_LOG, HANDLERS_LOG, SHARDS_LOG, systemLogs } from "../../../src/log/limits.ts";
+import { ALIASES_LOG, LAYER_LOG, SHARDS_LOG, systemLogs } from "../../../src/log/limits.ts";
 import { firstSlotsOf, hasSlot, SHARDS_MAX, shardNameAt, slotOf } from "../../../src/log/slot.ts";
 import { stepKey } from "../../../src/log/splits.ts";
 import { isIncomplete } from "../../../src/log/state.ts";
@@ -295,7 +295,7 @@ function describe({ kind, data }: Entry, logged: LogEntry | null, version: Versi
   if (logged === null || version === null) return `${kind} ${new TextDecoder().decode(data)}`;
   const { name, log, slot, records, state } = version;
   const key =
-    logged.kind === "metadata" ? ` ${logged.key}${name === HANDLERS_LOG ? shown(logged.value) : ""}` : "";
+    logged.kind === "metadata" ? ` ${logged.key}${name === LAYER_LOG ? shown(logged.value) : ""}` : "";
   const source = state.fork === null ? "" : `, fork of ${state.fork.source}`;
   return `${logged.kind} ${name}${key} (incarnation ${log}, slot ${slot}, tail ${records.length}${source})`;
 }

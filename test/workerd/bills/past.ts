@@ -4,16 +4,17 @@
  */
 
 import { deleteRange, type MapChange } from "../../../src/base/map-change.ts";
+import { pack } from "../../../src/base/packed.ts";
+import { mapKeys } from "../../../src/handlers/map/map-keys.ts";
 import { RESULT_MEMORY_MS } from "../../../src/handlers/rules/app-state.ts";
 import { dueKey } from "../../../src/handlers/rules/due.ts";
 import { sourceKeys } from "../../../src/handlers/rules/keys.ts";
-import { encodeValue } from "../../../src/handlers/rules/typed-metadata.ts";
 import { fingerprintOf } from "../../../src/log/fingerprint.ts";
 import { producerBytes } from "../../../src/log/metadata.ts";
 import { toProducerBatch, zoneOf } from "../../../src/log/state-machine/producers.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
 import { dueId, schema } from "../../../src/log/state-machine/schema.ts";
-import { HANDLER_KEY_BYTES, UsageChanges } from "../../../src/log/state-machine/usage.ts";
+import { LAYER_KEY_BYTES, UsageChanges } from "../../../src/log/state-machine/usage.ts";
 import { type LoggedBatch, type ProducerTuple, toSeq } from "../../../src/log/types.ts";
 import type { Incarnation } from "../../../src/log/view.ts";
 import { Blobs } from "../../../src/store/blobs.ts";
@@ -100,7 +101,7 @@ function* changesOf(past: Past, view: MapReads, now: number): Generator<MapChang
     .put({ seq: toSeq(PAST_RECORDS), bytes: PAST_RECORDS * records.length, timestamp: now });
   const state = { ...log.state, earliest, trimmedBytes: earliest * records.length };
   yield schema.incarnation(id).put({ ...log, state });
-  const cursors = schema.cursors(id);
+  const cursors = mapKeys.cursors(id);
   for (const [handler, cursor] of cursors.scan(view.map, cursors.all))
     yield cursors.at(handler).put({ ...cursor, position: PAST_RECORDS });
 
@@ -124,11 +125,11 @@ function* resultsOf(
   for (const [back, at] of times.entries()) {
     const seq = PAST_RECORDS - 1 - back;
     const { key } = sourceKeys.result(handler, name, seq);
-    const value = encodeValue({ seq, at, json: `${seq}` });
+    const value = pack([{ seq, at, json: `${seq}` }]);
     const due = dueKey("results", at + RESULT_MEMORY_MS);
     yield schema.metadata(log).at(key).put({ version, timestamp: at, due, value });
     // The due keys of the next results to expire are enough. Nothing touches those in between.
     if (times.length - back <= 30) yield schema.due().at(dueId(due, version)).put({ log, key });
-    usage.add(name, "keys", HANDLER_KEY_BYTES + key.length + value.length);
+    usage.add(name, "keys", LAYER_KEY_BYTES + key.length + value.length);
   }
 }

@@ -7,8 +7,8 @@
  */
 
 import type { MapChange } from "../../../base/map-change.ts";
-import { schema } from "../../../log/state-machine/schema.ts";
 import type { Batch } from "../../../log/types.ts";
+import { mapKeys } from "../../map/map-keys.ts";
 import { isCallTo } from "../../rules/app-state.ts";
 import { queues } from "../../rules/due.ts";
 import { handlerKeys } from "../../rules/keys.ts";
@@ -135,7 +135,7 @@ export class Cursors {
     const { logs, options } = this.store.deps;
     const isKnown = this.loaded.has(log) || this.unprocessed.has(log);
     const mayAdd = !isKnown && this.unprocessed.size < 2 * options.discovery.queuedMax;
-    const listed = mayAdd ? schema.unprocessed(this.handler).at(log).get(logs.map) : null;
+    const listed = mayAdd ? mapKeys.unprocessed(this.handler).at(log).get(logs.map) : null;
     if (listed !== null) this.enqueue(log, listed);
     this.queue.promote(log);
   }
@@ -146,7 +146,7 @@ export class Cursors {
     if (item !== undefined) return item;
     const { logs } = this.store.deps;
     const id = (source?.incarnation ?? logs.incarnation(log))?.id;
-    const stored = id === undefined ? null : schema.cursors(id).at(this.handler).get(logs.map);
+    const stored = id === undefined ? null : mapKeys.cursors(id).at(this.handler).get(logs.map);
     const found =
       this.#progress.counts.waiting > 0 ? handlerKeys.pending(this.handler).at(log).get(logs) : null;
     const pending = found?.value ?? null;
@@ -299,14 +299,14 @@ export class Cursors {
       source === null || source.incarnation.deleted || control.isDeleted ? null : source.incarnation;
     const changes: MapChange[] = [];
     const isCurrent = cursor.log === living?.id;
-    if (isCurrent && item.mustSave) changes.push(schema.cursors(living.id).at(handler).put(cursor));
+    if (isCurrent && item.mustSave) changes.push(mapKeys.cursors(living.id).at(handler).put(cursor));
 
     // Suppose that the handler has all committed records, and one more is on its way. That one's entry comes
     // before this transaction, and can't list the log again. So uncommitted records count.
     const tail = living !== null && isReadable(living) && this.reads(log) ? logs.tail(living.id) : null;
     const isBehind = hasWork(isCurrent ? cursor : { ...cursor, position: 0 }, tail?.seq ?? 0);
     const pending = isBehind ? item.toPending(handler, control, host.now()) : null;
-    const key = schema.unprocessed(handler).at(log);
+    const key = mapKeys.unprocessed(handler).at(log);
     const listed = key.get(logs.map);
     if (tail !== null && isBehind && (pending === null || !isCurrent)) {
       const { timestamp } = item.isIdle ? tail : (listed ?? tail);

@@ -5,8 +5,8 @@
  */
 
 import { isInForce } from "../../../log/metadata.ts";
-import { schema } from "../../../log/state-machine/schema.ts";
 import { take } from "../../../log/state-machine/typed-keys.ts";
+import { mapKeys } from "../../map/map-keys.ts";
 import { delayIn } from "../../rules/due.ts";
 import { handlerKeys } from "../../rules/keys.ts";
 import { literalPrefix } from "../../rules/pattern.ts";
@@ -111,7 +111,7 @@ export class Discovery {
     if (!this.#hasUnlisted || this.#isFull) return;
     // A log that is missed from now on may lie behind this scan, and needs another one.
     if (this.#listedTo === null) cursors.hasMissed = false;
-    const list = schema.unprocessed(cursors.handler);
+    const list = mapKeys.unprocessed(cursors.handler);
     const { keysMax } = options.discovery;
     const page = take(list.scan(logs.map, list.after(this.#listedTo ?? "")), keysMax);
     for (const [log, unprocessed] of page) if (!cursors.loaded.has(log)) cursors.enqueue(log, unprocessed);

@@ -1,7 +1,7 @@
 /**
  * Lists the logs that have new records for a handler, so that a new leader never reads an idle log.
  *
- * The entry that appends the records also puts the log's name into `schema.unprocessed`. The transaction that
+ * The entry that appends records also puts the log's name into `mapKeys.unprocessed`. The transaction that
  * stores the cursor behind them removes it. Both go by the pattern that the shard has stored. So the list
  * stays right under a leader whose code lacks the handler, or which does not know its commit index yet.
  */
@@ -9,10 +9,10 @@
 import type { MapChange } from "../../../base/map-change.ts";
 import { batchOf } from "../../../log/entry-codec.ts";
 import { isIncomplete } from "../../../log/state.ts";
-import { schema } from "../../../log/state-machine/schema.ts";
 import type { LogEntry } from "../../../log/types.ts";
 import type { LogView } from "../../../log/view.ts";
 import type { NewEntry, ProposeResult } from "../../../node/layer/layer.ts";
+import { mapKeys } from "../../map/map-keys.ts";
 import { handlerKeys } from "../../rules/keys.ts";
 import type { UnprocessedRecords } from "../../rules/state.ts";
 import type { HandlerStore } from "../metadata/store.ts";
@@ -27,7 +27,7 @@ export function proposeListing(
   const { name, entry } = proposal;
   const { logs } = store.deps;
   if (entry.kind === "delete") {
-    const keys = store.handlers.map((handler) => schema.unprocessed(handler).at(name));
+    const keys = store.handlers.map((handler) => mapKeys.unprocessed(handler).at(name));
     return propose(
       withChanges(
         proposal,
@@ -43,7 +43,7 @@ export function proposeListing(
   const added: UnprocessedRecords = { start, end: start + (batch?.count ?? 0), timestamp };
   const readers = store.handlers.map((handler) => store.cursorsOf(handler)).filter((one) => one.reads(name));
   const changes = readers.flatMap(({ handler, progress }) => {
-    const key = schema.unprocessed(handler).at(name);
+    const key = mapKeys.unprocessed(handler).at(name);
     // More records don't end a wait. But a new log must not wait because its predecessor has failed.
     const waits =
       !isReplaced && progress.counts.waiting > 0 && store.get(handlerKeys.pending(handler).at(name));

@@ -1,12 +1,11 @@
 /** Reads and writes the application's state and the results of calls: see `handlers/rules/app-state.ts`. */
 
+import { sortable } from "../../../base/sortable.ts";
 import { type Incarnation, presentIncarnation } from "../../../log/view.ts";
 import { type AppState, type CallResult, mustKeep, RESULT_MEMORY_MS } from "../../rules/app-state.ts";
 import { dueKey, timeIn } from "../../rules/due.ts";
-import { sourceKeys, toCallResult } from "../../rules/keys.ts";
+import { type MetadataKey, sourceKeys, storedKey } from "../../rules/keys.ts";
 import type { JobEffects } from "../../rules/results.ts";
-import { sortable } from "../../rules/state.ts";
-import { MetadataKey } from "../../rules/typed-metadata.ts";
 import type { FailedCallStatus } from "../../wire/requests.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import type { HandlerMetadata } from "./metadata.ts";
@@ -94,7 +93,7 @@ export function expireResults(store: HandlerMetadata): void {
   for (const entry of [...store.results.take(EXPIRED_MAX, (due) => timeIn(due) <= now)]) {
     const log = presentIncarnation(entry.log, logs);
     if (log === null || !store.owns(log.name)) continue;
-    const key = new MetadataKey(log.name, entry.key, toCallResult);
+    const key = storedKey("result", log.name, entry.key);
     const result = store.get(key);
     const isKept = result !== null && mustKeep(result, log.state.earliest, now);
     const isWritten = isKept ? writeResult(store, key, result) : store.delete(key);

@@ -1,21 +1,14 @@
 /** Removes a handler's keys: those of logs that a split has moved, or all of them. */
 
 import { deleteRange } from "../../../base/map-change.ts";
-import { HANDLERS_LOG } from "../../../log/limits.ts";
+import { LAYER_LOG } from "../../../log/limits.ts";
 import { isWhole } from "../../../log/slot.ts";
-import { schema } from "../../../log/state-machine/schema.ts";
-import {
-  handlerKeys,
-  type LogKey,
-  logKeyKinds,
-  logKeyPrefix,
-  parseLogKey,
-  sourcePrefix,
-} from "../../rules/keys.ts";
+import { mapKeys } from "../../map/map-keys.ts";
+import { kindNames, rowOf } from "../../rules/key-table.ts";
+import { keyFor, logKeyPrefixes, parseLogKey, sourcePrefix } from "../../rules/keys.ts";
 import { blankCursor } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
-import { removeTimer } from "../outputs/timers.ts";
-import { changeLetters } from "./letters.ts";
+import { removeKey } from "./key-writers.ts";
 import type { HandlerStore } from "./store.ts";
 
 /** The most keys or logs that one step covers. The node can do nothing else in the meantime. */
@@ -23,7 +16,7 @@ const PAGE_MAX = 200;
 
 /** The next keys of a handler that belong to a log, in order. */
 function logKeys({ store, handler }: Cursors, after: string | null): readonly string[] {
-  const prefixes = logKeyKinds.map((kind) => logKeyPrefix(kind, handler)).sort();
+  const prefixes = logKeyPrefixes(handler).toSorted();
   return prefixes.flatMap((prefix) => store.keys(prefix, PAGE_MAX, after)).slice(0, PAGE_MAX);
 }
 
@@ -61,7 +54,7 @@ export class Cleanup {
       for (const key of page) {
         if (cursors.fillsTransaction) return;
         const parsed = parseLogKey(key);
-        if (parsed !== null && !store.owns(parsed.log)) removeMovedKey(cursors, parsed);
+        if (parsed !== null && !store.owns(parsed.log)) removeKey(cursors, parsed);
         this.#moved = { pass, after: key };
       }
       if (page.length === PAGE_MAX) return;
@@ -83,14 +76,12 @@ export class Cleanup {
     if (this.#deletedTo.get(handler) !== null) return false;
     const page = logKeys(store.cursorsOf(handler), null);
     store.timers.forgetHead();
-    if (!page.every((key) => store.delete({ log: HANDLERS_LOG, key }))) return null;
+    if (!page.every((key) => store.delete({ log: LAYER_LOG, key }))) return null;
     if (page.length === PAGE_MAX) return false;
     this.#deletedTo.delete(handler);
-    const unprocessed = deleteRange(schema.unprocessed(handler).all);
-    return (
-      (store.delete(handlerKeys.progress(handler)) && store.writeControl(handler, null, [unprocessed])) ||
-      null
-    );
+    if (!singleKeys(handler).every((key) => store.delete(key))) return null;
+    const unprocessed = deleteRange(mapKeys.unprocessed(handler).all);
+    return store.writeControl(handler, null, [unprocessed]) || null;
   }
 
   #deleteInLogs(handler: string): boolean {
@@ -99,7 +90,7 @@ export class Cleanup {
     const after = this.#deletedTo.get(handler) ?? "";
     const names = logs.names({ prefix: "", after, limit: PAGE_MAX });
     const cursors = logs.heads(names).flatMap(({ incarnation }) => {
-      const key = schema.cursors(incarnation.id).at(handler);
+      const key = mapKeys.cursors(incarnation.id).at(handler);
       return key.get(logs.map) === null ? [] : key.delete();
     });
     if (cursors.length > 0 && !store.writeControl(handler, store.controlOf(handler), cursors)) return false;
@@ -116,9 +107,8 @@ export class Cleanup {
   }
 }
 
-function removeMovedKey(cursors: Cursors, { kind, log, id }: LogKey): void {
-  // Loading the cursor of a moved log clears it.
-  if (kind === "pending") cursors.load(log);
-  else if (kind === "timer") removeTimer(cursors, id);
-  else changeLetters(cursors, [[id, null]]);
-}
+/** The keys that a handler has once in each shard, except for its control. */
+const singleKeys = (handler: string) =>
+  kindNames.flatMap((kind) =>
+    rowOf(kind).owner === "handler" && kind !== "control" ? keyFor(kind, handler) : [],
+  );

@@ -8,7 +8,7 @@
 import type { MapChange } from "../../../base/map-change.ts";
 import { decide } from "../../../log/decide.ts";
 import { metadataChange } from "../../../log/decide-metadata.ts";
-import { HANDLERS_LOG } from "../../../log/limits.ts";
+import { LAYER_LOG } from "../../../log/limits.ts";
 import { holds, isWhole } from "../../../log/slot.ts";
 import { createCommand } from "../../../log/state.ts";
 import { seek } from "../../../log/sweep.ts";
@@ -19,12 +19,10 @@ import { invariant } from "../../../raft/types.ts";
 import { whyNotAdmitted, whyStateless } from "../../rules/admission.ts";
 import { queues } from "../../rules/due.ts";
 import type { Declaration } from "../../rules/invocation.ts";
-import { handlerKeys } from "../../rules/keys.ts";
+import { handlerKeys, type MetadataFamily, type MetadataKey, type Versioned } from "../../rules/keys.ts";
 import { firstControl, handles, startTime } from "../../rules/plan.ts";
 import type { HandlerSource } from "../../rules/position.ts";
 import type { Control, HandlerProgress } from "../../rules/state.ts";
-import type { MetadataFamily, MetadataKey, Versioned } from "../../rules/typed-metadata.ts";
-import { encodeValue } from "../../rules/typed-metadata.ts";
 import type { HandlerDeps } from "../host.ts";
 import { DueQueue } from "./due-queue.ts";
 
@@ -79,7 +77,7 @@ export class HandlerMetadata {
   }
 
   /** Reads a key in the metadata of a log. */
-  entry(key: string, log = HANDLERS_LOG): Versioned<Uint8Array> | null {
+  entry(key: string, log = LAYER_LOG): Versioned<Uint8Array> | null {
     const incarnation = this.deps.logs.incarnation(log);
     return incarnation && this.deps.logs.metadata(incarnation.id, key);
   }
@@ -111,7 +109,7 @@ export class HandlerMetadata {
     value: NoInfer<Value>,
     due: string | null = null,
   ): boolean {
-    return this.#write(key, value, [], due);
+    return this.#write(key, key.encode(value), [], due);
   }
 
   delete(key: Pick<MetadataKey<unknown>, "log" | "key">): boolean {
@@ -119,7 +117,7 @@ export class HandlerMetadata {
   }
 
   /** The keys with a prefix, in order. */
-  keys(prefix: string, limit: number, after: string | null = null, name = HANDLERS_LOG): readonly string[] {
+  keys(prefix: string, limit: number, after: string | null = null, name = LAYER_LOG): readonly string[] {
     const { logs } = this.deps;
     const log = logs.incarnation(name)?.id;
     return log === undefined ? [] : logs.presentKeys({ log, prefix, after, limit });
@@ -128,7 +126,7 @@ export class HandlerMetadata {
   /** Proposes a new value for a key, or null to remove it. The entry also makes the `derived` changes. */
   #write(
     { log, key }: Pick<MetadataKey<unknown>, "log" | "key">,
-    value: object | null,
+    value: Uint8Array | null,
     derived: readonly MapChange[] = [],
     due: string | null = null,
   ): boolean {
@@ -136,9 +134,9 @@ export class HandlerMetadata {
     const incarnation = view.incarnation(log);
     if (incarnation === null) return false;
     // With the time 0, the entry gets the log's last timestamp. So state renews no time to live.
-    const now = log === HANDLERS_LOG ? host.now() : 0;
+    const now = log === LAYER_LOG ? host.now() : 0;
     const subject = { incarnation, tail: view.tail(incarnation.id), view, now };
-    const entry = metadataChange(subject, key, value && encodeValue(value));
+    const entry = metadataChange(subject, key, value);
     return this.propose(log, {
       ...entry,
       ...(due !== null && { due }),
@@ -162,10 +160,11 @@ export class HandlerMetadata {
       const changed = [...body()];
       const hasProgressed = changed.some(({ changedAt }) => changedAt !== null);
       for (const cursors of changed) {
+        const key = handlerKeys.progress(cursors.handler);
         const parts = partsOf(cursors.settle());
         for (const changes of parts) {
           this.#continues = cursors !== changed.at(-1) || changes !== parts.at(-1);
-          this.#write(handlerKeys.progress(cursors.handler), cursors.progress, changes);
+          this.#write(key, key.encode(cursors.progress), changes);
         }
       }
       this.#continues = false;
@@ -199,17 +198,18 @@ export class HandlerMetadata {
     return control?.value.isDeleted ? null : control;
   }
 
-  /** Creates `HANDLERS_LOG`, unless it exists. */
+  /** Creates `LAYER_LOG`, unless it exists. */
   createLog(): void {
     const { logs, host } = this.deps;
-    const creation = decide(createCommand(HANDLERS_LOG), logs, host.now());
-    if (creation.kind === "propose") this.propose(HANDLERS_LOG, creation.entry);
+    const creation = decide(createCommand(LAYER_LOG), logs, host.now());
+    if (creation.kind === "propose") this.propose(LAYER_LOG, creation.entry);
   }
 
   /** Null removes the control, which must be the handler's last key. The entry also makes the `changes`. */
   writeControl(handler: string, control: Control | null, changes: readonly MapChange[] = []): boolean {
     this.createLog();
-    const isWritten = this.#write(handlerKeys.controls().at(handler), control, changes);
+    const key = handlerKeys.controls().at(handler);
+    const isWritten = this.#write(key, control && key.encode(control), changes);
     this.#controls.delete(handler);
     this.#handlers = null;
     return isWritten;

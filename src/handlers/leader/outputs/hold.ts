@@ -1,7 +1,10 @@
-import { holdKey } from "../../../backup/format/hold.ts";
+import { HOLD_KEY, holdIn } from "../../../backup/format/hold.ts";
+import { BACKUPS_LOG } from "../../../log/limits.ts";
 import { isInForce } from "../../../log/metadata.ts";
 import type { Delay } from "../../rules/state.ts";
 import type { HandlerStore } from "../metadata/store.ts";
+
+const holdKey = { log: BACKUPS_LOG, key: HOLD_KEY };
 
 /** A backup's hold on the outputs to other shards, as a leader sees it in one term (decision 47). */
 export class Hold {
@@ -16,7 +19,7 @@ export class Hold {
 
   get #delay(): Delay | null {
     const index = this.#store.deps.indexes.last;
-    if (this.#known?.index !== index) this.#known = { index, delay: this.#store.get(holdKey) };
+    if (this.#known?.index !== index) this.#known = { index, delay: holdIn(this.#store.deps.logs) };
     return this.#known.delay;
   }
 

@@ -7,8 +7,8 @@
  */
 
 import { queues } from "../../rules/due.ts";
-import { handlerKeys, parseLogKey, timerId } from "../../rules/keys.ts";
-import type { Timer } from "../../rules/state.ts";
+import { handlerKeys, parseLogKey } from "../../rules/keys.ts";
+import { type Timer, timerId } from "../../rules/state.ts";
 import type { OverdueTimerStatus } from "../../wire/requests.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 

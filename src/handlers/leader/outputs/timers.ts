@@ -10,11 +10,11 @@
 import { SHARDS_MAX } from "../../../log/slot.ts";
 import { isOver } from "../../../log/state.ts";
 import { dueKey } from "../../rules/due.ts";
-import { handlerKeys, parseLogKey, timerId } from "../../rules/keys.ts";
+import { handlerKeys, parseLogKey } from "../../rules/keys.ts";
 import { opening, outputLetter, timerOrigin } from "../../rules/letters.ts";
 import { appendOf, mayBeForgotten, type Verdict, verdictOn } from "../../rules/outputs.ts";
 import { outageDelayMs } from "../../rules/results.ts";
-import type { Timer } from "../../rules/state.ts";
+import { type Timer, timerId } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { changeLetters } from "../metadata/letters.ts";
 import { Pacer } from "../pacer.ts";

@@ -1,5 +1,5 @@
 /**
- * Erases logs: deletes them, and removes the copies in all handlers' dead letters, timers and outboxes.
+ * Erases logs: deletes them, and removes the copies in the keys that outlive them (`key-table.ts`).
  *
  * An output belongs to its target, as if it had been appended at once. Suppose that an account has committed
  * a transfer, and is erased before the other shard has answered. The receiver must still get the money. So
@@ -8,30 +8,22 @@
 
 import { metadataChange } from "../../../log/decide-metadata.ts";
 import { deletion } from "../../../log/decision.ts";
-import { HANDLERS_LOG } from "../../../log/limits.ts";
+import { LAYER_LOG } from "../../../log/limits.ts";
 import { holds } from "../../../log/slot.ts";
 import { take } from "../../../log/state-machine/typed-keys.ts";
-import { keysWithOutputsTo } from "../../../log/state-machine/waiting-outputs.ts";
 import type { LogId, ShardIndex } from "../../../log/types.ts";
 import { presentIncarnation } from "../../../log/view.ts";
 import type { EraseAnswer, EraseRequest, ErasureStep } from "../../../protocol/transport/erasure.ts";
 import { ERASURE } from "../../../store/deletions.ts";
+import { keysWithOutputsTo } from "../../map/map-keys.ts";
 import { raisedFences } from "../../rules/fences.ts";
-import {
-  handlerKeys,
-  logKeyKinds,
-  logKeyPrefix,
-  logOfKey,
-  outputsIn,
-  parseLogKey,
-} from "../../rules/keys.ts";
+import { handlerKeys, logKeyPrefixes, logOfKey, outputsIn, parseLogKey } from "../../rules/keys.ts";
 import type { Output } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { proposeWithHandlers } from "../cursors/lifecycle.ts";
-import { changeLetters } from "../metadata/letters.ts";
+import { removeKey } from "../metadata/key-writers.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 import type { Hold } from "../outputs/hold.ts";
-import { removeTimer } from "../outputs/timers.ts";
 
 /** Limits on one step. The node can do nothing else in the meantime. */
 const LOGS_MAX = 100;
@@ -199,7 +191,7 @@ class Step {
   *#ownKeys(): Generator<string> {
     const store = this.#store;
     const { name, position } = this.#request;
-    const prefixes = store.handlers.flatMap((one) => logKeyKinds.map((kind) => logKeyPrefix(kind, one)));
+    const prefixes = store.handlers.flatMap(logKeyPrefixes);
     const current = prefixes.findIndex((prefix) => position.after.startsWith(prefix));
     for (const prefix of prefixes.slice(Math.max(0, current))) {
       const keys = store.keys(prefix + name, KEYS_MAX, prefix === prefixes[current] ? position.after : null);
@@ -213,15 +205,15 @@ class Step {
     const parsed = parseLogKey(key);
     const value = this.#store.entry(key)?.value;
     if (parsed === null || value === undefined) return 0;
-    const { kind, handler, log, id } = parsed;
+    const { kind, handler, log } = parsed;
     const cursors = this.#store.cursorsOf(handler);
     const outputs = outputsIn(parsed, value);
     if (isOwn) this.#countKept(log, outputs);
+
+    const owners = outputs.length === 0 ? [log] : outputs.map((output) => output.log);
+    // An outbox is a part of a cursor, and keeps its other outputs.
     if (kind === "pending") this.#clearOutbox(cursors, log, outputs);
-    else if (this.#isErased(outputs[0]?.log ?? log)) {
-      if (kind === "timer") removeTimer(cursors, id);
-      else changeLetters(cursors, [[id, null]]);
-    }
+    else if (owners.some((owner) => this.#isErased(owner))) removeKey(cursors, parsed);
     return value.length;
   }
 
@@ -242,10 +234,10 @@ class Step {
     const store = this.#store;
     const { logs: view, host } = store.deps;
     store.createLog();
-    const incarnation = view.incarnation(HANDLERS_LOG);
+    const incarnation = view.incarnation(LAYER_LOG);
     if (incarnation === null) return false;
     const subject = { incarnation, tail: view.tail(incarnation.id), view, now: host.now() };
-    return store.propose(HANDLERS_LOG, { ...metadataChange(subject, "erased", null), derived: [ERASURE] });
+    return store.propose(LAYER_LOG, { ...metadataChange(subject, "erased", null), derived: [ERASURE] });
   }
 
   #countKept(source: string, outputs: readonly Output[]): void {

@@ -1,24 +1,25 @@
 /**
  * Stores what a handler had in a log that is being restored.
- * `backup/format/handler-steps.ts` makes the steps.
+ * `../../backup/steps.ts` makes the steps.
  * Each can be repeated. A timer that has fired in between is set again, and its target recognizes the repeat.
  */
 
-import type { HandlerStep } from "../../../log/types.ts";
+import { CodecError, decodeWith } from "../../../base/packed.ts";
+import type { Refusal } from "../../../log/outcome.ts";
 import type { Incarnation } from "../../../log/view.ts";
 import { sharesLogs } from "../../rules/admission.ts";
-import type { AppState, CallResult } from "../../rules/app-state.ts";
-import { sourceKeys, toAppState, toCallResult, toCursor, toLetter, toTimer } from "../../rules/keys.ts";
-import { type Letter, type LetterChange, letterId, letterPrefix, opening } from "../../rules/letters.ts";
+import * as codecs from "../../rules/codecs.ts";
+import type { RestoredLog } from "../../rules/key-kind.ts";
+import { restoreRulesOf, rowOf } from "../../rules/key-table.ts";
+import { familyFor, keyFor } from "../../rules/keys.ts";
+import { type LetterChange, letterId, letterPrefix } from "../../rules/letters.ts";
 import { reachedBy } from "../../rules/position.ts";
-import { restoredControl } from "../../rules/restore.ts";
+import { type HandlerStep, handlerStepCodec, restoredControl, type StepValue } from "../../rules/restore.ts";
 import type { Control, Cursor } from "../../rules/state.ts";
-import { arrayOf, decodeWith } from "../../rules/typed-metadata.ts";
 import type { Cursors } from "../cursors/cursors.ts";
-import { writeResult } from "../metadata/app-state.ts";
-import { changeLetters, hasLetter, lettersIn } from "../metadata/letters.ts";
+import { type RestoredKey, writeKey } from "../metadata/key-writers.ts";
+import { changeLetters, lettersIn } from "../metadata/letters.ts";
 import type { HandlerStore } from "../metadata/store.ts";
-import { rescheduleTimer, timerKey, writeTimer } from "../outputs/timers.ts";
 
 /** Returns false if the leader can't accept an entry now. */
 export function writeRestoredControl(store: HandlerStore, handler: string, given: Control): boolean {
@@ -37,46 +38,86 @@ export function writeRestoredControl(store: HandlerStore, handler: string, given
   return rivals.every(suspend) && store.writeControl(handler, restored);
 }
 
-/** The log `name` must be incomplete. Returns false if the leader can't accept an entry now. */
-export function restoreHandler(store: HandlerStore, name: string, step: HandlerStep): boolean {
-  const { logs } = store.deps;
-  const declared = store.declaration(step.handler);
-  if (declared !== undefined && !store.register(declared)) return false;
-  const log = logs.incarnation(name);
-  // A single log may be restored into a cluster that does not have this handler.
-  if (log === null || store.livingControl(step.handler) === null) return true;
-  const cursors = store.cursorsOf(step.handler);
-  // An earlier run already wrote the cursor, which comes last. Writing the dead letters again could reopen
-  // some that an operator has closed since.
-  if (cursors.find(name).cursor.log === log.id) return true;
-  switch (step.kind) {
-    case "results":
-      return restoreResults(cursors, name, decodeWith(arrayOf(toCallResult), step.value));
-    case "letters":
-      return restoreLetters(cursors, name, decodeWith(arrayOf(toLetter), step.value));
-    case "timer":
-      return restoreTimer(cursors, log, step);
-    case "cursor":
-      if (!closeLaterLetters(cursors, log, decodeWith(toCursor, step.value))) return false;
-      return store.save(cursors, () => {
-        if (step.state !== null) restoreState(cursors, name, decodeWith(toAppState, step.state));
-        restoreCursor(cursors, log, step);
-      });
+/**
+ * Takes an encoded `HandlerStep`. The log `name` must be incomplete. Returns null if the step is done, and
+ * `busy` if the leader can't take it now.
+ */
+export function restoreHandler(
+  store: HandlerStore,
+  name: string,
+  value: Uint8Array,
+): Refusal | "busy" | null {
+  const step = decodeStep(value);
+  const [head] = store.deps.logs.heads([name]);
+  if (step === null || head === undefined) return "busy";
+
+  const tail = head.tail.seq;
+  if (step.cursor !== null && reachedBy(step.cursor) > tail) return { reason: "beyond-tail", tail };
+  return takeStep(store, head.incarnation, step) ? null : "busy";
+}
+
+interface DecodedStep extends Omit<HandlerStep, "cursor"> {
+  readonly cursor: Cursor | null;
+}
+
+/** The Worker has checked the step. But during a deployment, it may know a kind that this leader does not. */
+function decodeStep(value: Uint8Array): DecodedStep | null {
+  try {
+    const step = decodeWith(handlerStepCodec, value);
+    return { ...step, cursor: step.cursor && decodeWith(codecs.cursor, step.cursor) };
+  } catch (error) {
+    if (error instanceof CodecError) return null;
+    throw error;
   }
 }
 
-function restoreResults({ store, handler }: Cursors, log: string, results: readonly CallResult[]): boolean {
-  return results.every((result) => {
-    const key = sourceKeys.result(handler, log, result.seq);
-    return store.get(key) !== null || writeResult(store, key, result);
+function takeStep(store: HandlerStore, log: Incarnation, step: DecodedStep): boolean {
+  const declared = store.declaration(step.handler);
+  if (declared !== undefined && !store.register(declared)) return false;
+  // A single log may be restored into a cluster that does not have this handler.
+  if (store.livingControl(step.handler) === null) return true;
+  const cursors = store.cursorsOf(step.handler);
+  // An earlier run already wrote the cursor, which comes last. Writing the dead letters again could reopen
+  // some that an operator has closed since.
+  if (cursors.find(log.name).cursor.log === log.id) return true;
+
+  const { cursor } = step;
+  const target = targetOf(store, log, step);
+  const writes = step.values.flatMap((value) => missingWrite(store, value, target) ?? []);
+  if (cursor === null && writes.length === 0) return true;
+  if (cursor !== null && !closeLaterLetters(cursors, log, cursor)) return false;
+
+  return store.save(cursors, () => {
+    for (const write of writes) writeKey(cursors, write);
+    if (cursor !== null) restoreCursor(cursors, cursor, target);
   });
 }
 
-function restoreLetters(cursors: Cursors, log: string, letters: readonly Letter[]): boolean {
-  const missing = letters
-    .map((letter) => opening({ ...letter, log }))
-    .filter(([id]) => !hasLetter(cursors, id));
-  return missing.length === 0 || cursors.store.save(cursors, () => changeLetters(cursors, missing));
+/**
+ * Targets from the same backup still know an output's producer, however old that backup is. So the output
+ * only counts as waiting from now on, and `mayBeForgotten` does not hold it back.
+ */
+function targetOf(store: HandlerStore, incarnation: Incarnation, step: DecodedStep): RestoredLog {
+  const earliest = step.hasTargets ? store.deps.host.now() : 0;
+  return { handler: step.handler, incarnation, waitingSince: (time) => Math.max(time, earliest) };
+}
+
+/** What the table says to store for a value of the backup, or null if the shard has that already. */
+function missingWrite(
+  store: HandlerStore,
+  [kind, bytes]: StepValue,
+  target: RestoredLog,
+): RestoredKey | null {
+  const { handler, incarnation } = target;
+  const { restore } = restoreRulesOf(kind);
+  const given = decodeWith(rowOf(kind).codec, bytes);
+  const value = restore.adapt?.(given, target) ?? given;
+
+  const id = restore.idOf(value);
+  const log = incarnation.name;
+  const key = id === null ? keyFor(kind, handler, log) : familyFor(kind, handler, log).at(id);
+  const present = store.get(key);
+  return present === null || restore.replaces?.(present, value) ? { kind, key, value } : null;
 }
 
 /** The most letters that one transaction closes. */
@@ -105,41 +146,10 @@ function closeLaterLetters(cursors: Cursors, { id, name }: Incarnation, cursor: 
   return closings.length === 0 || close();
 }
 
-/**
- * The time from which an output counts as waiting. Targets from the same backup still know its producer,
- * however old that backup is. So `mayBeForgotten` need not hold the output back.
- */
-const waitingSince = ({ store }: Cursors, { hasTargets }: HandlerStep, stored: number): number =>
-  hasTargets ? Math.max(stored, store.deps.host.now()) : stored;
-
-function restoreTimer(cursors: Cursors, { name: log, state }: Incarnation, step: HandlerStep): boolean {
-  const { store, handler } = cursors;
-  const given = decodeWith(toTimer, step.value);
-  const at = waitingSince(cursors, step, given.at);
-  const timer = { ...given, handler, log, createdAt: state.changedAt.incarnation, at };
-  const present = store.get(timerKey(timer));
-  if (present === null) return store.save(cursors, () => writeTimer(cursors, timer));
-  // The deleted log that this one replaces may have left the same timer, which would not fire here.
-  return (
-    present.createdAt === timer.createdAt || store.save(cursors, () => rescheduleTimer(cursors, timer, at))
-  );
-}
-
-function restoreState({ store, handler }: Cursors, log: string, appState: AppState): void {
-  const control = store.controlOf(handler);
-  // A single log comes without a control. Code without state must not move past its records either.
-  if (!control.hasState) store.writeControl(handler, { ...control, hasState: true });
-  store.put(sourceKeys.state(handler, log), appState);
-}
-
-function restoreCursor(cursors: Cursors, { id, name }: Incarnation, step: HandlerStep): void {
-  const given = decodeWith(toCursor, step.value);
+function restoreCursor(cursors: Cursors, given: Cursor, { incarnation, waitingSince }: RestoredLog): void {
+  const { id, name } = incarnation;
   const { outbox, redrives } = given;
-  const restored = outbox && {
-    ...outbox,
-    decidedAt: waitingSince(cursors, step, outbox.decidedAt),
-    retry: null,
-  };
+  const restored = outbox && { ...outbox, decidedAt: waitingSince(outbox.decidedAt), retry: null };
   const item = cursors.load(name);
   cursors.move(item, {
     ...given,

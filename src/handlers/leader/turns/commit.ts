@@ -3,13 +3,14 @@
  * position without its outputs, state and dead letters, or any of those without the position.
  */
 
+import { sortable } from "../../../base/sortable.ts";
 import { coalesce, groupsOf } from "../../../log/decide-append.ts";
 import type { Incarnation } from "../../../log/view.ts";
 import { stateBytes } from "../../rules/app-state.ts";
 import { type LetterChange, opening, outputLetter } from "../../rules/letters.ts";
 import { appendOf, outboxOf, outboxProducer } from "../../rules/outputs.ts";
 import type { JobEffects } from "../../rules/results.ts";
-import { type Output, sortable } from "../../rules/state.ts";
+import type { Output } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { carriedBytes, type LoadedCursor } from "../cursors/loaded-cursor.ts";
 import { writeAppState } from "../metadata/app-state.ts";

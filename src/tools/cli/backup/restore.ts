@@ -4,16 +4,10 @@
  */
 
 import { randomInt } from "node:crypto";
-import {
-  allLogs,
-  type Contents,
-  contentsOf,
-  oneLog,
-  type Selection,
-} from "../../../backup/format/contents.ts";
+import { allLogs, type Contents, oneLog, type Selection } from "../../../backup/format/contents.ts";
 import { stepsOf } from "../../../backup/format/replay.ts";
-import { suspectHandlers } from "../../../backup/format/suspect-states.ts";
 import type { Timberline } from "../../../client/timberline.ts";
+import { type Backup, readBackup, suspectHandlers } from "../../../handlers/backup/read-backup.ts";
 import { shardIdOf } from "../../../log/slot.ts";
 import { isIncomplete } from "../../../log/state.ts";
 import { count, formatList } from "../../../wording/text.ts";
@@ -38,15 +32,15 @@ export async function restoreBackup(path: string, options: RestoreOptions): Prom
   const { log, as = log, verify, keepAll = false } = options;
   if (as !== undefined && log === undefined) throw misuse("--as needs --log, which names the log.");
   await assertRegularFile(path);
-  const contents = await contentsOf(sectionsIn(path));
+  const contents = await readBackup(sectionsIn(path));
   const selection = log === undefined || as === undefined ? allLogs(contents) : oneLog(contents, log, as);
   if (selection === null) throw new CliError(`${path} has no log ${log} as of ${timeOf(contents.shards)}.`);
   const found = summaryOf(contents, selection);
-  const warnings = warningsOf(found, selection, options);
+  const warnings = warningsOf(found, contents, selection, options);
   const text = (): string => [headline(found, timeOf(contents.shards)), ...warnings].join("\n");
   if (verify) return printOutput(found, () => `${path} is intact. ${text()}`);
   const { timberline, connection } = connect();
-  if (log !== undefined) await confirmLostStates(timberline, selection, options);
+  if (log !== undefined) await confirmLostStates(timberline, contents, selection, options);
   const from = `${nameOf(contents)}${as === log ? "" : ` ${log}`}`;
   const wanted = new Set(selection.targets.map(({ name }) => name));
   const tails = await tailsOf(timberline, from, wanted, as ?? null);
@@ -68,11 +62,14 @@ export async function restoreBackup(path: string, options: RestoreOptions): Prom
 /** A single log brings no handlers with it. One that is deployed later would compute its state again. */
 async function confirmLostStates(
   client: Timberline,
+  { handlersOf }: Backup,
   { targets }: Selection,
   { yes }: RestoreOptions,
 ): Promise<void> {
-  const found = targets.flatMap(({ log }) => (log.deleted ? [] : log.handlers));
-  const stored = found.filter(({ control, appState }) => control.hasState && appState !== null);
+  const found = targets.flatMap(({ log }) => (log.deleted ? [] : handlersOf(log)));
+  const stored = found.filter(
+    ({ control, values }) => control.hasState && values.some(([kind]) => kind === "state"),
+  );
   if (stored.length === 0 || yes) return;
   const known = new Set((await client.handlers()).map(({ name }) => name));
   const lost = stored.map(({ name }) => name).filter((name) => !known.has(name));
@@ -131,16 +128,22 @@ const headline = ({ cluster, logs, records }: Summary, moment: string): string =
   `${count(logs, "log")} with ${count(records, "record")} of ${cluster} as of ${moment}.`;
 
 /** Warnings about anything that won't be restored the way the user might expect. */
-function warningsOf(summary: Summary, { targets }: Selection, options: RestoreOptions): readonly string[] {
+function warningsOf(
+  summary: Summary,
+  { handlersOf }: Backup,
+  { targets }: Selection,
+  options: RestoreOptions,
+): readonly string[] {
   const { incomplete, lost, suspect } = summary;
-  const names = (logs: typeof targets): string => logs.map(({ name }) => name).join(", ");
+  const names = (some: typeof targets): string => some.map(({ name }) => name).join(", ");
   const hidden = targets.filter(({ log, name }) => log.isHidden && !log.deleted && name === log.name);
   const gaps = targets.flatMap(({ log, name, state }) => (log.hasGap ? `${name} at ${state.earliest}` : []));
   const aged = targets.filter(({ log, state: { createdAt, retention, expiresAt } }) => {
     const firstLoss = Math.min(createdAt + (retention.ageMs ?? Infinity), expiresAt ?? Infinity);
     return !options.keepAll && !log.deleted && firstLoss <= Date.now();
   });
-  const paused = options.log === undefined ? [...suspectHandlers(targets.map(({ log }) => log))] : [];
+  const logs = targets.map(({ log }) => log);
+  const paused = options.log === undefined ? [...suspectHandlers({ logs, handlersOf })] : [];
   return [
     suspect && suspectText(suspect),
     paused.length > 0 && `These handlers stay paused until you resume them: ${paused.join(", ")}.`,

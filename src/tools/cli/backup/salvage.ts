@@ -1,14 +1,15 @@
 /** The report that `timberline backup --salvage` prints: where each shard came from, and what may be lost. */
 
-import { type Contents, contentsOf } from "../../../backup/format/contents.ts";
+import type { Contents } from "../../../backup/format/contents.ts";
 import type { WholeShard } from "../../../backup/format/sections.ts";
 import type { FoundLoss } from "../../../backup/format/suspect-states.ts";
+import { readBackup } from "../../../handlers/backup/read-backup.ts";
 import { shardIdAt, shardIdOf } from "../../../log/slot.ts";
 import { sectionsIn } from "./sections-in.ts";
 
 /** Describes what a salvaged file contains and what it is missing, both as JSON and as text. */
 export async function reportOn(path: string) {
-  const contents = await contentsOf(sectionsIn(path));
+  const contents = await readBackup(sectionsIn(path));
   const shards = contents.shards.map((shard) => factsOf(shard, contents));
   const lines = shards.flatMap(linesOf);
   if (shards.every(({ from }) => from === "leader"))

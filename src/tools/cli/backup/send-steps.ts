@@ -8,7 +8,7 @@ import { pause } from "../../../client/pause.ts";
 import type { Timberline } from "../../../client/timberline.ts";
 import { controlAt } from "../../../handlers/rules/restore.ts";
 import type { Control } from "../../../handlers/rules/state.ts";
-import { isHandlerStep, stepBytes } from "../../../log/decide-restore.ts";
+import { stepBytes } from "../../../log/decide-restore.ts";
 import { RESTORE_STEPS_MAX } from "../../../log/limits.ts";
 import type { RestoreCommand } from "../../../log/types.ts";
 import { CliError, exitCodes } from "../failure.ts";
@@ -67,8 +67,10 @@ export async function sendControls(
   controls: Iterable<readonly [handler: string, Control]>,
   phase: "begin" | "end",
 ): Promise<void> {
-  for (const [handler, control] of controls)
-    await connection.json(callWith([{ kind: "control", handler, control: controlAt(phase, control) }]));
+  for (const [handler, control] of controls) {
+    const value = pack([{ handler, control: controlAt(phase, control) }]);
+    await connection.json(callWith([{ kind: "layer", value }]));
+  }
 }
 
 const callWith = (commands: readonly object[]): ApiCall => ({
@@ -97,7 +99,7 @@ async function* requestsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator
     }
     const more = stepBytes(step);
     const isFull = commands.length === RESTORE_STEPS_MAX || (commands.length > 0 && bytes + more > BYTES_MAX);
-    const mayEmit = isHandlerStep(step) || step.kind === "finish";
+    const mayEmit = step.kind === "layer" || step.kind === "finish";
     if (isFull || (mayEmit && commands.some((earlier) => earlier.step.kind === "begin"))) {
       yield commands;
       commands = [];

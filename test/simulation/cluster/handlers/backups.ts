@@ -1,11 +1,12 @@
 /** Backs up and restores a cluster with the code of the command line, but without files. */
 
-import { allLogs, contentsOf } from "../../../../src/backup/format/contents.ts";
+import { allLogs } from "../../../../src/backup/format/contents.ts";
 import { BackupError, frame } from "../../../../src/backup/format/frames.ts";
 import { stepsOf } from "../../../../src/backup/format/replay.ts";
 import { BackupPosition, sectionsOf } from "../../../../src/backup/format/sections.ts";
 import { Connection } from "../../../../src/client/connection.ts";
 import { download } from "../../../../src/client/download-backup.ts";
+import { readBackup } from "../../../../src/handlers/backup/read-backup.ts";
 import { sendControls, sendSteps } from "../../../../src/tools/cli/backup/send-steps.ts";
 import type { SplitWorld } from "../../splits/world.ts";
 import { asProblem } from "../checker.ts";
@@ -39,14 +40,14 @@ export class Backup {
 
   /** Where each log ends. */
   async tails(): Promise<ReadonlyMap<string, number>> {
-    const { logs } = await contentsOf(sectionsOf(this.#chunks()));
+    const { logs } = await readBackup(sectionsOf(this.#chunks()));
     return new Map(logs.map(({ name, tail }) => [name, tail]));
   }
 
   async restore(edge: Edge): Promise<void> {
     const connection = new Connection(edge.clientOptions);
     const read = () => sectionsOf(this.#chunks());
-    const contents = await contentsOf(read());
+    const contents = await readBackup(read());
     const options = { from: "file", epoch: 1, keepsAll: false, tails: new Map() };
     await sendControls(connection, contents.controls, "begin");
     await sendSteps(connection, stepsOf(read, allLogs(contents), options), () => {}, 0);

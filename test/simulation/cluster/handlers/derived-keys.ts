@@ -1,14 +1,13 @@
 /** Checks the counts and indexes of handlers against the keys that they describe. */
 
 import { isDeepStrictEqual } from "node:util";
-import { handlerKeys } from "../../../../src/handlers/rules/keys.ts";
+import { mapKeys } from "../../../../src/handlers/map/map-keys.ts";
+import { handlerKeys, type MetadataFamily } from "../../../../src/handlers/rules/keys.ts";
 import { handles } from "../../../../src/handlers/rules/plan.ts";
 import type { HandlerProgress, KeyCounts, Output, Pending } from "../../../../src/handlers/rules/state.ts";
-import type { MetadataFamily } from "../../../../src/handlers/rules/typed-metadata.ts";
 import { continues } from "../../../../src/log/entry-codec.ts";
-import { HANDLERS_LOG } from "../../../../src/log/limits.ts";
+import { LAYER_LOG } from "../../../../src/log/limits.ts";
 import { isIncomplete } from "../../../../src/log/state.ts";
-import { schema } from "../../../../src/log/state-machine/schema.ts";
 import type { MapView } from "../../../../src/store/map/keys.ts";
 import { require } from "../../checks/finding.ts";
 import type { Ledger, Version } from "../../splits/ledger.ts";
@@ -19,7 +18,7 @@ interface Moment {
   readonly ledger: Ledger;
   readonly handler: string;
   readonly progress: HandlerProgress;
-  /** Of `HANDLERS_LOG`. */
+  /** Of `LAYER_LOG`. */
   readonly version: Version;
   readonly map: MapView;
 }
@@ -28,7 +27,7 @@ interface Moment {
 export function checkDerivedKeys(ledger: Ledger, handlers: readonly string[]): void {
   const replayed = new ReplayedMap(ledger);
   // The earlier versions are checked with the parent's ledger.
-  for (const version of ledger.history(HANDLERS_LOG).filter(({ index }) => index > ledger.initializedAt))
+  for (const version of ledger.history(LAYER_LOG).filter(({ index }) => index > ledger.initializedAt))
     for (const handler of handlers) {
       const key = handlerKeys.progress(handler);
       const entry = version.metadata.get(key.key);
@@ -45,7 +44,7 @@ export function checkDerivedKeys(ledger: Ledger, handlers: readonly string[]): v
 /** The cursors of a large transaction are spread over several entries with the same progress. */
 function hasNextPart(ledger: Ledger, key: string, index: number): boolean {
   const entry = ledger.entries.get(index);
-  const next = ledger.version(HANDLERS_LOG, index + 1)?.metadata.get(key);
+  const next = ledger.version(LAYER_LOG, index + 1)?.metadata.get(key);
   return entry !== undefined && continues(entry) && next?.version === index + 1;
 }
 
@@ -99,7 +98,7 @@ function checkWorkIsListed(moment: Moment): void {
     if (position >= log.records.length || ledger.pointer(name, version.index) !== null) continue;
     const isPending = version.metadata.has(handlerKeys.pending(handler).at(name).key);
     require(isPending ||
-      schema.unprocessed(handler).at(name).get(map) !== null, "a log with work is listed", () =>
+      mapKeys.unprocessed(handler).at(name).get(map) !== null, "a log with work is listed", () =>
       `${where(moment)}: ${name}`);
   }
 }
@@ -115,7 +114,7 @@ function checkOutputsAreIndexed(moment: Moment): void {
   add(handlerKeys.pending(handler), ({ outbox }) => outbox?.outputs ?? []);
   add(handlerKeys.timers(handler), ({ output }) => [output]);
   add(handlerKeys.letters(handler), ({ output }) => (output ? [output] : []));
-  const indexed = [...schema.waitingOutputs().ids(map)].filter((id) => id.split(" ")[2] === handler);
+  const indexed = [...mapKeys.waitingOutputs().ids(map)].filter((id) => id.split(" ")[2] === handler);
   require(isDeepStrictEqual(new Set(indexed), due), "waiting outputs are indexed", () =>
     `${where(moment)} has [${indexed}], not [${[...due]}]`);
 }

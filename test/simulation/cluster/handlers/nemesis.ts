@@ -1,5 +1,5 @@
+import { mapKeys } from "../../../../src/handlers/map/map-keys.ts";
 import { handlerKeys } from "../../../../src/handlers/rules/keys.ts";
-import { schema } from "../../../../src/log/state-machine/schema.ts";
 import type { Status } from "../../../../src/protocol/transport/status.ts";
 import { decodeBatch } from "../../clients/payload.ts";
 import type { Ledger } from "../../splits/ledger.ts";
@@ -70,7 +70,7 @@ export class HandlerNemesis {
     const { oracle } = this.#network;
     const handlers = handlersIn(ledger);
     for (const handler of handlers) {
-      const [unprocessed] = schema.unprocessed(handler).ids(committedMap(ledger));
+      const [unprocessed] = mapKeys.unprocessed(handler).ids(committedMap(ledger));
       coverage.count(`handlers: a new leader has ${unprocessed ? "" : "no "}unprocessed logs`);
     }
     const outputs = handlers.flatMap((one) => outboxesIn(ledger, one)).flatMap((outbox) => outbox.outputs);

@@ -1,10 +1,10 @@
 /** Reads the committed state of handlers from the ledgers. */
 
-import { handlerKeys } from "../../../../src/handlers/rules/keys.ts";
+import { mapKeys } from "../../../../src/handlers/map/map-keys.ts";
+import { handlerKeys, type MetadataFamily, type MetadataKey } from "../../../../src/handlers/rules/keys.ts";
 import type { Letter } from "../../../../src/handlers/rules/letters.ts";
 import type { HandlerProgress, LogCursor, Outbox } from "../../../../src/handlers/rules/state.ts";
-import type { MetadataFamily, MetadataKey } from "../../../../src/handlers/rules/typed-metadata.ts";
-import { HANDLERS_LOG } from "../../../../src/log/limits.ts";
+import { LAYER_LOG } from "../../../../src/log/limits.ts";
 import { hasSlot } from "../../../../src/log/slot.ts";
 import { applyEntry } from "../../../../src/log/state-machine/apply.ts";
 import { schema } from "../../../../src/log/state-machine/schema.ts";
@@ -35,7 +35,7 @@ export const valuesIn = <T>(ledger: Ledger, family: MetadataFamily<T>): T[] =>
 
 /** The handlers that a shard knows, even those that are no longer in the code. */
 export const handlersIn = (ledger: Ledger): string[] =>
-  Array.from(itemsOf(ledger.version(HANDLERS_LOG), handlerKeys.controls()), ([handler]) => handler);
+  Array.from(itemsOf(ledger.version(LAYER_LOG), handlerKeys.controls()), ([handler]) => handler);
 
 export const progressIn = (ledger: Ledger): HandlerProgress[] =>
   handlersIn(ledger).flatMap((handler) => valueIn(ledger, handlerKeys.progress(handler)) ?? []);
@@ -77,7 +77,7 @@ export function committedMap(ledger: Ledger): MapView {
 
 export function cursorIn(map: MapView, handler: string, name: string): LogCursor | null {
   const log = schema.names().at(name).get(map);
-  return log === null ? null : schema.cursors(log).at(handler).get(map);
+  return log === null ? null : mapKeys.cursors(log).at(handler).get(map);
 }
 
 /** The logs in which a handler waits for an operator, each with its position. */
@@ -107,7 +107,7 @@ export function openLetters(oracle: Oracle, handler: string): readonly Letter[] 
 export function allLetters(oracle: Oracle, handler: string): readonly Letter[] {
   const letters = handlerKeys.letters(handler);
   const ids = new Map<Uint8Array, string>();
-  for (const version of oracle.ledgers.flatMap((ledger) => ledger.history(HANDLERS_LOG)))
+  for (const version of oracle.ledgers.flatMap((ledger) => ledger.history(LAYER_LOG)))
     for (const [id, value] of itemsOf(version, letters)) ids.set(value, id);
   return Array.from(ids, ([value, id]) => letters.at(id).decode(value));
 }

@@ -1,16 +1,22 @@
 // The schemas of handler state in the body of a restore. A leader trusts whatever it has stored, so every
 // field is validated here first.
 
-import { RESULT_BYTES_MAX, STATE_BYTES_MAX } from "../../handlers/rules/app-state.ts";
-import { LETTER_COPY_BYTES_MAX } from "../../handlers/rules/letters.ts";
-import { handlerNamePattern } from "../../handlers/rules/state.ts";
+import { isBatch, natural, seq, timeSchema, unpacked } from "../../backup/api/restore-values.ts";
 import { ENTRY_BYTES_MAX, EXPIRES_AT_MAX } from "../../log/limits.ts";
 import { SLOTS } from "../../log/slot.ts";
 import type { Batch } from "../../log/types.ts";
+import { plainMessages } from "../../protocol/http/issue-messages.ts";
 import { logName } from "../../protocol/http/parameters.ts";
 import { isEmitProducerId } from "../../protocol/http/producer-id.ts";
+import { invalidBody } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
-import { isBatch, natural, seq, timeSchema, unpacked } from "./restore-values.ts";
+import { inEachShard, type RequestContext } from "../../routing/context.ts";
+import { RESULT_BYTES_MAX, STATE_BYTES_MAX } from "../rules/app-state.ts";
+import { type RestoredKind, restoredKinds } from "../rules/key-table.ts";
+import { LETTER_COPY_BYTES_MAX } from "../rules/letters.ts";
+import { STEP_VALUES_MAX } from "../rules/restore.ts";
+import { type Control, handlerNamePattern } from "../rules/state.ts";
+import { wrapRequest } from "../wire/envelope.ts";
 
 const handler = z.string().regex(handlerNamePattern);
 const error = z.string().max(16_384);
@@ -32,8 +38,7 @@ const control = z.strictObject({
   changedAt: timeSchema,
 });
 
-/** A handler's control state, which goes to every shard. */
-export const controlInput = z.strictObject({ kind: z.literal("control"), handler, control });
+const controlInput = z.strictObject({ handler, control });
 
 const retry = z.strictObject({
   error,
@@ -120,35 +125,62 @@ const timer = z.strictObject({
   output,
 });
 
-const results = z.array(
-  z
-    .strictObject({ seq, at: timeSchema, json: json(RESULT_BYTES_MAX).nullable() })
-    .or(z.strictObject({ seq, at: timeSchema, error })),
-);
+const result = z
+  .strictObject({ seq, at: timeSchema, json: json(RESULT_BYTES_MAX).nullable() })
+  .or(z.strictObject({ seq, at: timeSchema, error }));
 
-/** Each result or letter of a step becomes an entry. */
-const ITEMS_MAX = 100;
+/** These are not in the table of keys, because only this route may load Zod for them. */
+const valueInputs: Readonly<Record<RestoredKind, z.ZodType>> = {
+  state: z.strictObject({ state, revision: natural }),
+  result,
+  timer,
+  letter,
+};
 
 /** Leaves room in the entry, because the leader may later add an error to the cursor. */
 const VALUE_BYTES_MAX = ENTRY_BYTES_MAX - 100_000;
 
-const encoded = (schema: z.ZodType) =>
-  z
+const isEncoded = (schema: z.ZodType, value: Uint8Array): boolean =>
+  value.length <= VALUE_BYTES_MAX && schema.safeParse(unpacked(value)[0]).success;
+
+const DAMAGED = "is damaged or too large";
+
+const stepValue = z
+  .tuple([z.enum(restoredKinds), z.instanceof(Uint8Array)])
+  .refine(([kind, value]) => isEncoded(valueInputs[kind], value), DAMAGED);
+
+const stepInput = z.strictObject({
+  handler,
+  hasTargets: z.boolean(),
+  values: z
+    .array(stepValue)
+    .max(STEP_VALUES_MAX)
+    .refine((values) => values.reduce((sum, [, { length }]) => sum + length, 0) <= VALUE_BYTES_MAX, DAMAGED),
+  cursor: z
     .instanceof(Uint8Array)
-    .refine(
-      (value) => value.length <= VALUE_BYTES_MAX && schema.safeParse(unpacked(value)[0]).success,
-      "is damaged or too large",
-    );
+    .refine((value) => isEncoded(cursor, value), DAMAGED)
+    .nullable(),
+});
 
-const step = <Kind extends string>(kind: Kind, value: z.ZodType) =>
-  z.strictObject({ kind: z.literal(kind), handler, value: encoded(value), hasTargets: z.boolean() });
+/** Throws the problem `invalid-body`. */
+function parse<Schema extends z.ZodType>(schema: Schema, value: Uint8Array): z.output<Schema> {
+  const parsed = schema.safeParse(unpacked(value)[0], plainMessages);
+  if (!parsed.success) throw invalidBody(parsed.error.issues);
+  return parsed.data;
+}
 
-/** The kinds of `HandlerStep`. */
-export const handlerStepInputs = [
-  step("results", results.min(1).max(ITEMS_MAX)),
-  step("letters", z.array(letter).min(1).max(ITEMS_MAX)),
-  step("timer", timer),
-  step("cursor", cursor).extend({
-    state: encoded(z.strictObject({ state, revision: natural })).nullable(),
-  }),
-] as const;
+/** See `LayerRestore`. The value is an encoded `HandlerStep`. */
+export function checkStep(value: Uint8Array): void {
+  parse(stepInput, value);
+}
+
+/** See `LayerRestore`. The value has a handler's control, which goes to every shard. */
+export function restoreShared(ctx: RequestContext, value: Uint8Array): Promise<void> {
+  const given = parse(controlInput, value);
+  return restoreControl(ctx, given.handler, given.control);
+}
+
+async function restoreControl(ctx: RequestContext, handler: string, control: Control): Promise<void> {
+  const request = wrapRequest({ kind: "handler", handler, operation: { kind: "restore", control } });
+  await inEachShard(ctx, ({ api, call, shard }) => api.router.toLeader(call, shard, request));
+}

@@ -1,28 +1,26 @@
 import { expect, test } from "vitest";
-import { restoreCommands } from "../../../src/backup/api/restore.ts";
-import { contentsOf } from "../../../src/backup/format/contents.ts";
 import { sectionsOf } from "../../../src/backup/format/sections.ts";
-import { pack, unpack } from "../../../src/base/packed.ts";
+import { decodeWith, pack, unpack } from "../../../src/base/packed.ts";
 import type { Connection } from "../../../src/client/connection.ts";
+import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
+import { mapKeys } from "../../../src/handlers/map/map-keys.ts";
 import type { Declaration } from "../../../src/handlers/rules/invocation.ts";
 import { handlerKeys } from "../../../src/handlers/rules/keys.ts";
 import { firstControl } from "../../../src/handlers/rules/plan.ts";
-import { controlAt, restoredControl } from "../../../src/handlers/rules/restore.ts";
+import { controlAt, handlerStepCodec, restoredControl } from "../../../src/handlers/rules/restore.ts";
 import { blankCursor } from "../../../src/handlers/rules/state.ts";
-import { encodeValue } from "../../../src/handlers/rules/typed-metadata.ts";
-import { HANDLERS_LOG } from "../../../src/log/limits.ts";
+import { LAYER_LOG } from "../../../src/log/limits.ts";
 import { encodeRecords } from "../../../src/log/records.ts";
 import { createCommand } from "../../../src/log/state.ts";
-import { schema } from "../../../src/log/state-machine/schema.ts";
 import type { Command, RestoreCommand } from "../../../src/log/types.ts";
-import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { sendSteps } from "../../../src/tools/cli/backup/send-steps.ts";
+import { clusterWith, fileOf, nameIn, stepsIn } from "../../backup/format/files.ts";
+import { backUp, inPieces, stepsFrom } from "../../backup/format/rounds.ts";
+import { SmallShard } from "../../backup/format/small-shard.ts";
 import { run } from "../../log/state-machine/machine.ts";
 import { appendTo } from "../../node/database/fixture.ts";
-import { fileOf, nameIn, stepsIn } from "./files.ts";
-import { backUp, inPieces, stepsFrom } from "./rounds.ts";
-import { SmallShard } from "./small-shard.ts";
+import { encodeValue } from "../rules/records.ts";
 
 const handler = { name: "h", pattern: "*", from: 0, hasState: false } as Declaration;
 const control = firstControl(handler, "secret", 0);
@@ -46,13 +44,13 @@ const letter = {
 };
 
 function set(key: string, value: object): Command {
-  return { kind: "metadata", name: HANDLERS_LOG, key, value: encodeValue(value), expectedVersion: null };
+  return { kind: "metadata", name: LAYER_LOG, key, value: encodeValue(value), expectedVersion: null };
 }
 
 /** Sets the cursor in the first log of `shardWith`. */
 function move({ map }: SmallShard, position: number): void {
   map.apply(
-    schema
+    mapKeys
       .cursors(toIndex(3))
       .at("h")
       .put({ ...blankCursor, position }),
@@ -64,9 +62,18 @@ const withOutbox = set(handlerKeys.pending("h").at("a").key, { outbox, redrives:
 
 function shardWith(...commands: readonly Command[]): SmallShard {
   const machine = new SmallShard();
-  run(machine, [createCommand(HANDLERS_LOG), set(handlerKeys.controls().at("h").key, control), ...commands]);
+  run(machine, [createCommand(LAYER_LOG), set(handlerKeys.controls().at("h").key, control), ...commands]);
   return machine;
 }
+
+function valuesOf({ step }: RestoreCommand): readonly (readonly [kind: string, value: Uint8Array])[] {
+  if (step.kind !== "layer") return [];
+  const { values, cursor } = decodeWith(handlerStepCodec, step.value);
+  return cursor === null ? values : [...values, ["cursor", cursor]];
+}
+
+const kindsOf = (command: RestoreCommand) =>
+  command.step.kind === "layer" ? valuesOf(command).map(([kind]) => kind) : command.step.kind;
 
 test("letters and timers are restored before the cursor with its outbox", async () => {
   const original = shardWith(createCommand("a"), appendTo("a", { count: 2 }));
@@ -81,14 +88,14 @@ test("letters and timers are restored before the cursor with its outbox", async 
   run(original, later, { now: 2_000 });
   move(original, 4);
   const file = await backUp(original);
-  const values = (await stepsFrom(file)).flatMap(({ step }) => ("handler" in step ? unpack(step.value) : []));
+  const values = (await stepsFrom(file)).flatMap(valuesOf).flatMap(([, value]) => unpack(value));
   const [first, second] = [{ output: { seq: 1 } }, { output: { seq: 2 } }];
   const cursor = { position: 4, outbox: { producer } };
-  expect(values).toMatchObject([[{ seq: 0 }, { seq: 3 }], first, second, cursor]);
+  expect(values).toMatchObject([first, second, { seq: 0 }, { seq: 3 }, cursor]);
 });
 
 test.each([
-  [HANDLERS_LOG, "novelty h a"],
+  [LAYER_LOG, "novelty h a"],
   ["a", "h:h novelty"],
 ])("an unknown key in %s is an error", async (name, key) => {
   const original = shardWith(createCommand("a"), { ...set(key, {}), name });
@@ -104,8 +111,10 @@ test.each([0, 1])("after a split, only the cursor and the keys in a log's own ha
     run(machine, [set(handlerKeys.controls().at("h").key, { ...control, secrets })]);
     return backUp(machine, { shard: { name: shard, shards: 2 } });
   });
-  const { logs, controls } = await contentsOf(sectionsOf(inPieces((await Promise.all(halves)).flat())));
-  expect(logs.map(({ handlers }) => handlers[0]?.cursor.position)).toEqual([own]);
+  const { logs, controls, handlersOf } = await readBackup(
+    sectionsOf(inPieces((await Promise.all(halves)).flat())),
+  );
+  expect(logs.map((log) => handlersOf(log)[0]?.cursor.position)).toEqual([own]);
   expect(controls.get("h")?.secrets).toEqual([
     [0, "0 0"],
     [0x4000, "0 16384"],
@@ -132,40 +141,50 @@ test("all logs have begun before a request brings a timer or an outbox", async (
   const file = fileOf(Buffer.concat(await backUp(original)));
   const requests: string[] = [];
   const json = ({ body }: { body: Uint8Array }) => {
-    requests.push((unpack(body) as RestoreCommand[]).map(({ step }) => step.kind).join(" "));
+    requests.push((unpack(body) as RestoreCommand[]).flatMap(kindsOf).join(" "));
   };
   await sendSteps({ json } as unknown as Connection, await stepsIn(file), () => undefined, 0);
   expect(requests).toEqual(["begin begin", "timer cursor finish finish"]);
 });
 
-test("state that a leader could not work with is refused", () => {
-  const parsing = (command: object) => () => restoreCommands(new Uint8Array(pack([command])));
-  const withStep = (step: object) =>
-    parsing({ kind: "restore", name: "a", from: "file", step: { handler: "h", hasTargets: true, ...step } });
-  const withLetter = (fields: object) =>
-    withStep({ kind: "letters", value: encodeValue([{ ...letter, ...fields }]) });
-  const withTimer = (fields: object) =>
-    withStep({ kind: "timer", value: encodeValue({ ...timer, ...fields }) });
-  const withCursor = (fields: object) => {
-    const value = encodeValue({ ...blankCursor, ...fields });
-    return withStep({ kind: "cursor", value, state: null });
+test("state that a leader could not work with is refused", async () => {
+  const api = clusterWith(1);
+  const problemOf = async (command: object): Promise<string> => {
+    const body = new Uint8Array(pack([command]));
+    const { status, json } = await api.send("POST", "/v1/cluster/restore", { body });
+    return `${status} ${json?.type}`;
   };
+  const withStep = (fields: object) => {
+    const value = encodeValue({ handler: "h", hasTargets: true, values: [], cursor: null, ...fields });
+    return { kind: "restore", name: "a", from: "file", step: { kind: "layer", value } };
+  };
+  const withValue = (kind: string, value: object) => withStep({ values: [[kind, encodeValue(value)]] });
+  const withLetter = (fields: object) => withValue("letter", { ...letter, ...fields });
+  const withTimer = (fields: object) => withValue("timer", { ...timer, ...fields });
+  const withCursor = (fields: object) => withStep({ cursor: encodeValue({ ...blankCursor, ...fields }) });
   const withOutput = (fields: object) =>
     withCursor({ outbox: { ...outbox, outputs: [{ ...output, epoch: 7, ...fields }] } });
-  const withControl = (fields: object) =>
-    parsing({ kind: "control", handler: "h", control: { ...control, ...fields } });
-  for (const sound of [withLetter, withTimer, withOutput, withControl]) expect(sound({})).not.toThrow();
+  const withControl = (fields: object) => ({
+    kind: "layer",
+    value: encodeValue({ handler: "h", control: { ...control, ...fields } }),
+  });
+  for (const sound of [withLetter, withTimer, withOutput, withControl])
+    expect(await problemOf(sound({}))).toMatch(/^204|log-not-found/);
   for (const damaged of [
     withLetter({ record: Uint8Array.of(0xff) }),
     withCursor({ redrives: null }),
     withCursor({ position: 0.5 }),
     withCursor({ outbox: { ...outbox, producer: "client" } }),
-    withOutput({ log: HANDLERS_LOG }),
+    withOutput({ log: LAYER_LOG }),
     withOutput({ count: 2 }),
     withControl({ secrets: [] }),
     withTimer({ id: "a b" }),
     withCursor({ replay: { at: 1, until: 1, emits: false, state: "{" } }),
-    withStep({ kind: "letters", value: Uint8Array.of(0xc1) }),
+    withStep({ values: [["letter", Uint8Array.of(0xc1)]] }),
+    withStep({ values: [["letter"]] }),
+    withStep({ values: [null] }),
+    withValue("letter", timer),
+    withValue("control", control),
   ])
-    expect(damaged).toThrow(ProblemError);
+    expect(await problemOf(damaged)).toContain("invalid-body");
 });

@@ -1,9 +1,10 @@
 import { dirname } from "node:path";
 import { expect, test } from "vitest";
 import { copyStart } from "../../../src/backup/format/changes.ts";
-import { contentsOf } from "../../../src/backup/format/contents.ts";
 import { encodeSection, type Loss, type Section, sectionsOf } from "../../../src/backup/format/sections.ts";
 import { defaultStoreOptions } from "../../../src/base/store-options.ts";
+import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
+import { mapKeys } from "../../../src/handlers/map/map-keys.ts";
 import { handlerKeys, sourceKeys } from "../../../src/handlers/rules/keys.ts";
 import { allSlots } from "../../../src/log/slot.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
@@ -11,13 +12,13 @@ import type { LogId } from "../../../src/log/types.ts";
 import { readPart } from "../../../src/node/backup.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { reportOn } from "../../../src/tools/cli/backup/salvage.ts";
-import { minuteMs, nameIn } from "../../handlers/leader/handler-app.ts";
-import { Ledger, returned } from "../../handlers/leader/ledger.ts";
-import { restore } from "../../handlers/leader/restoring.ts";
+import { fileOf } from "../../backup/format/files.ts";
+import { inPieces } from "../../backup/format/rounds.ts";
 import { storedMap, wipedData, withKey } from "../../node/database/stored.ts";
 import { Program } from "../../tools/cli/program.ts";
-import { fileOf } from "./files.ts";
-import { inPieces } from "./rounds.ts";
+import { minuteMs, nameIn } from "../leader/handler-app.ts";
+import { Ledger, returned } from "../leader/ledger.ts";
+import { restore } from "../leader/restoring.ts";
 
 const [low, high] = [nameIn("main", "in/"), nameIn("main~8", "in/")];
 
@@ -56,7 +57,7 @@ async function salvageWith(lost: Lost): Promise<readonly Uint8Array[]> {
 
 test.each<[string, Lost, string[], boolean[]]>([
   ["a damaged state", state, [low], [true]],
-  ["a damaged position", [low, (id) => schema.cursors(id).at("bill")], [low], [true]],
+  ["a damaged position", [low, (id) => mapKeys.cursors(id).at("bill")], [low], [true]],
   ["damaged progress", pageOf(handlerKeys.progress("bill")), [high, low], [true]],
   ["a damaged control", pageOf(handlerKeys.controls().at("bill")), [high, low], []],
   ["damaged entries", { cause: "damaged-log", at: 1 }, [high, low], [true]],
@@ -66,7 +67,7 @@ test.each<[string, Lost, string[], boolean[]]>([
   ["a silent node", { cause: "silent-node", at: 1 }, [], [false]],
 ])("a salvage with %s names any suspect states, and pauses their handler", async (_, lost, names, paused) => {
   const file = await salvageWith(lost);
-  const { controls } = await contentsOf(sectionsOf(inPieces(file)));
+  const { controls } = await readBackup(sectionsOf(inPieces(file)));
   expect([...controls.values()].map(({ isPaused }) => isPaused)).toEqual(paused);
   const { facts, text } = await reportOn(fileOf(Buffer.concat(file)));
   expect([facts.suspect, text.includes("may be wrong")]).toEqual([names, names.length > 0]);

@@ -1,0 +1,97 @@
+/** Reads a backup together with what it has stored about handlers. The command line restores from this. */
+
+import { type Contents, contentsOf } from "../../backup/format/contents.ts";
+import type { FoundLog } from "../../backup/format/found-logs.ts";
+import type { LayerPart } from "../../backup/format/layer.ts";
+import type { Section } from "../../backup/format/sections.ts";
+import type { Slots } from "../../log/slot.ts";
+import type { Control } from "../rules/state.ts";
+import { type Controls, controlsIn, type FoundHandler, foundIn } from "./found-handlers.ts";
+import { handlerSteps, soughtTimesOf } from "./steps.ts";
+
+export interface Backup extends Contents {
+  /** The newest control of each handler. */
+  readonly controls: Controls;
+  /** The handlers that have anything to do with a log. */
+  readonly handlersOf: (log: FoundLog) => readonly FoundHandler[];
+}
+
+interface ShardControls {
+  readonly slots: Slots;
+  readonly controls: Controls;
+}
+
+/** See `contentsOf`. Throws `BackupError`. */
+export async function readBackup(sections: AsyncIterable<Section>): Promise<Backup> {
+  const shards: ShardControls[] = [];
+  const byPart = new Map<LayerPart, readonly FoundHandler[]>();
+  const contents = await contentsOf(sections, (shard, slots) => {
+    const controls = controlsIn(shard);
+    shards.push({ slots, controls });
+    return (log) => {
+      const found = foundIn(log, shard, controls);
+      const part = partOf(found);
+      byPart.set(part, found.handlers);
+      return part;
+    };
+  });
+  const handlersOf = (log: FoundLog) => byPart.get(log.layer) ?? [];
+
+  // A handler with a suspect state must decide nothing before an operator has checked that state.
+  const controls = mergedControls(shards);
+  const suspects = suspectHandlers({ logs: contents.logs, handlersOf });
+  for (const [name, control] of controls)
+    if (suspects.has(name)) controls.set(name, { ...control, isPaused: true });
+  return { ...contents, controls, handlersOf };
+}
+
+const partOf = ({ handlers, hasState, reached }: ReturnType<typeof foundIn>): LayerPart => ({
+  hasState,
+  reached,
+  soughtTimes: handlers.flatMap(soughtTimesOf),
+  *steps(records) {
+    for (const found of handlers) yield* handlerSteps(found, records);
+  },
+});
+
+/** The names of the handlers that have a suspect state. */
+export function suspectHandlers({
+  logs,
+  handlersOf,
+}: Pick<Backup, "logs" | "handlersOf">): ReadonlySet<string> {
+  const handlers = logs.filter(({ isSuspect }) => isSuspect).flatMap(handlersOf);
+  return new Set(handlers.filter(({ control }) => control.hasState).map(({ name }) => name));
+}
+
+/**
+ * Merges each handler's controls into one, because the new cluster may be sharded differently. `shards` must
+ * be in slot order.
+ */
+function mergedControls(shards: readonly ShardControls[]): Map<string, Control> {
+  const merged = new Map<string, Control>();
+  for (const { slots, controls } of shards)
+    for (const [handler, control] of controls) {
+      const other = merged.get(handler) ?? { ...control, secrets: [] };
+      merged.set(handler, {
+        createdAt: Math.min(control.createdAt, other.createdAt),
+        from: Math.min(control.from, other.from),
+        secrets: [...other.secrets, ...secretsWithin(control, slots)],
+        isPaused: (control.changedAt > other.changedAt ? control : other).isPaused,
+        // A handler that still waits for a removed one in any shard must do so in all.
+        pattern: control.pattern && other.pattern,
+        hasState: control.hasState || other.hasState,
+        resumedAt: Math.max(control.resumedAt, other.resumedAt),
+        changedAt: Math.max(control.changedAt, other.changedAt),
+      });
+    }
+  return merged;
+}
+
+/** The secrets for a range of slots. The first secret also covers all earlier slots, as in `secretOf`. */
+function secretsWithin({ secrets }: Control, { from, until }: Slots): Control["secrets"] {
+  const first = secrets.findLastIndex(([slot], at) => slot <= from || at === 0);
+  return secrets
+    .slice(first)
+    .map(([slot, secret], at) => [at === 0 ? from : slot, secret] as const)
+    .filter(([slot]) => slot < until);
+}

@@ -1,0 +1,52 @@
+/**
+ * How a leader stores and removes each kind of key, so that its counts and queues in memory follow.
+ * `../../rules/key-table.ts` decides which keys. Call both functions in a transaction of the handler.
+ */
+
+import type { OutlivingKind, RestoredKind, ValueOf } from "../../rules/key-table.ts";
+import type { LogKey, MetadataKey } from "../../rules/keys.ts";
+import { opening } from "../../rules/letters.ts";
+import type { Cursors } from "../cursors/cursors.ts";
+import { removeTimer, rescheduleTimer, writeTimer } from "../outputs/timers.ts";
+import { writeResult } from "./app-state.ts";
+import { changeLetters } from "./letters.ts";
+
+type Writer<Value> = (cursors: Cursors, key: MetadataKey<Value>, value: Value) => void;
+
+const writers: { readonly [Kind in RestoredKind]: Writer<ValueOf<Kind>> } = {
+  state({ store, handler }, key, appState) {
+    const control = store.controlOf(handler);
+    // A single log comes without a control. Code without state must not move past its records either.
+    if (!control.hasState) store.writeControl(handler, { ...control, hasState: true });
+    store.put(key, appState);
+  },
+  result: ({ store }, key, result) => writeResult(store, key, result),
+  timer(cursors, key, timer) {
+    if (cursors.store.get(key) === null) writeTimer(cursors, timer);
+    else rescheduleTimer(cursors, timer, timer.at);
+  },
+  letter: (cursors, _, letter) => changeLetters(cursors, [opening(letter)]),
+};
+
+const removers: Readonly<Record<OutlivingKind, (cursors: Cursors, key: LogKey) => void>> = {
+  // This key only goes whole if a split has moved its log. Loading the cursor of such a log clears it.
+  pending: (cursors, { log }) => cursors.load(log),
+  timer: (cursors, { id }) => removeTimer(cursors, id),
+  letter: (cursors, { id }) => changeLetters(cursors, [[id, null]]),
+};
+
+/** The key and the value must be of this kind. */
+export interface RestoredKey {
+  readonly kind: RestoredKind;
+  readonly key: MetadataKey<object>;
+  readonly value: object;
+}
+
+export function writeKey(cursors: Cursors, { kind, key, value }: RestoredKey): void {
+  const write = writers[kind] as Writer<object>;
+  write(cursors, key, value);
+}
+
+export function removeKey(cursors: Cursors, key: LogKey): void {
+  removers[key.kind](cursors, key);
+}
