@@ -8,6 +8,7 @@ import { deploymentMutants } from "./deployment-mutants.ts";
 import { diskMutants } from "./disk-mutants.ts";
 import { testedCleanupMutants } from "./forgetting-mutants.ts";
 import { gapMutants } from "./gap-mutants.ts";
+import { layerMutants } from "./layer-mutants.ts";
 import type { TestedMutant } from "./mutant.ts";
 import { outageMutants } from "./outage-mutants.ts";
 import { restoreMutants } from "./restore-mutants.ts";
@@ -21,6 +22,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...sicknessMutants,
   ...comparisonMutants,
   ...gapMutants,
+  ...layerMutants,
   {
     name: "handlers: a replay runs a call that has failed",
     file: "src/handlers/leader/metadata/app-state.ts",

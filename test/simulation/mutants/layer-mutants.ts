@@ -1,0 +1,31 @@
+import type { TestedMutant } from "./mutant.ts";
+
+const envelope = "src/handlers/wire/envelope.ts";
+
+/** Faults at the seam between the log and its layer (decision 60). */
+export const layerMutants: readonly TestedMutant[] = [
+  {
+    name: "seam: routing does not learn that a log has moved",
+    file: envelope,
+    original: ", refusal: body.refusal",
+    fault: "",
+    tests: "test/handlers/wire/envelope.test.ts",
+    named: "follows an alias",
+  },
+  {
+    name: "seam: each write may be sent twice",
+    file: envelope,
+    original: "isRepeatable: false",
+    fault: "isRepeatable: true",
+    tests: "test/handlers/api/states.test.ts",
+    named: "if its answer is lost",
+  },
+  {
+    name: "seam: the layer does not learn that its term is over",
+    file: "src/node/layer/driver.ts",
+    original: "before?.layer.end();",
+    fault: "",
+    tests: "test/handlers/leader/idle.test.ts",
+    named: "is replaced meanwhile",
+  },
+];
