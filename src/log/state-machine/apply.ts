@@ -144,7 +144,7 @@ function* remove({ name, log }: DeleteEntry): Generator<MapChange> {
   yield* removedByDeletion(log).map(deleteRange);
 }
 
-function* setMetadata(entry: SetMetadataEntry, version: Index): Generator<MapChange> {
+export function* setMetadata(entry: SetMetadataEntry, version: Index): Generator<MapChange> {
   const { log, key, value, timestamp, due = null } = entry;
   if (value === null) {
     yield schema.metadata(log).at(key).delete();

@@ -163,7 +163,10 @@ function* withAncestors(log: LogId, view: LogView): Generator<Incarnation> {
   }
 }
 
-function* replacedByMetadata({ log, key, value }: SetMetadataEntry, latest: MapView): Generator<KeyRange> {
+export function* replacedByMetadata(
+  { log, key, value }: SetMetadataEntry,
+  latest: MapView,
+): Generator<KeyRange> {
   const old = schema.metadata(log).at(key).get(latest);
   if (old !== null && old.due !== null) yield schema.due().at(dueId(old.due, old.version)).range;
   const removal = schema.removals(log).at(key);

@@ -139,7 +139,7 @@ function nextStored(log: LogId, seq: number, isArchived: boolean, view: MapReads
   return batch ? { until: batch.start + batch.count, bytesBefore: batch.bytes - batch.records.length } : null;
 }
 
-function chargeMetadata(
+export function chargeMetadata(
   usage: UsageChanges,
   entry: SetMetadataEntry,
   name: string,

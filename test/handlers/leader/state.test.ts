@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import * as z from "zod";
 import { RESULT_MEMORY_MS } from "../../../src/handlers/rules/app-state.ts";
-import { sourceKeys } from "../../../src/handlers/rules/keys.ts";
+import { handlerKeys, sourceKeys } from "../../../src/handlers/rules/keys.ts";
 import { letterId } from "../../../src/handlers/rules/letters.ts";
 import { LAYER_PREFIX } from "../../../src/log/limits.ts";
 import { createCommand } from "../../../src/log/state.ts";
@@ -75,6 +75,20 @@ describe("a log's state", () => {
     expect([version(), app.state()]).toEqual([first, [1, 3]]);
     await app.add(1);
     expect(version()).not.toBe(first);
+  });
+
+  it("needs no entry of its own, and neither does a result", async () => {
+    const app = await new Ledger().open();
+    const { database } = app.cluster.machine(1);
+    await app.call(1, "first");
+    const view = new MapReads(storedMap(database));
+    const keys = [
+      handlerKeys.progress("bill"),
+      sourceKeys.state("bill", "in/a"),
+      sourceKeys.result("bill", "in/a", 0),
+    ];
+    const [index = 0, ...others] = keys.map((key) => key.get(view)?.version);
+    expect(others).toEqual([index, index]);
   });
 
   it("keeps its position while the code has no state", async () => {

@@ -180,4 +180,12 @@ export const expiryMutants: readonly TestedMutant[] = [
     tests: "test/handlers/leader/state.test.ts",
     named: "overdue",
   },
+  {
+    name: "results: those of one commit share a due key, so only one expires",
+    file: "src/log/state-machine/metadata-batch.ts",
+    original: "changes.length",
+    fault: "0",
+    tests: "test/log/state-machine/metadata-batch.test.ts",
+    named: "a batch leaves",
+  },
 ];

@@ -4,7 +4,14 @@ import { ALIASES_LOG, SHARDS_LOG, systemLogs } from "../../../src/log/limits.ts"
 import { hasSlot, type Slots, slotOf, slotOfLog } from "../../../src/log/slot.ts";
 import { type SplitStep, stepKey } from "../../../src/log/splits.ts";
 import { isIncomplete } from "../../../src/log/state.ts";
-import type { Batch, LogEntry, LogState } from "../../../src/log/types.ts";
+import { ownerOfKey, schema } from "../../../src/log/state-machine/schema.ts";
+import {
+  type Batch,
+  type LogEntry,
+  type LogState,
+  type SetMetadataEntry,
+  toSeq,
+} from "../../../src/log/types.ts";
 import { type Configuration, decodeConfiguration } from "../../../src/raft/configuration.ts";
 import { type Entry, type Index, toIndex } from "../../../src/raft/types.ts";
 import { EqualMaps } from "../checks/equal-maps.ts";
@@ -155,6 +162,26 @@ export class Ledger {
     const logged = toLogEntry(entry);
     if (logged === null) return null;
     for (const log of forgottenBy(logged)) this.#drop(log, index);
+    const version = this.#addVersion(logged, index);
+    for (const carried of this.carriedBy(logged)) this.#addVersion(carried, index);
+    return version;
+  }
+
+  /** The metadata that an entry writes into other logs, as if each key had an entry of its own. */
+  carriedBy(logged: LogEntry): readonly SetMetadataEntry[] {
+    if (logged.kind !== "metadata") return [];
+    return (logged.derived ?? []).flatMap((change) => {
+      if (change.kind !== "put") return [];
+      const log = ownerOfKey(change.key) ?? logged.log;
+      const put = log === logged.log ? null : schema.metadata(log).decode(change);
+      if (put === null) return [];
+      const [key, { value, timestamp }] = put;
+      const start = toSeq(this.incarnation(log)?.records.length ?? 0);
+      return { kind: "metadata", log, start, bytes: 0, timestamp, key, value };
+    });
+  }
+
+  #addVersion(logged: LogEntry, index: number): Version {
     const version = changed(this.#before(logged, index), logged, index);
     this.#names.set(version.log, version.name);
     this.#versions.set(version.name, [...(this.#versions.get(version.name) ?? []), version]);

@@ -180,6 +180,15 @@ export class Oracle {
         `${shard} aliases ${logged.key}`);
       this.#world.coverage.count("reached: an alias was written");
     }
+    this.#checkChange(ledger, logged, before, version);
+    for (const carried of ledger.carriedBy(logged)) {
+      const name = ledger.nameIn(carried);
+      const after = ledger.version(name);
+      if (after !== null) this.#checkChange(ledger, carried, ledger.version(name, entry.index - 1), after);
+    }
+  }
+
+  #checkChange(ledger: Ledger, logged: LogEntry, before: Version | null, version: Version): void {
     if (systemLogs.includes(version.name)) return;
     if (this.#owner(version.slot) !== ledger) this.#checkClearing(ledger, logged, version);
     else this.#checkEntry(ledger, logged, before, version);

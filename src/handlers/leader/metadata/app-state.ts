@@ -61,24 +61,30 @@ export function writeAppState(
   { state, results }: Pick<JobEffects, "state" | "results">,
 ): void {
   const { store, handler } = cursors;
-  for (const result of results) writeResult(store, sourceKeys.result(handler, log, result.seq), result);
+  for (const result of results)
+    store.putAtEnd(sourceKeys.result(handler, log, result.seq), result, scheduleExpiry(store, result));
   const failed = results.findLast((result) => "error" in result);
   if (failed) cursors.update({ lastFailedCall: { log: id, seq: failed.seq, at: failed.at } });
   if (state === null) return;
   const revision = (readAppState(cursors, log)?.revision ?? 0) + 1;
-  store.put(sourceKeys.state(handler, log), { state, revision });
+  store.putAtEnd(sourceKeys.state(handler, log), { state, revision });
 }
 
-/** An old failure is looked at again once it is twice as old. */
+/** Stores a result outside a transaction. */
 export function writeResult(
   store: HandlerMetadata,
   key: MetadataKey<CallResult>,
   result: CallResult,
 ): boolean {
+  return store.put(key, result, scheduleExpiry(store, result));
+}
+
+/** Returns the result's due key. An old failure is looked at again once it is twice as old. */
+function scheduleExpiry(store: HandlerMetadata, result: CallResult): string {
   const now = store.deps.host.now();
   const due = dueKey("results", now + Math.max(RESULT_MEMORY_MS, now - result.at));
   store.results.add(due);
-  return store.put(key, result, due);
+  return due;
 }
 
 /**

@@ -11,11 +11,13 @@ import { metadataChange } from "../../../log/decide-metadata.ts";
 import { LAYER_LOG } from "../../../log/limits.ts";
 import { holds, isWhole } from "../../../log/slot.ts";
 import { createCommand } from "../../../log/state.ts";
+import { type MetadataPut, metadataBatch } from "../../../log/state-machine/metadata-batch.ts";
 import { seek } from "../../../log/sweep.ts";
 import type { LogEntry } from "../../../log/types.ts";
 import type { Incarnation } from "../../../log/view.ts";
 import { mustProposeAgain } from "../../../node/layer/layer.ts";
-import { invariant } from "../../../raft/types.ts";
+import { invariant, toIndex } from "../../../raft/types.ts";
+import { layerKeys } from "../../map/map-keys.ts";
 import { whyNotAdmitted, whyStateless } from "../../rules/admission.ts";
 import { queues } from "../../rules/due.ts";
 import type { Declaration } from "../../rules/invocation.ts";
@@ -57,6 +59,7 @@ export class HandlerMetadata {
   #handlers: readonly string[] | null = null;
   /** Whether another entry of the same transaction follows the next one. */
   #continues = false;
+  readonly #putsAtEnd: MetadataPut[] = [];
 
   constructor(deps: HandlerDeps, hints?: DueHints) {
     this.deps = deps;
@@ -112,6 +115,19 @@ export class HandlerMetadata {
     return this.#write(key, key.encode(value), [], due);
   }
 
+  /**
+   * Like `put`, for a key of a source log in a transaction. It needs no entry of its own, because it goes
+   * with the cursors. So reads only see it once the transaction has ended.
+   */
+  putAtEnd<Value extends object>(
+    key: MetadataKey<Value>,
+    value: NoInfer<Value>,
+    due: string | null = null,
+  ): void {
+    invariant(this.#continues, "a key waits for the end of no transaction");
+    this.#putsAtEnd.push({ name: key.log, key: key.key, value: key.encode(value), due });
+  }
+
   delete(key: Pick<MetadataKey<unknown>, "log" | "key">): boolean {
     return this.#write(key, null);
   }
@@ -161,7 +177,10 @@ export class HandlerMetadata {
       const hasProgressed = changed.some(({ changedAt }) => changedAt !== null);
       for (const cursors of changed) {
         const key = handlerKeys.progress(cursors.handler);
-        const parts = partsOf(cursors.settle());
+        const settled = cursors.settle();
+        const nextIndex = toIndex(this.deps.indexes.last + 1);
+        const batch = metadataBatch(this.#putsAtEnd.splice(0), nextIndex, this.deps.logs, layerKeys);
+        const parts = partsOf(settled.concat(batch));
         for (const changes of parts) {
           this.#continues = cursors !== changed.at(-1) || changes !== parts.at(-1);
           this.#write(key, key.encode(cursors.progress), changes);
