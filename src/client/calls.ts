@@ -12,11 +12,11 @@ import {
   either,
 } from "./arguments.ts";
 import { encodeRecord, type RecordInput } from "./codec.ts";
-import { type ApiCall, type Connection, logPath } from "./connection.ts";
+import { type ApiCall, type Connection, logPath, pathSegment } from "./connection.ts";
 import { isProblem, OutcomeUnknownError, snakeCased } from "./errors.ts";
 import type { BufferedResponse } from "./failure.ts";
 import type { LogSettings } from "./log-description.ts";
-import { type Duration, type Signalled, toMs } from "./options.ts";
+import { type Duration, type Signalled, type TimberlineOptions, toMs } from "./options.ts";
 
 /** The options of a call. Aborting `signal` ends the wait, but the handler may still get the record. */
 export interface CallOptions extends Signalled, Pick<AppendOptions, "create"> {
@@ -85,6 +85,25 @@ export type TypesOf<Declared> =
     ? { record: In; state: State; result: Result }
     : { record: unknown; state: unknown; result: unknown };
 
+/** One attempt of a call, with the values that its HTTP request would have. */
+export interface DirectCall {
+  readonly handler: string;
+  readonly log: string;
+  /** The path below `/v1/`. */
+  readonly path: string;
+  readonly query: { readonly wait: number; readonly create: boolean | undefined };
+  readonly idempotencyKey: string;
+  readonly body: string;
+}
+
+/** The key of an option that only the Worker's own client has. The package does not export it. */
+export const directCalls = Symbol();
+
+export interface OwnOptions extends TimberlineOptions {
+  /** Serves the attempts of calls in place of `fetch` (decision 62). */
+  readonly [directCalls]?: (call: DirectCall) => Promise<BufferedResponse>;
+}
+
 /**
  * How long the first request waits for the result, and each later one, in milliseconds. The callers of a
  * stuck handler would otherwise soon send more repeats than all others send calls.
@@ -110,7 +129,7 @@ const callRules = {
  */
 export async function sendCall(
   connection: Connection,
-  handlerPath: string,
+  handler: string,
   log: string,
   record: RecordInput,
   options: CallOptions,
@@ -118,9 +137,11 @@ export async function sendCall(
   const { id = sortedId(), timeout = "1m", signal } = checkedOptions(options, callRules);
   const { create = connection.options.createsLogs, recreate = false } = options;
   const history = { isUncertain: false };
-  const headers = { "Content-Type": "application/json", "Idempotency-Key": JSON.stringify(id) };
+  const { [directCalls]: serve }: OwnOptions = connection.options;
+  const idempotencyKey = JSON.stringify(id);
+  const headers = { "Content-Type": "application/json", "Idempotency-Key": idempotencyKey };
   const body = encodeRecord(undefined, record);
-  const path = `${handlerPath}/${logPath(log, "calls")}`;
+  const path = `handlers/${pathSegment(handler)}/${logPath(log, "calls")}`;
   const creation = recreate && { ...creationOf(log, recreate, body), signal };
   const call = { method: "POST", path, headers, body, signal, history, isRepeatable: true };
   let leftMs = toMs(timeout);
@@ -131,9 +152,10 @@ export async function sendCall(
     const waitMs = history.isUncertain ? LATER_WAIT_MS : FIRST_WAIT_MS;
     const query = { wait: Math.ceil(Math.min(leftMs, waitMs)), create: !recreate && create };
     const retryForMs = Math.min(leftMs, connection.options.retryForMs ?? leftMs);
+    const direct = serve && (() => serve({ handler, log, path, query, idempotencyKey, body }));
     try {
       if (creation && isMissing) await connection.json({ ...creation, retryForMs });
-      return await connection.request({ ...call, query, retryForMs }, resultIn);
+      return await connection.request({ ...call, query, retryForMs, direct }, resultIn);
     } catch (error) {
       isMissing = isProblem(error, "log-not-found") && (create !== false || error.problem.deleted === true);
       if ((isMissing || isProblem(error, "overtaken")) && restartsLeft-- > 0) continue;

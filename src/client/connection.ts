@@ -10,6 +10,7 @@ import { aPathSegment, checkedJson, checkedValue } from "./arguments.ts";
 import { camelCased, isProblem, OutcomeUnknownError } from "./errors.ts";
 import {
   type AttemptFailure,
+  answerInTime,
   type BufferedResponse,
   failureIn,
   fetchBuffered,
@@ -47,6 +48,8 @@ export interface AttemptHistory {
   isUncertain: boolean;
 }
 
+type DirectAttempt = () => Promise<BufferedResponse>;
+
 export interface ApiCall {
   /** The default is `GET`. */
   readonly method?: string;
@@ -66,6 +69,8 @@ export interface ApiCall {
   readonly doublingsMax?: number;
   /** Called when an attempt has failed, and another one will follow. */
   readonly onRetry?: (() => void) | undefined;
+  /** Makes an attempt without HTTP. Its answer is treated like any other. */
+  readonly direct?: DirectAttempt | undefined;
 }
 
 /** The extra time that a request allows the server before it answers, in milliseconds. */
@@ -210,7 +215,7 @@ export class Connection {
     let refusedToken: string | undefined;
     for (let attempt = 1; ; attempt++) {
       const token = await this.token(signal, refusedToken);
-      const request = this.requestOf(call, token);
+      const request = call.direct ?? this.requestOf(call, token);
       signal?.throwIfAborted();
       const { isUncertain } = history;
       // Until an answer comes, assume that the write happened.
@@ -243,7 +248,7 @@ export class Connection {
 
   async #attempt<T>(
     call: ApiCall,
-    request: RequestInit,
+    request: RequestInit | DirectAttempt,
     attempt: number,
     read: (answer: BufferedResponse) => T,
   ): Promise<{ readonly value: T } | AttemptFailure> {
@@ -253,12 +258,10 @@ export class Connection {
     let result: { readonly value: T } | AttemptFailure;
     try {
       const timeoutMs = ATTEMPT_MS + serverMsOf(call) + body.length / UPLOAD_RATE;
-      answer = await fetchBuffered(
-        (ended) => this.send(call, request, ended),
-        timeoutMs,
-        body !== "",
-        signal,
-      );
+      answer =
+        typeof request === "function"
+          ? await answerInTime(request(), timeoutMs, signal)
+          : await fetchBuffered((ended) => this.send(call, request, ended), timeoutMs, body !== "", signal);
       this.saw(Number(answer.headers.get("Timberline-Index")) || 0);
       result = answer.ok ? { value: read(answer) } : failureIn(answer);
     } catch (error) {

@@ -122,12 +122,28 @@ function wasNotSent(error: unknown): boolean {
 export interface BufferedResponse {
   readonly ok: boolean;
   readonly status: number;
-  readonly headers: Headers;
+  readonly headers: Pick<Headers, "get">;
   readonly text: string;
 }
 
 /** The longest allowed pause within a response body. */
 const SILENCE_MS = 15_000;
+
+const TOO_LATE = "no answer in time";
+
+/** Like `fetchBuffered`, for an answer from this isolate. There is no request to abort. */
+export function answerInTime(
+  answer: Promise<BufferedResponse>,
+  timeoutMs: number,
+  signal?: AbortSignal,
+): Promise<BufferedResponse> {
+  let timer: ReturnType<typeof setTimeout>;
+  const timed = new Promise<BufferedResponse>((resolve, reject) => {
+    timer = setTimeout(() => reject(new Error(TOO_LATE)), timeoutMs);
+    answer.then(resolve, reject);
+  });
+  return unlessAborted(timed, signal).finally(() => clearTimeout(timer));
+}
 
 /**
  * Sends a request and reads the whole response. It must begin within `timeoutMs`, but may then take any time
@@ -142,7 +158,7 @@ export async function fetchBuffered(
   signal?: AbortSignal,
 ): Promise<BufferedResponse> {
   const late = new AbortController();
-  const timeOut = (): void => late.abort(new Error("no answer in time"));
+  const timeOut = (): void => late.abort(new Error(TOO_LATE));
   const release = signal && whenAborted(signal, () => late.abort(signal.reason));
   let timer = setTimeout(timeOut, timeoutMs);
   try {

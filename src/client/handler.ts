@@ -155,7 +155,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
     options: CallOptions = {},
   ): Promise<Result> {
     const { name } = definitionOf(log);
-    return sendCall(this.#connection(), this.#path, name, record, options) as Promise<Result>;
+    return sendCall(this.#connection(), this.name, name, record, options) as Promise<Result>;
   }
 
   /**

@@ -162,11 +162,11 @@ export function wirePage(connection: Connection, path: string, options: PageRequ
   });
 }
 
-function fieldsIn(headers: Headers): Pick<WirePage, "epoch" | "isCrowded"> {
+function fieldsIn(headers: Pick<Headers, "get">): Pick<WirePage, "epoch" | "isCrowded"> {
   const epoch = headers.get("Timberline-Epoch");
   return {
     ...(epoch !== null && { epoch: Number(epoch) }),
-    ...(headers.has("Timberline-Crowded") && { isCrowded: true }),
+    ...(headers.get("Timberline-Crowded") !== null && { isCrowded: true }),
   };
 }
 

@@ -1,5 +1,7 @@
 import { exports, env as ownEnv, waitUntil } from "cloudflare:workers";
+import { directCalls, type OwnOptions } from "../client/calls.ts";
 import { Timberline } from "../client/timberline.ts";
+import type { serveDirectCall } from "../handlers/api/direct-calls.ts";
 import { handlerApi } from "../handlers/api/routes.ts";
 import { countOutage } from "../isolate/outages.ts";
 import { everything } from "../protocol/auth/grant.ts";
@@ -12,18 +14,30 @@ import { api } from "./isolate-api.ts";
 /** Only the routes that the client uses. The whole app would bring the dashboard into each bundle. */
 const clientApp = createApp(api, handlerApi);
 
+const mount = { prefix: "", isOwn: true, authorize: async () => everything };
+const execution = () => ({ exports, waitUntil }) as ExecutionContext;
+
+/** Like a route, this is only loaded when it is first needed. */
+let direct: { serveDirectCall: typeof serveDirectCall } | undefined;
+
+const options: OwnOptions = {
+  url: "https://timberline",
+  fetch: (url, init) => serveOwn(ownRequest(url, init), ownEnv as unknown as Env),
+  async [directCalls](call) {
+    direct ??= await import("../handlers/api/direct-calls.ts");
+    const env = { ...(ownEnv as unknown as Env), mount };
+    return direct.serveDirectCall(api, { env, executionCtx: execution() }, call);
+  },
+  onAttempt: countOutage,
+};
+
 /**
  * A client for the cluster in this Worker, for use in your own code:
  * `client.log("orders").append({ json: order })`. It needs no token, and has all permissions.
  */
-export const client: Timberline = new Timberline({
-  url: "https://timberline",
-  fetch: (url, init) => serveOwn(ownRequest(url, init), ownEnv as unknown as Env),
-  onAttempt: countOutage,
-});
+export const client: Timberline = new Timberline(options);
 
 /** Serves a request from the Worker's own code, with all permissions. */
 export async function serveOwn(request: Request, env: Env, app: LazyApp = clientApp): Promise<Response> {
-  const mount = { prefix: "", isOwn: true, authorize: async () => everything };
-  return app.fetch(request, { ...env, mount }, { exports, waitUntil } as ExecutionContext);
+  return app.fetch(request, { ...env, mount }, execution());
 }

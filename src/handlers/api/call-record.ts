@@ -7,9 +7,8 @@ import { CALL_HEADER, HEADERS_MAX } from "../../log/limits.ts";
 import type { RawRecord } from "../../log/records.ts";
 import { decodeText } from "../../protocol/http/parse-json.ts";
 import { ProblemError, shortened } from "../../protocol/http/problem.ts";
-import { packBatch, readRecord, withinLimits } from "../../protocol/records/append-body.ts";
+import { packBatch, withinLimits } from "../../protocol/records/append-body.ts";
 import type { SentBatch } from "../../protocol/records/json-batch.ts";
-import { readBody } from "../../worker/http/body.ts";
 
 /** The most issues that a problem lists. */
 const ISSUES_MAX = 20;
@@ -23,17 +22,16 @@ interface CallBatch extends SentBatch {
 }
 
 /**
- * Reads the record, and checks it against the schema. Throws the problems of `readRecord`.
+ * Checks a record against the schema. Throws the problems `invalid-body` and `too-large`.
  *
  * The fingerprint covers the handler's name and the record as it was sent. A schema may add a random default,
  * and a retry would otherwise look like another record.
  */
 export async function callBatch(
-  request: Request,
+  given: RawRecord,
   handler: string,
   schema: StandardSchemaV1 | undefined,
 ): Promise<CallBatch> {
-  const given = await readRecord(request.headers.get("Content-Type"), (max) => readBody(request, max));
   if (given.headers.length === HEADERS_MAX)
     throw new ProblemError("invalid-body", `A call can have at most ${HEADERS_MAX - 1} headers.`);
   const record: RawRecord = { ...given, headers: [...given.headers, [CALL_HEADER, handler]] };

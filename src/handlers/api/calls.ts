@@ -4,18 +4,22 @@
 
 import { sortedId } from "../../client/appending.ts";
 import type { AppendOutcome } from "../../log/outcome.ts";
+import type { RawRecord } from "../../log/records.ts";
 import { appendCommand } from "../../log/state.ts";
 import { allows, type Grant } from "../../protocol/auth/grant.ts";
 import { mediaTypes } from "../../protocol/http/media-type.ts";
 import { idempotencyKey, logName, naturalParameter } from "../../protocol/http/parameters.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
+import { readRecord } from "../../protocol/records/append-body.ts";
 import { recordInput } from "../../protocol/records/record-input.ts";
 import type { CallOutcome } from "../../protocol/transport/layer.ts";
 import { UNREACHABLE_SEQ } from "../../protocol/transport/settling.ts";
+import type { RequestContext } from "../../routing/context.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { refusalWithoutAdmin } from "../../worker/api/logs/append.ts";
 import { json, noWrite, queryWith, route } from "../../worker/http/api-route.ts";
+import { readBody } from "../../worker/http/body.ts";
 import { endingWithRequest } from "../../worker/http/request-context.ts";
 import { declarations, type WorkerDeclaration } from "../isolate/declarations.ts";
 import { whyNotCall } from "../isolate/running-handler.ts";
@@ -26,6 +30,23 @@ import { handlerNotFound, handlerParams } from "./operations.ts";
 const DEFAULT_WAIT_MS = 10_000;
 
 export const handlerLogParams = handlerParams.extend({ log: logName });
+
+export const callQuery = queryWith({
+  wait: naturalParameter(0, 60_000)
+    .default(DEFAULT_WAIT_MS)
+    .meta({ description: "The longest wait for the result, in ms.", default: DEFAULT_WAIT_MS }),
+  create: z
+    .enum(["true", "false"])
+    .default("true")
+    .meta({ description: "Whether the call may create the log, which needs `admin`.", default: "true" }),
+});
+
+export const callHeaders = z.object({
+  "idempotency-key": idempotencyKey.meta({
+    type: "string",
+    description: "The call's id. The default is a random one, which you never learn if the response is lost.",
+  }),
+});
 
 const callOutput = z
   .object({
@@ -66,59 +87,89 @@ export const callHandler = route({
     "handler-blocked",
   ],
   params: handlerLogParams,
-  query: queryWith({
-    wait: naturalParameter(0, 60_000)
-      .default(DEFAULT_WAIT_MS)
-      .meta({ description: "The longest wait for the result, in ms.", default: DEFAULT_WAIT_MS }),
-    create: z
-      .enum(["true", "false"])
-      .default("true")
-      .meta({ description: "Whether the call may create the log, which needs `admin`.", default: "true" }),
-  }),
-  headers: z.object({
-    "idempotency-key": idempotencyKey.meta({
-      type: "string",
-      description:
-        "The call's id. The default is a random one, which you never learn if the response is lost.",
-    }),
-  }),
+  query: callQuery,
+  headers: callHeaders,
   content: { required: true, content: { [mediaTypes.json]: { schema: recordInput } } },
   responses: { 200: json("The handler has applied the record.", callOutput) },
   async handle({ c, params, query, headers, grant, context }) {
-    const { handler, log } = params;
-    const declaration = findDeclaration("call", params, grant);
-    const isHandled = !(declaration instanceof ProblemError);
-    const nesting = whyNotCall();
-    if (nesting !== null) throw new ProblemError("nested-call", nesting);
-    const id = headers["idempotency-key"] ?? sortedId();
-    const batch = await callBatch(c.req.raw, handler, isHandled ? declaration.schema : undefined);
-    // Suppose that a deposit is applied, its answer is lost, and a stricter schema is deployed. If the repeat
-    // were refused, its caller would deposit again. So the log is asked whether it has the record already.
-    const rejection = isHandled ? batch.rejection : declaration;
-    if (rejection !== null && headers["idempotency-key"] === undefined) throw rejection;
-    const isAdmin = allows(grant, "admin", log);
-    const command = appendCommand(log, batch, {
-      ...(isAdmin && query.create === "true" && { creates: "typed" }),
-      expectedSeq: rejection === null ? null : UNREACHABLE_SEQ,
-      contentType: batch.contentType,
-      producer: { id, epoch: 0, seq: 0, fingerprint: batch.fingerprint },
+    const { raw } = c.req;
+    const { text, index } = await performCall({
+      params,
+      query,
+      headers,
+      grant,
+      record: () => readRecord(raw.headers.get("Content-Type"), (bytesMax) => readBody(raw, bytesMax)),
+      context: async (timeoutMs) => endingWithRequest(c, await context(timeoutMs)),
     });
-    const { api, call, shard } = endingWithRequest(c, await context(query.wait + query.timeout_ms));
-    const terms = isHandled && { call: { handler, waitMs: query.wait } };
-    const request = { kind: "command", command, ...terms } as const;
-    const answer = await api.shards.toLeader(call, shard, log, request).catch((error) => withId(error, id));
-    const { outcome, call: result = { status: "pending", obstacle: null } } = answer;
-    if (outcome.kind === "refused") {
-      // A log that is being restored can't tell yet whether it has the record.
-      if (rejection !== null && outcome.refusal.reason !== "log-incomplete") throw rejection;
-      throw (isAdmin ? refusalProblem : refusalWithoutAdmin)(outcome.refusal, log);
-    }
-    const stored = { id, seq: outcome.start };
-    if (!isHandled) throw callProblem({ status: "gone" }, stored, grant);
-    if (result.status !== "returned") throw callProblem(result, stored, grant);
-    return resultResponse(outcome, result);
+    return new Response(text, {
+      headers: { "Content-Type": mediaTypes.json, "Timberline-Index": `${index}` },
+    });
   },
 });
+
+/** One attempt of a call, which has come over HTTP or through `direct-calls.ts`. */
+interface CallRequest {
+  readonly grant: Grant;
+  readonly params: z.output<typeof handlerLogParams>;
+  readonly query: z.output<typeof callQuery>;
+  readonly headers: z.output<typeof callHeaders>;
+  /** Reads the body. A caller who is refused anyway must not cost that much. */
+  record(): Promise<RawRecord>;
+  context(timeoutMs: number): Promise<RequestContext>;
+}
+
+interface CallSuccess {
+  /** The JSON of `callOutput`. */
+  readonly text: string;
+  /** A read at this Raft index sees all that the call has changed. */
+  readonly index: number;
+}
+
+/** Appends the record, and waits for its result. Throws the problems of `callHandler`. */
+export async function performCall({
+  grant,
+  params,
+  query,
+  headers,
+  record,
+  context,
+}: CallRequest): Promise<CallSuccess> {
+  const { handler, log } = params;
+  const declaration = findDeclaration("call", params, grant);
+  const isHandled = !(declaration instanceof ProblemError);
+  const nesting = whyNotCall();
+  if (nesting !== null) throw new ProblemError("nested-call", nesting);
+
+  const id = headers["idempotency-key"] ?? sortedId();
+  const batch = await callBatch(await record(), handler, isHandled ? declaration.schema : undefined);
+  // Suppose that a deposit is applied, its answer is lost, and a stricter schema is deployed. If the repeat
+  // were refused, its caller would deposit again. So the log is asked whether it has the record already.
+  const rejection = isHandled ? batch.rejection : declaration;
+  if (rejection !== null && headers["idempotency-key"] === undefined) throw rejection;
+
+  const isAdmin = allows(grant, "admin", log);
+  const command = appendCommand(log, batch, {
+    ...(isAdmin && query.create === "true" && { creates: "typed" }),
+    expectedSeq: rejection === null ? null : UNREACHABLE_SEQ,
+    contentType: batch.contentType,
+    producer: { id, epoch: 0, seq: 0, fingerprint: batch.fingerprint },
+  });
+  const { api, call, shard } = await context(query.wait + query.timeout_ms);
+  const terms = isHandled && { call: { handler, waitMs: query.wait } };
+  const request = { kind: "command", command, ...terms } as const;
+  const answer = await api.shards.toLeader(call, shard, log, request).catch((error) => withId(error, id));
+
+  const { outcome, call: result = { status: "pending", obstacle: null } } = answer;
+  if (outcome.kind === "refused") {
+    // A log that is being restored can't tell yet whether it has the record.
+    if (rejection !== null && outcome.refusal.reason !== "log-incomplete") throw rejection;
+    throw (isAdmin ? refusalProblem : refusalWithoutAdmin)(outcome.refusal, log);
+  }
+  const stored = { id, seq: outcome.start };
+  if (!isHandled) throw callProblem({ status: "gone" }, stored, grant);
+  if (result.status !== "returned") throw callProblem(result, stored, grant);
+  return successOf(outcome, result);
+}
 
 /** Such a token can already see each handler's errors and dead letters. */
 export const seesHandlers = (grant: Grant): boolean => allows(grant, "read", "");
@@ -157,12 +208,12 @@ function withId(error: unknown, id: string): never {
   throw new ProblemError(error.kind, `${error.message} ${howToAsk(id)}`, { members });
 }
 
-function resultResponse(
+function successOf(
   { start, duplicate }: AppendOutcome,
   { json, index }: Extract<CallOutcome, { status: "returned" }>,
-): Response {
-  const body = `{"seq":${start},"duplicate":${duplicate}${json === null ? "" : `,"result":${json}`}}`;
-  return new Response(body, { headers: { "Content-Type": mediaTypes.json, "Timberline-Index": `${index}` } });
+): CallSuccess {
+  const text = `{"seq":${start},"duplicate":${duplicate}${json === null ? "" : `,"result":${json}`}}`;
+  return { text, index };
 }
 
 /** Only operators see errors, which may quote a secret, or the record of another caller. */

@@ -59,15 +59,24 @@ export function problemBody(
   return { type: problemType(kind, prefix), title, status, detail, ...options.members };
 }
 
-/** Builds the `application/problem+json` response. Each configuration error is also logged once. */
+/** Builds the `application/problem+json` response. */
 export function problemResponse(problem: ProblemError, prefix?: string): Response {
+  const { text, ...init } = problemParts(problem, prefix);
+  return new Response(text, init);
+}
+
+/** What a problem's response consists of. Each configuration error is also logged once. */
+export function problemParts(
+  problem: ProblemError,
+  prefix?: string,
+): { status: number; headers: Headers; text: string } {
   const { status, retryAfterS }: ProblemDefinition = problemTable[problem.kind];
   if (problem.kind === "misconfigured") logOnce(`Timberline is misconfigured. ${problem.message}`);
   const headers = new Headers(problem.options.headers);
   headers.set("Content-Type", "application/problem+json");
   headers.set("Cache-Control", "no-store");
   if (retryAfterS !== undefined) headers.set("Retry-After", String(retryAfterS));
-  return new Response(JSON.stringify(problemBody(problem, prefix)), { status, headers });
+  return { status, headers, text: JSON.stringify(problemBody(problem, prefix)) };
 }
 
 /** The inverse of `problemResponse`, except that the headers are lost. */

@@ -25,6 +25,13 @@ export function ownRequest(url: string, init: RequestInit): Request {
   return request;
 }
 
+/** Like `readBody`, for a text that comes without a request. Throws the problem `too-large`. */
+export function ownBody(text: string, bytesMax: number): Uint8Array {
+  const body = utf8.encode(text);
+  if (body.length > bytesMax) throw tooLarge(bytesMax);
+  return body;
+}
+
 /**
  * Reads the whole body, up to `bytesMax`. Throws the problems `too-large`, `body-timeout`,
  * `unsupported-media-type` (a compressed body), `too-many-requests` (its tenant has no room for it), and

@@ -31,8 +31,21 @@ export interface AppEnv {
   };
 }
 
+/** The part of Hono's context that routing depends on. */
+export interface Caller extends Pick<Context<AppEnv>, "env" | "executionCtx"> {
+  /** The Worker's own code can do without a request. */
+  readonly req?: { readonly raw: Request };
+  get<Name extends keyof AppEnv["Variables"]>(name: Name): AppEnv["Variables"][Name];
+}
+
+/** The Worker's own code as a caller. It has no tenant and no location. */
+export function ownCaller(worker: Pick<Caller, "env" | "executionCtx">, traceparent?: string): Caller {
+  const variables: AppEnv["Variables"] = traceparent === undefined ? {} : { traceparent };
+  return { ...worker, get: (name) => variables[name] };
+}
+
 /** The runtime's context of a request. Hono throws if the app's caller gave it none. */
-export function executionOf(c: Context): ExecutionContext | undefined {
+export function executionOf(c: Pick<Caller, "executionCtx">): ExecutionContext | undefined {
   try {
     return c.executionCtx as ExecutionContext;
   } catch {
@@ -41,7 +54,7 @@ export function executionOf(c: Context): ExecutionContext | undefined {
 }
 
 /** Begins a call with a deadline in `timeoutMs`. */
-export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Call {
+export function callOf(c: Caller, world: World, timeoutMs: number): Call {
   const traceparent = c.get("traceparent");
   const tenant = c.get("tenant");
   const limits = c.get("limits");
@@ -54,8 +67,8 @@ export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Cal
     // Date the request from before it waited for its tenant's quota. During that wait, the client may have
     // retried it and made newer changes, which this late copy must not undo.
     beganAt: c.get("heldSince") ?? now,
-    location: locationOf(c.req.raw),
-    workingSet: workingSets.get(c.req.raw),
+    location: c.req ? locationOf(c.req.raw) : null,
+    workingSet: c.req && workingSets.get(c.req.raw),
     header: {
       ...(traceparent !== undefined && { traceparent }),
       ...(tenant && { tenant }),
@@ -66,7 +79,7 @@ export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Cal
 }
 
 /** A new context that ends within `timeoutMs`. Throws the problem `misconfigured`. */
-export async function contextOf(c: Context<AppEnv>, api: Api, timeoutMs: number): Promise<RequestContext> {
+export async function contextOf(c: Caller, api: Api, timeoutMs: number): Promise<RequestContext> {
   const checking = api.world.checkSetup?.(c.env, () => executionOf(c));
   if (checking) await checking;
   const call = callOf(c, api.world, timeoutMs);

@@ -2,6 +2,7 @@ import { bytesToHex, randomBytes } from "@noble/hashes/utils.js";
 import type { Context, MiddlewareHandler, Next } from "hono";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { loggedShare } from "../../protocol/platform/variables.ts";
+import type { Vars } from "../../protocol/platform/vars.ts";
 import type { AppEnv } from "./request-context.ts";
 
 /**
@@ -10,22 +11,48 @@ import type { AppEnv } from "./request-context.ts";
  * `misconfigured`.
  */
 export const logRequests: MiddlewareHandler<AppEnv> = (c, next) => {
-  const share = loggedShare(c.env);
-  if (share === 0) return next();
-  const trace = traceContextOf(c.req.header("traceparent"));
-  return isSampled(trace, share) ? logged(c, next, trace) : next();
+  const line = beginLogLine(c.env, () => c.req.header("traceparent"));
+  return line === null ? next() : logged(c, next, line);
 };
 
-async function logged(c: Context<AppEnv>, next: Next, trace: TraceContext): Promise<void> {
-  c.set("traceparent", traceparentOf(trace));
-  const beganAt = Date.now();
+async function logged(c: Context<AppEnv>, next: Next, line: LogLine): Promise<void> {
+  c.set("traceparent", line.traceparent);
   await next();
-  const { method, path } = c.req;
-  const ids = { trace_id: trace.traceId, request_id: trace.requestId, ray: c.req.header("cf-ray") };
-  const outcome = c.error instanceof ProblemError ? c.error.kind : c.res.status < 400 ? "ok" : "error";
   // Leave out the query, which can contain a token.
-  const what = { method, path, status: c.res.status, outcome, duration_ms: Date.now() - beganAt };
-  console.log(JSON.stringify({ kind: "request", ...ids, ...what }));
+  const { method, path } = c.req;
+  line.write({ method, path, status: c.res.status, error: c.error, ray: c.req.header("cf-ray") });
+}
+
+/** The line of a request that has yet to end. */
+export interface LogLine {
+  /** The header for the nodes that serve the request. */
+  readonly traceparent: string;
+  write(request: {
+    method: string;
+    path: string;
+    status: number;
+    error?: unknown;
+    ray?: string | undefined;
+  }): void;
+}
+
+/** Returns null if the request is not among those that are logged. Throws the problem `misconfigured`. */
+export function beginLogLine(vars: Vars, traceparent?: () => string | undefined): LogLine | null {
+  const share = loggedShare(vars);
+  if (share === 0) return null;
+  const trace = traceContextOf(traceparent?.());
+  if (!isSampled(trace, share)) return null;
+
+  const beganAt = Date.now();
+  return {
+    traceparent: traceparentOf(trace),
+    write({ method, path, status, error, ray }) {
+      const ids = { trace_id: trace.traceId, request_id: trace.requestId, ray };
+      const outcome = error instanceof ProblemError ? error.kind : status < 400 ? "ok" : "error";
+      const what = { method, path, status, outcome, duration_ms: Date.now() - beganAt };
+      console.log(JSON.stringify({ kind: "request", ...ids, ...what }));
+    },
+  };
 }
 
 /** Which trace a request belongs to (W3C Trace Context §3.2), and the request's own id in that trace. */
