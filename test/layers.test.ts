@@ -2,58 +2,66 @@ import { globSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 
-/** The places without I/O, which run anywhere. */
-const pure = [
-  "raft",
-  "base",
-  "store/map",
-  "log",
-  "backup/format",
-  "handlers/rules",
-  "handlers/map",
-  "handlers/backup",
-];
-const shared = ["handlers/wire", "handlers/isolate"];
-const inWorker = [...pure, "isolate", "protocol", "routing", "client", "wording", "worker"];
+/** The log's places without I/O, which run anywhere. */
+const pure = ["raft", "base", "store/map", "log", "backup/format"];
+const inWorker = [...pure, "isolate", "protocol", "routing", "client", "wording", "worker", "backup/api"];
 
-/** The places of ARCHITECTURE.md, each with the others that it may import. */
-const places: Readonly<Record<string, readonly string[]>> = {
+/** Folders or files of ARCHITECTURE.md, each with the others that it may import. */
+type Places = Readonly<Record<string, readonly string[]>>;
+
+const log: Places = {
   raft: [],
-  base: ["raft", "log"],
+  base: ["raft"],
   store: ["raft", "base"],
   "store/map": ["raft", "base"],
   log: ["raft", "base", "store/map"],
-  isolate: pure,
+  isolate: ["base"],
   protocol: [...pure, "isolate"],
   routing: [...pure, "isolate", "protocol"],
   node: [...pure, "store", "isolate", "protocol", "routing"],
-  worker: [...inWorker, "backup/api"],
-  "backup/format": ["raft", "base", "store/map", "log"],
+  worker: inWorker,
+  "backup/format": pure,
   "backup/api": inWorker,
+};
+
+/** The only way from the layer to its node. */
+const seam = "node/layer/layer.ts";
+const pureLayer = ["handlers/rules", "handlers/map", "handlers/backup"];
+/** What the leader, the runner and the API share. */
+const shared = ["base", "log", "isolate", "protocol", "handlers/rules", "handlers/wire", "handlers/isolate"];
+
+const layer: Places = {
   "handlers/rules": ["base", "log"],
-  "handlers/map": ["raft", "base", "store/map", "log", "handlers/rules"],
-  "handlers/backup": pure,
-  "handlers/leader": [...pure, "store", "isolate", "protocol", "routing", "node", ...shared],
-  "handlers/runner": [...pure, "isolate", "protocol", "client", ...shared],
-  "handlers/api": [...inWorker, "backup/api", ...shared],
-  "handlers/wire": [...pure, "protocol"],
-  "handlers/isolate": ["handlers/rules"],
+  "handlers/map": ["raft/types.ts", "base", "store/map", "log", "handlers/rules"],
+  "handlers/backup": ["base", "log", "backup/format", ...pureLayer],
+  "handlers/wire": ["base", "log", "protocol", "handlers/rules"],
+  "handlers/isolate": ["log", "handlers/rules"],
+  "handlers/leader": [...shared, seam, "raft/types.ts", "backup/format", "routing", "handlers/map"],
+  "handlers/runner": [...shared, "client"],
+  "handlers/api": [...shared, "routing", "client", "worker", "backup/api"],
+  "handlers/handle.ts": ["client", "handlers/runner", "entry/own-client.ts"],
+  "handlers/index.ts": ["handlers/handle.ts", "handlers/runner"],
+};
+
+const places: Places = {
+  ...log,
+  ...layer,
   entry: [...inWorker, "node", "handlers"],
   client: [...pure, "protocol"],
   wording: [...pure, "client"],
-  dashboard: [...pure, "protocol", "client", "wording"],
-  tools: [...pure, "protocol", "routing", "client", "wording"],
+  dashboard: [...pure, "protocol", "client", "wording", "handlers/rules"],
+  tools: [...pure, "protocol", "routing", "client", "wording", ...pureLayer],
 };
 
 /** The packages that a place must not reach, not even through other files. */
 const foreignPackages: Readonly<Record<string, RegExp>> = {
-  [`{${pure}}`]: /^(cloudflare:|node:|hono)/,
-  isolate: /^(cloudflare:|node:|hono)/,
+  [`{${pure},${pureLayer}}`]: /^(cloudflare:|node:|hono)/,
+  "{isolate,handlers/isolate,handlers/wire}": /^(cloudflare:|node:|hono)/,
   protocol: /^(cloudflare:|node:)/,
   routing: /^(cloudflare:|node:|hono)/,
   "{store,node,handlers/leader}": /^(node:|hono)/,
   "handlers/runner": /^node:/,
-  "{worker,backup/api,handlers/api}": /^node:/,
+  "{worker,backup/api,handlers/api,entry}": /^node:/,
   client: /^(cloudflare:|node:|hono)/,
   wording: /^(cloudflare:|node:|hono)/,
   dashboard: /^(cloudflare:|node:|hono)/,
@@ -86,7 +94,7 @@ const nodeLayers = [
   ["reading"],
   ["requests"],
   ["layer"],
-  ["splits"],
+  ["splits", "erasures.ts"],
   ["task-list.ts"],
   ["wiring.ts"],
   ["serving", "status.ts"],
@@ -97,13 +105,16 @@ const nodeLayers = [
 ];
 
 const src = join(import.meta.dirname, "../src");
-const filesIn = (folder: string): string[] => globSync(`${folder}/**/*.{ts,tsx}`, { cwd: src });
+const filesIn = (place: string): string[] =>
+  isFile(place) ? [place] : globSync(`${place}/**/*.{ts,tsx}`, { cwd: src });
 const isFile = (target: string): boolean => /\.tsx?$/.test(target);
 
 /** The imports of a file: a package by its name, a file by its path below `src`. */
 function importsOf(file: string) {
   const text = readFileSync(join(src, file), "utf8");
-  const found = text.matchAll(/^(?:import|export) (type )?[^;]*?from "(.+)";|import\("(.+?)"\)/gm);
+  const found = text.matchAll(
+    /^(?:import|export) (type )?[^;]*?from "(.+)";|(?:^import |import\(\s*)"(.+?)"/gm,
+  );
   return Array.from(found, ([, type, named, loaded]) => {
     const name = named ?? loaded ?? "";
     const target = name.startsWith(".") ? join(dirname(file), name) : name;
@@ -122,20 +133,31 @@ function reachedFrom(files: readonly string[], { types }: { types: boolean }) {
 test("each file in a folder of src/ has a place, and test/ has the same folders", () => {
   const folders = readdirSync(src).filter((name) => !isFile(name));
   const placed = new Set(Object.keys(places).flatMap(filesIn));
-  expect(
-    folders
-      .flatMap(filesIn)
-      .filter((file) => !placed.has(file))
-      .sort(),
-  ).toEqual(["handlers/handle.ts", "handlers/index.ts"]);
+  expect(folders.flatMap(filesIn).filter((file) => !placed.has(file))).toEqual([]);
   expect(readdirSync(import.meta.dirname)).toEqual(expect.arrayContaining(folders));
 });
 
-test.each(Object.entries(places))("%s/ imports only from %j", (place, others) => {
+test("the log reaches nothing in handlers/: no type, and not through another file", () => {
+  const intoLayer = (files: readonly string[]) =>
+    reachedFrom(files, { types: true }).filter(({ target }) => target.startsWith("handlers/"));
+  expect(intoLayer(Object.keys(log).flatMap(filesIn))).toEqual([]);
+  expect(intoLayer(["worker.ts"])).not.toEqual([]);
+});
+
+test("the layer reaches its node, Raft and the store through one file", () => {
+  const targets = filesIn("handlers")
+    .flatMap(importsOf)
+    .map(({ target }) => target);
+  const inNode = targets.filter((target) => /^(node\/|raft\/(?!types)|store\/(?!map\/))/.test(target));
+  expect([...new Set(inNode)]).toEqual([seam]);
+});
+
+test.each(Object.entries(places))("%s imports only from %j", (place, others) => {
   // The trial Worker is an entry point, like those at the top of src/.
   const trialWorker = ["tools/rehearsal/worker.ts", "tools/rehearsal/handlers.ts"];
   const files = filesIn(place).filter((file) => !trialWorker.includes(file));
-  const isAllowed = (target: string) => [place, ...others].some((name) => target.startsWith(`${name}/`));
+  const isAllowed = (target: string) =>
+    [place, ...others].some((name) => `${target}/`.startsWith(`${name}/`));
   expect(files.flatMap(importsOf).filter(({ target }) => isFile(target) && !isAllowed(target))).toEqual([]);
 });
 

@@ -5,7 +5,6 @@
  * only be added at the end. Decoders check the type of each field, and throw `CodecError` on a mismatch.
  */
 import { Decoder, Encoder } from "@msgpack/msgpack";
-import { type Seq, toSeq } from "../log/types.ts";
 import { FIRST_FORMAT, NEWEST_FORMAT } from "../raft/format.ts";
 import { entryKinds } from "../raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
@@ -53,8 +52,6 @@ export function toNatural(field: unknown): number {
   if (typeof field === "number" && Number.isSafeInteger(field) && field >= 0) return field;
   throw new CodecError("expected a natural number");
 }
-
-export const toPosition = (field: unknown): Seq => toSeq(toNatural(field));
 
 export const toRaftIndex = (field: unknown): Index => toIndex(toNatural(field));
 

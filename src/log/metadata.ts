@@ -3,9 +3,10 @@
  * This file has their keys, their encodings, and how they count towards a quota.
  */
 
-import { nullable, pack, toBytes, toNatural, toPosition, toText, tuple, unpack } from "../base/packed.ts";
+import { nullable, pack, toBytes, toNatural, toText, tuple, unpack } from "../base/packed.ts";
 import { TENANTS_LOG } from "./limits.ts";
 import type { ConsumerOffset, Lease } from "./outcome.ts";
+import { toPosition } from "./state-codec.ts";
 import type { AppSnapshot, LogId, SetMetadataEntry } from "./types.ts";
 import type { LogView, MetadataEntry } from "./view.ts";
 

@@ -13,7 +13,6 @@ import {
   toBytes,
   toList,
   toNatural,
-  toPosition,
   toRaftIndex,
   toText,
   tuple,
@@ -21,7 +20,18 @@ import {
 } from "../base/packed.ts";
 import { isSame, type Settings } from "./settings.ts";
 import { plainSettings } from "./state.ts";
-import type { ChangeTimes, Epoch, FencedAt, Fork, LogState, ProducerTuple } from "./types.ts";
+import {
+  type ChangeTimes,
+  type Epoch,
+  type FencedAt,
+  type Fork,
+  type LogState,
+  type ProducerTuple,
+  type Seq,
+  toSeq,
+} from "./types.ts";
+
+export const toPosition = (field: unknown): Seq => toSeq(toNatural(field));
 
 /** Most appends have a producer, so this is coded by hand, and leaves out the fields that are not set. */
 export const producerCodec: Codec<ProducerTuple, unknown[]> = {

@@ -57,7 +57,7 @@ export class AlarmScheduler {
   #armForTicks(isAlarm: boolean): void {
     const { host, raft, options, now } = this.#deps;
     if (this.#defer()) {
-      // Suppose that a record is acknowledged, and a deployment restarts all nodes before its handler has
+      // Suppose that a record is acknowledged, and a deployment restarts all nodes before the layer has
       // run. The timers are gone, and if no further request arrives, only an alarm will get that record
       // handled.
       const mayHaveWork = isAlarm || raft.state.lastIndex > this.#sleepIndex;

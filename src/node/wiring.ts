@@ -8,6 +8,7 @@ import { Comparison } from "./comparison/comparison.ts";
 import { Divergence } from "./comparison/divergence.ts";
 import { BufferedStore } from "./database/buffered-store.ts";
 import type { Boot } from "./database/node-tables.ts";
+import { Erasures } from "./erasures.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import type { NodeDeps } from "./host.ts";
 import { Splits } from "./known-splits.ts";
@@ -152,6 +153,7 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop
     comparison,
     roundTrips,
     writeThrottle: new WriteThrottle({ ...node, storageLimit, backupRate: replica.backupRate }),
+    erasures: new Erasures(node),
     queue: new RequestQueue(),
     recent: new RecentRequests(),
     /** The appends that are waiting to be coalesced at the end of the current cycle. */

@@ -7,7 +7,7 @@ function unexpected(): never {
 /** Leaves the log alone: it forbids nothing, adds nothing, and takes no requests. */
 export const noLayer: Layer = {
   isActive: false,
-  keys: { payerOf: unexpected, indexChanges: unexpected },
+  keys: { payerOf: () => null, indexChanges: () => [] },
   storedDelay: unexpected,
   beginTerm: ({ propose }) => ({
     run: unexpected,
@@ -31,7 +31,8 @@ export const noLayer: Layer = {
     watch: unexpected,
     acceptsCall: unexpected,
     awaitResult: unexpected,
-    erase: unexpected,
+    removeCopies: () => ({ keptOutputs: 0, next: null }),
+    raiseFences: () => true,
     restore: unexpected,
     status: () => null,
   }),

@@ -12,10 +12,10 @@
 import { costMs } from "../../isolate/rate-limiter.ts";
 import { isInForce } from "../../log/metadata.ts";
 import type { Refusal } from "../../log/outcome.ts";
-import type { Command } from "../../log/types.ts";
+import type { Command, ShardIndex } from "../../log/types.ts";
 import type { Incarnation } from "../../log/view.ts";
 import type { LayerTerm, LeaderTerm, NewEntry, ProposeResult, WaitingCall } from "../../node/layer/layer.ts";
-import type { EraseAnswer, EraseRequest } from "../../protocol/transport/erasure.ts";
+import type { EraseRequest, RemovedCopies } from "../../protocol/transport/erasure.ts";
 import type { CallTerms, LayerAnswer, LayerRequest } from "../../protocol/transport/layer.ts";
 import type { FailureReason, RequestHeader } from "../../protocol/transport/requests.ts";
 import { isCallTo } from "../rules/app-state.ts";
@@ -27,6 +27,7 @@ import { proposeWithHandlers } from "./cursors/lifecycle.ts";
 import type { RetentionHints } from "./cursors/retention.ts";
 import { proposeListing } from "./cursors/unprocessed.ts";
 import type { HandlerDeps, HandlerHost } from "./host.ts";
+import { raiseFences, removeCopies } from "./requests/erasure.ts";
 import { operate } from "./requests/operations.ts";
 import { restoreHandler } from "./requests/restore.ts";
 import { readState, setState } from "./requests/states.ts";
@@ -198,8 +199,12 @@ export class Handlers implements LayerTerm {
     return this.#current.calls.add(call);
   }
 
-  erase(request: EraseRequest): EraseAnswer | null {
-    return this.#current.erasures.serve(request);
+  removeCopies(request: EraseRequest): RemovedCopies | null {
+    return removeCopies(this.#current, request);
+  }
+
+  raiseFences(fences: readonly ShardIndex[]): boolean {
+    return raiseFences(this.#current.store, fences);
   }
 
   restore(log: string, step: Uint8Array): Refusal | "busy" | null {

@@ -9,7 +9,6 @@ import { OverdueTimers, type PostponedTimers } from "./outputs/overdue-timers.ts
 import { Relay } from "./outputs/relay.ts";
 import { Timers } from "./outputs/timers.ts";
 import { Calls } from "./requests/calls.ts";
-import { Erasures } from "./requests/erasure.ts";
 import { Reporter } from "./requests/report.ts";
 import type { TermContext } from "./term-context.ts";
 import { Scheduler } from "./turns/scheduler.ts";
@@ -44,7 +43,6 @@ export class HandlerTerm implements TermContext {
   readonly reporter: Reporter;
   readonly cleanup: Cleanup;
   readonly calls: Calls;
-  readonly erasures: Erasures;
   subrequestsLeft: number;
   /** Whether the code has changed since the last run. */
   hasNewCode: boolean;
@@ -61,7 +59,6 @@ export class HandlerTerm implements TermContext {
     this.hold = new Hold(this.store);
     this.#overdue = new OverdueTimers(this.store, hints?.postponed);
     this.reporter = new Reporter(this.store, this.#overdue);
-    this.erasures = new Erasures(this.store, this.hold);
     this.cleanup = new Cleanup(this.store);
     this.calls = new Calls(this.store);
     this.#timers = new Timers(this, this.#overdue);

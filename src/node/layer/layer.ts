@@ -12,11 +12,11 @@ import type { Refusal } from "../../log/outcome.ts";
 import type { Slots } from "../../log/slot.ts";
 import type { LayerKeys } from "../../log/state-machine/layer-keys.ts";
 import type { MapReads } from "../../log/state-machine/reads.ts";
-import type { Command } from "../../log/types.ts";
+import type { Command, ShardIndex } from "../../log/types.ts";
 import type { Incarnation } from "../../log/view.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import type { NodeOptions } from "../../protocol/platform/node-options.ts";
-import type { EraseAnswer, EraseRequest } from "../../protocol/transport/erasure.ts";
+import type { EraseRequest, RemovedCopies } from "../../protocol/transport/erasure.ts";
 import type { CallOutcome, CallTerms, LayerAnswer, LayerRequest } from "../../protocol/transport/layer.ts";
 import type { FailureReason, NodeAddress, RequestHeader } from "../../protocol/transport/requests.ts";
 import type { Index } from "../../raft/types.ts";
@@ -27,6 +27,7 @@ import type { Quotas } from "../requests/quotas.ts";
 import type { SharedCycles } from "../shared-cycles.ts";
 import type { StorageLimit } from "../tasks/storage-limit.ts";
 
+export { isFault, StorageError } from "../../store/errors.ts";
 export { BlocksMissing } from "../archive/reading.ts";
 export { mustProposeAgain, type NewEntry, type ProposeResult } from "../propose.ts";
 
@@ -160,7 +161,10 @@ export interface LayerRequests {
   acceptsCall(call: CallTerms, log: string): boolean;
   /** Returns a function that ends the wait. The node uses it even after the final outcome. */
   awaitResult(call: WaitingCall): () => void;
-  erase(request: EraseRequest): EraseAnswer | null;
+  /** Removes some of what the layer still has of erased logs, or for them. */
+  removeCopies(request: EraseRequest): RemovedCopies | null;
+  /** From now on, refuses the appends that other shards have sent before these points in their Raft logs. */
+  raiseFences(fences: readonly ShardIndex[]): boolean;
   /** See `Status.layer`. Must not propose. */
   status(): unknown;
 }

@@ -20,7 +20,7 @@ type Limits = Pick<NodeOptions, "callBytesMax" | "requestsMax" | "readersMax" | 
 interface Admitted {
   /** Called when a cycle takes the request from the queue. */
   served(): void;
-  /** Called when a handler's call has been committed or forwarded, and only waits for its result. */
+  /** Called when a call has been committed or forwarded, and only waits for its result. */
   awaitsResult(): void;
   /** Called when the request is answered. After a timeout, this can come before `served`. */
   answered(): void;
@@ -34,7 +34,7 @@ export class Load {
   /** Bytes of the commands that wait for their turn or have no answer yet. */
   readonly bytes: PermitPool;
   /**
-   * Bytes of the handlers' calls without an answer yet, whose records stay in memory. Suppose that a function
+   * Bytes of the calls without an answer yet, whose records stay in memory. Suppose that a function
    * hangs in one log. If its callers held the other permits, they would soon lock out all appends and reads.
    */
   readonly #callBytes: PermitPool;

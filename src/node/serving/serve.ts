@@ -34,7 +34,9 @@ import { type CommandDeps, serveCoalesced, serveCommand, serveCommands } from ".
 import { serveChange, serveLayer } from "./serve-layer.ts";
 import { type QueryDeps, serveQuery } from "./serve-query.ts";
 
-export type ServeDeps = CommandDeps & QueryDeps & Pick<MemberDeps, "recent" | "splitter" | "comparison">;
+export type ServeDeps = CommandDeps &
+  QueryDeps &
+  Pick<MemberDeps, "recent" | "splitter" | "comparison" | "erasures">;
 
 /** Serves a request, or forwards it to the leader. Must be called within a cycle. */
 export function serve(deps: ServeDeps, request: MemberRequest, context: ServeContext): void {
@@ -116,7 +118,7 @@ function lead(deps: ServeDeps, request: LeaderRequest, context: ServeContext): v
       serveSplit(deps, request, pending);
       break;
     case "erase":
-      serveChange(deps, request, pending, (layer) => layer.erase(request));
+      serveChange(deps, request, pending, (layer) => deps.erasures.serve(request, layer));
       break;
     case "layer":
       serveLayer(deps, request, pending);

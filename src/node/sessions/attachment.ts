@@ -1,7 +1,8 @@
 // How a session's state fits into its socket's attachment, which holds at most 16,384 bytes. As objects, its
 // readers would spend most of that on field names, so they are packed as lists.
 
-import { pack, toList, toNatural, toPosition, toRaftIndex, toText, unpack } from "../../base/packed.ts";
+import { pack, toList, toNatural, toRaftIndex, toText, unpack } from "../../base/packed.ts";
+import { toPosition } from "../../log/state-codec.ts";
 import type { SavedReader, SessionState, SocketContext } from "../../protocol/sessions/protocol.ts";
 
 export interface Attachment extends SocketContext {

@@ -242,7 +242,7 @@ export class Bootstrapping {
     const { index, term } = first;
     // The shard starts asleep, but its leader has to wake up and clear the logs that stay in the old shard.
     if (leader === this.#identity.id) this.#host.wakeAt(this.#host.now() + this.#options.heartbeatMs);
-    // Followers need an alarm too. If the first leader is lost and no request arrives, handlers would stall.
+    // Followers need an alarm too. If the first leader is lost and no request arrives, the layer would stall.
     else if (this.#host.layer.isActive) this.#host.wakeAt(this.#host.now() + this.#options.electionTimeoutMs);
     this.#initialize({
       ...noWrite,

@@ -78,7 +78,7 @@ export class DuePasses {
   }
 
   /**
-   * Like `include`, but that pass may come later. Suppose that a paused handler holds back the retention of
+   * Like `include`, but that pass may come later. Suppose that the layer holds back the retention of
    * 10,000 logs. Reading them all in each pass would cost more than the rest of the shard's work.
    */
   postpone({ at, logs, until }: Omit<Postponed, "since">, now: number): void {

@@ -13,7 +13,7 @@ import { mustProposeAgain } from "../propose.ts";
 import { DuePasses, type Postponed } from "./due-passes.ts";
 import type { BackgroundTask } from "./task.ts";
 
-/** How far handlers let retention trim a log that it wants to trim up to `before`. */
+/** How far the layer lets retention trim a log that it wants to trim up to `before`. */
 export type TrimPermit = (log: Incarnation, before: number) => number;
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "propose" | "enter" | "now"> & {
@@ -44,7 +44,7 @@ export class Sweeper implements BackgroundTask {
   #passes: DuePasses;
   /**
    * The logs whose keys were put behind the passes, as by an append beyond a limit. Going back for them would
-   * also read all the logs that a handler holds back.
+   * also read all the logs that the layer holds back.
    */
   readonly #missed: Set<LogId>;
   /** How many of them this sweep has yet to check. */
@@ -164,7 +164,7 @@ export class Sweeper implements BackgroundTask {
       this.#hasFoundWork = true;
       this.#awaited = raft.state.lastIndex;
     } else if (at <= now) {
-      // The log waits for a handler. Its appends must not count it again.
+      // The log waits for the layer. Its appends must not count it again.
       const until = expiryTime(incarnation.state, tail);
       this.#passes.postpone({ at, logs: Number(foundBy === "pass"), until }, now);
     } else this.#passes.include(at);

@@ -7,11 +7,14 @@ export interface EraseRequest {
   readonly name: string;
   readonly isPrefix: boolean;
   readonly position: ErasurePosition;
-  /** To be stored before the step: see `handlers/rules/fences.ts`. */
+  /** To be stored before the step: see `LayerTerm.raiseFences`. */
   readonly fences?: readonly ShardIndex[];
 }
 
-/** An erasure deletes the logs, removes the handlers' copies, and checks that no log has appeared since. */
+export const erases = ({ name, isPrefix }: EraseRequest, log: string): boolean =>
+  isPrefix ? log.startsWith(name) : log === name;
+
+/** An erasure deletes the logs, removes the layer's copies, and checks that no log has appeared since. */
 export const erasurePasses = ["logs", "copies", "check"] as const;
 
 /** How far an erasure has come in a shard. */
@@ -35,6 +38,9 @@ export interface ErasureStep {
   /** Null once the shard is done with this pass. */
   readonly next: ErasurePosition | null;
 }
+
+/** A step of the pass `copies`. */
+export type RemovedCopies = Pick<ErasureStep, "keptOutputs" | "obstacle" | "next">;
 
 export interface EraseAnswer extends ErasureStep {
   readonly kind: "erase";

@@ -28,4 +28,12 @@ export const layerMutants: readonly TestedMutant[] = [
     tests: "test/handlers/leader/idle.test.ts",
     named: "is replaced meanwhile",
   },
+  {
+    name: "seam: the nonce of an erasure outlives its term",
+    file: "src/node/erasures.ts",
+    original: "this.#term !== raft.state.currentTerm",
+    fault: "false",
+    tests: "test/node/erasure-steps.test.ts",
+    named: "an earlier term",
+  },
 ];

@@ -16,6 +16,7 @@ const simulated = [
   "test/simulation",
   "test/explore",
   "test/raft/harness",
+  "test/store/changes.ts",
   "test/node/no-handlers.ts",
   "test/node/no-layer.ts",
   "test/node/database",

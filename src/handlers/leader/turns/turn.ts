@@ -9,9 +9,8 @@
 
 import { clipBatch } from "../../../log/records.ts";
 import { type StoredBatch, toSeq } from "../../../log/types.ts";
-import { BlocksMissing } from "../../../node/layer/layer.ts";
+import { BlocksMissing, isFault, StorageError } from "../../../node/layer/layer.ts";
 import type { PageResult, PageStart } from "../../../protocol/transport/requests.ts";
-import { isFault, StorageError } from "../../../store/errors.ts";
 import { detached, type Job } from "../../rules/invocation.ts";
 import { emissionOf, type Letter, letterId, letterPrefix, timerIdIn } from "../../rules/letters.ts";
 import { nextStep, type PlannedStep, secretOf, unlessResumed } from "../../rules/plan.ts";

@@ -1,4 +1,4 @@
-// Erases a log or a prefix in all shards. `handlers/leader/requests/erasure.ts` has the steps.
+// Erases a log or a prefix in all shards. `node/erasures.ts` has the steps.
 //
 // All shards finish a pass before any begins the next. So no backup has a log without its waiting outputs,
 // and the check comes after the last of those is gone. If it finds a new log, another round follows.
@@ -106,7 +106,7 @@ async function takeSteps(ctx: RequestContext, selection: Selection, start: Progr
   return { steps, progress };
 }
 
-/** A check begins by telling each shard where all Raft logs end: see `handlers/rules/fences.ts`. */
+/** A check begins by telling each shard where all Raft logs end: see `LayerTerm.raiseFences`. */
 async function takeStep(ctx: RequestContext, selection: Selection, progress: Progress, current: Position) {
   const ask = ({ api, call, shard }: RequestContext, step: Pick<EraseRequest, "position" | "fences">) =>
     api.router.toLeader(call, shard, { kind: "erase", ...selection, ...step });
