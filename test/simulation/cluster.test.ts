@@ -73,7 +73,7 @@ test("fixed seeds of the handlers and the bank find nothing, and replay to the s
 });
 
 test("drills compare the verdicts with the truth", async () => {
-  const runs = [...(await runsOf("cluster", [7, 56, 84])), ...(await runsOf("handlers", [21]))];
+  const runs = [...(await runsOf("cluster", [7, 56, 84])), ...(await runsOf("handlers", [28]))];
   expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
     expect.arrayContaining([
       "verdicts: all is well",

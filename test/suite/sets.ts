@@ -27,6 +27,7 @@ const tooLong = [
   "test/backup/api/restore-input.test.ts",
   "test/backup/format/{shards,round-trip,splits}.test.ts",
   "test/node/{catching-up,fan-out-model,outage,split-faults,tenants}.test.ts",
+  "test/handlers/fairness/generated.test.ts",
   "test/handlers/leader/many-logs.test.ts",
   "test/node/database/sparse-index.test.ts",
   "test/routing/{later-members,lost-nodes,split-names}.test.ts",

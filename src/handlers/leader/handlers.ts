@@ -130,7 +130,7 @@ export class Handlers implements LayerTerm {
   }
 
   end(): void {
-    this.#term.calls.abandon();
+    this.#term.end();
     for (const done of this.#idleWaits) done("not-leader");
   }
 

@@ -14,8 +14,16 @@ export interface HandlerHost {
   readonly declarations: readonly Declaration[];
   /** Generates an unguessable string. */
   secret(): string;
-  /** Invokes one of this node's runners. Each job is reported once, within `timeoutMs` and never at once. */
-  invoke(invocation: Invocation, timeoutMs: number, report: (report: Report) => void): void;
+  /**
+   * Invokes one of this node's runners. Each job is reported once, within `timeoutMs` and never at once.
+   * `signal` aborts the runs.
+   */
+  invoke(
+    invocation: Invocation,
+    timeoutMs: number,
+    report: (report: Report) => void,
+    signal?: AbortSignal,
+  ): void;
   /**
    * Appends to a log in any shard. If there is no outcome, `done` gets the reason as a string, and the append
    * may still take effect. No code that is newer than `version` has emitted the records.

@@ -1,8 +1,8 @@
-import type { PermitPool } from "../../isolate/rate-limiter.ts";
 import type { HandlerDeps } from "./host.ts";
 import type { HandlerStore } from "./metadata/store.ts";
 import type { Hold } from "./outputs/hold.ts";
 import type { Relay } from "./outputs/relay.ts";
+import type { JobMemory } from "./turns/shares.ts";
 
 /** What the turns of all handlers share in one term. */
 export interface TermContext {
@@ -10,8 +10,9 @@ export interface TermContext {
   readonly store: HandlerStore;
   readonly relay: Relay;
   readonly hold: Hold;
-  /** The bytes of all jobs and of their effects, from the read of the records to the commit. */
-  readonly memory: PermitPool;
+  readonly memory: JobMemory;
+  /** Aborts when the term ends. */
+  readonly signal: AbortSignal;
   /** How many more subrequests handlers may use before the node's next request or alarm. */
   subrequestsLeft: number;
   /** Wakes the shard, and runs a cycle. */

@@ -1,4 +1,3 @@
-import { PermitPool } from "../../isolate/rate-limiter.ts";
 import type { Declaration } from "../rules/invocation.ts";
 import type { HandlerDeps } from "./host.ts";
 import { expireResults } from "./metadata/app-state.ts";
@@ -12,6 +11,7 @@ import { Calls } from "./requests/calls.ts";
 import { Reporter } from "./requests/report.ts";
 import type { TermContext } from "./term-context.ts";
 import { Scheduler } from "./turns/scheduler.ts";
+import { JobMemory } from "./turns/shares.ts";
 
 /** What a leader stores with its sleep state, so that it can resume after the object is evicted. */
 export interface TermHints {
@@ -27,19 +27,15 @@ export interface TermHints {
 const SOON_MS = 1_000;
 const SOON_MS_MAX = 120_000;
 
-/**
- * What the jobs of one tenant may hold. A runner in the same isolate has a copy of each, and the function
- * a parsed one, so they take three times as much.
- */
-const JOB_MEMORY_BYTES = 8_388_608;
-
 /** All that a leader does for handlers, for the length of its term. */
 export class HandlerTerm implements TermContext {
   readonly deps: HandlerDeps;
   readonly store: HandlerStore;
   readonly relay = new Relay(this);
   readonly hold: Hold;
-  readonly memory = new PermitPool(JOB_MEMORY_BYTES);
+  readonly memory = new JobMemory();
+  readonly #controller = new AbortController();
+  readonly signal = this.#controller.signal;
   readonly reporter: Reporter;
   readonly cleanup: Cleanup;
   readonly calls: Calls;
@@ -73,6 +69,12 @@ export class HandlerTerm implements TermContext {
   }
 
   readonly resume = (): void => this.deps.wake();
+
+  /** Sends the callers on, and aborts the runs. Those would otherwise go on beside the next leader's. */
+  end(): void {
+    this.calls.abandon();
+    this.#controller.abort();
+  }
 
   /** Picks up changed declarations. A development server reloads modules without restarting the node. */
   followReload(): void {

@@ -69,6 +69,8 @@ export interface Job {
   readonly overdueBefore?: number;
   /** False if the records are being replayed and their outputs are to be dropped. */
   readonly emits: boolean;
+  /** The job ends with the run that brings its outputs and timers to this many records. */
+  readonly emitsMax?: number;
   /** The stamp of the replay that repeats these records, if any. It gives their outputs new ids. */
   readonly replayedAt?: number;
   /** How many permanently failing records the runner may skip before it has to stop. */
@@ -133,9 +135,9 @@ export interface RecordFailure {
   readonly delayMs: number | null;
 }
 
-interface NewTimer {
+export interface NewTimer {
   readonly output: Output;
-  /** A delay counts from the commit, on the leader's clock. */
+  /** A delay counts from the commit, on the leader's clock. It may be negative. */
   readonly due: { at: number } | { delayMs: number };
   /** Only a timer that comes back from a dead letter has an id already. */
   readonly id?: string;

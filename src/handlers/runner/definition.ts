@@ -181,7 +181,8 @@ export interface HandlerContext<Bindings = unknown, Param extends string = strin
   /** The number of this attempt. It starts at 1, and increases each time the record fails. */
   readonly attempts: number;
   /**
-   * Aborted when the run times out. Pass it to `fetch`, or the request may overlap with the next attempt.
+   * Aborted when the run times out, or when its shard's leader changes. Pass it to `fetch`, or the request
+   * may overlap with the next attempt.
    */
   readonly signal: AbortSignal;
   /** The Worker's bindings. */

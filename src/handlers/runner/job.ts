@@ -64,6 +64,7 @@ interface Deps {
   readonly host: RunnerHost;
   readonly usage: RunnerUsage;
   readonly slice: TimeSlice;
+  readonly leaderSignal: AbortSignal | undefined;
   /** Tells the runner that a run waits for I/O. */
   onWait(): void;
 }
@@ -151,7 +152,8 @@ export class RunningJob {
   get #hasRoom(): boolean {
     const { host, usage, slice } = this.#deps;
     const isLarge = this.#outputs.isEnough || this.#resultBytes >= ENOUGH_RESULT_BYTES;
-    return !isLarge && usage.waits < host.pool.waitsMax && !slice.isOver;
+    const isAtLimit = this.#outputs.count >= (this.#job.emitsMax ?? Infinity);
+    return !isLarge && !isAtLimit && usage.waits < host.pool.waitsMax && !slice.isOver;
   }
 
   /** A batch has consecutive records. One whose caller waits is alone, so that the result is its own. */
@@ -278,6 +280,8 @@ export class RunningJob {
 
   /** Notes the failure of the next `count` records, and returns whether the job goes on. */
   #fail(thrown: Thrown, count: number, isOverdue: boolean): boolean {
+    // The record is not at fault, and the next leader sends it again.
+    if (this.#deps.leaderSignal?.aborted) return false;
     const seq = this.#next;
     const records = count === 1 ? `record ${seq}` : `records ${seq} to ${seq + count - 1}`;
     const line = `The handler ${this.#handler.name} failed at ${records} of ${this.#job.log}:`;

@@ -136,6 +136,11 @@ export class Outputs {
     return this.#bytes + this.#framingBytes;
   }
 
+  /** The number of records. */
+  get count(): number {
+    return this.#count;
+  }
+
   get isEnough(): boolean {
     return (
       this.bytes >= enough.bytes ||
@@ -180,7 +185,7 @@ export function dueOf(options: EmitOptions, now: number): Due {
   // Suppose that `delay` comes from a field that a record lacks. The output must not be appended at once.
   if ((delay === undefined) === (at === undefined))
     throw invalid("a timer needs exactly one of delay and at");
-  const ms = Math.ceil(delay === undefined ? Number(at) : Math.max(0, signedMs(delay)));
+  const ms = Math.ceil(delay === undefined ? Number(at) : signedMs(delay));
   if (delay === undefined && ms < AT_MIN)
     throw invalid(`at is ${ms}, which is before 1971. Use milliseconds since the epoch, not seconds`);
   if ((delay === undefined ? ms - now : ms) > TIMER_MS_MAX)

@@ -62,7 +62,8 @@ export class Runner {
   }
 
   /**
-   * Sends the reports that `Invocation` describes, and resolves after the last one.
+   * Sends the reports that `Invocation` describes, and resolves after the last one. `leaderSignal` aborts
+   * once nobody can commit them any more, which ends the runs.
    *
    * Suppose that one tiny job hangs, beside others with large states. Whatever waits for it must not refer to
    * `jobs`. An async function keeps its arguments, and the closures of a function share their variables.
@@ -71,12 +72,13 @@ export class Runner {
     handler: Definition | undefined,
     jobs: readonly Job[],
     send: (report: Report) => void,
+    leaderSignal?: AbortSignal,
   ): Promise<void> {
     if (handler === undefined) return send(jobs.map((_, at) => [at, otherVersion]));
     this.#hasRun = true;
     this.#usage.waits = 0;
     const results = new Results(jobs.length);
-    this.#starting = this.#starting.then(() => this.#start(handler, jobs, results));
+    this.#starting = this.#starting.then(() => this.#start(handler, jobs, results, leaderSignal));
     return this.#report(results, send);
   }
 
@@ -95,19 +97,24 @@ export class Runner {
   }
 
   /** Runs each job until it ends or waits for I/O, and declines those for which there is no room. */
-  async #start(handler: Definition, jobs: readonly Job[], results: Results): Promise<void> {
+  async #start(
+    handler: Definition,
+    jobs: readonly Job[],
+    results: Results,
+    leaderSignal: AbortSignal | undefined,
+  ): Promise<void> {
     const host = this.#host;
     const usage = this.#usage;
     const slice = new TimeSlice(host);
     let bytes = 0;
     for (const [at, job] of jobs.entries()) {
       const isFull = this.#jobs + usage.abandoned >= host.pool.connections;
-      if (isFull || bytes >= ENOUGH_BYTES || slice.isOver) {
+      if (isFull || bytes >= ENOUGH_BYTES || slice.isOver || leaderSignal?.aborted) {
         results.add(at, { kind: "declined" });
         continue;
       }
       const { promise: paused, resolve: onWait } = Promise.withResolvers<void>();
-      const running = new RunningJob(handler, detached(job), { host, usage, slice, onWait });
+      const running = new RunningJob(handler, detached(job), { host, usage, slice, leaderSignal, onWait });
       await Promise.race([paused, this.#resultOf(running).then((result) => results.add(at, result))]);
       bytes += running.bytes;
     }

@@ -49,7 +49,8 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
     const refusal = this.#refusalOf(invocation);
     if (refusal !== null) return new Response(frameOf(invocation.jobs.map((_, at) => [at, refusal])));
     const { readable, writable } = new IdentityTransformStream();
-    this.ctx.waitUntil(this.#answer(invocation, writable.getWriter()));
+    // The signal aborts if the leader ends its request, or is reset.
+    this.ctx.waitUntil(this.#answer(invocation, writable.getWriter(), request.signal));
     return new Response(readable);
   }
 
@@ -61,7 +62,11 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
     return { kind: "declined" };
   }
 
-  async #answer({ handler, jobs }: Invocation, writer: WritableStreamDefaultWriter): Promise<void> {
+  async #answer(
+    { handler, jobs }: Invocation,
+    writer: WritableStreamDefaultWriter,
+    signal: AbortSignal,
+  ): Promise<void> {
     // A write fails if the leader has gone. The next leader sends the records again.
     const ignore = (): void => {};
     const send = (report: Report): void => void writer.write(frameOf(report)).catch(ignore);
@@ -70,6 +75,6 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
     await scheduler.wait(0);
     this.#accepted -= 1;
     // An `await` would keep all jobs in memory until the slowest has ended.
-    return this.#runner.invoke(registeredHandler(handler), jobs, send).finally(close);
+    return this.#runner.invoke(registeredHandler(handler), jobs, send, signal).finally(close);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Notices when a job's run waits for I/O, and ends that wait at the timeout.
+ * Notices when a job's run waits for I/O, and ends that wait at the timeout, or when its leader is gone.
  *
  * No timer fires while code computes, or goes from one resolved promise to the next. So a run that is still
  * open when a timer without a delay fires is waiting. All the runs before it share that one timer.
@@ -17,7 +17,7 @@ export interface RunnerUsage {
    * object's subrequests to its newest request.
    */
   waits: number;
-  /** How many runs have timed out and still not returned. */
+  /** How many runs were aborted, and have still not returned. */
   abandoned: number;
 }
 
@@ -25,6 +25,7 @@ interface Deps {
   readonly after: After;
   readonly usage: RunnerUsage;
   readonly timeoutMs: number;
+  readonly leaderSignal: AbortSignal | undefined;
   onWait(): void;
 }
 
@@ -40,7 +41,7 @@ export class Watchdog {
     this.#deps = deps;
   }
 
-  /** Aborts at a timeout. */
+  /** Aborts at a timeout, or when the leader is gone. */
   get signal(): AbortSignal {
     return this.#controller.signal;
   }
@@ -67,17 +68,27 @@ export class Watchdog {
   }
 
   #limit(run: Promise<unknown>, reject: (error: Error) => void): void {
-    const { after, usage, timeoutMs } = this.#deps;
-    const cancel = after(timeoutMs, () => {
-      const error = new Error(`The handler took longer than ${timeoutMs} ms.`);
-      const release = (): void => {
-        usage.abandoned -= 1;
-      };
+    const { after, usage, timeoutMs, leaderSignal } = this.#deps;
+    const release = (): void => {
+      usage.abandoned -= 1;
+    };
+    const abandon = (why: string): void => {
+      const error = new Error(why);
+      stopWatching();
       usage.abandoned += 1;
       run.then(release, release);
       reject(error);
       this.#controller.abort(error);
-    });
-    run.then(cancel, cancel);
+    };
+    const onLeaderGone = () => abandon("The shard's leader has changed. The record will be handled again.");
+    const cancelTimer = after(timeoutMs, () => abandon(`The handler took longer than ${timeoutMs} ms.`));
+    const stopWatching = (): void => {
+      cancelTimer();
+      leaderSignal?.removeEventListener("abort", onLeaderGone);
+    };
+
+    run.then(stopWatching, stopWatching);
+    if (leaderSignal?.aborted) onLeaderGone();
+    else leaderSignal?.addEventListener("abort", onLeaderGone);
   }
 }

@@ -101,7 +101,7 @@ export interface LeaderTerm {
 
   readonly options: Pick<NodeOptions, "discovery" | "pool" | "heldBackMax">;
   readonly storageLimit: Pick<StorageLimit, "takes" | "isShort" | "isFull" | "hasReserve" | "lack">;
-  readonly quotas: Pick<Quotas, "version" | "storedFor" | "isFull" | "admitTimer">;
+  readonly quotas: Pick<Quotas, "allowance" | "charge" | "reserveTurn">;
   readonly limiter: Pick<RateLimiter, "ownerOf" | "mustWait" | "wait" | "charge">;
 }
 

@@ -17,8 +17,12 @@ import type { NodeDeps } from "../host.ts";
 import { resultCostMs } from "../reading/result-cost.ts";
 import { usageIn, usageOf } from "../reading/usage.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
+import { AppendRates, type Debt } from "./append-rates.ts";
 
-type Deps = Pick<NodeDeps, "raft" | "storage" | "splits">;
+type Deps = Pick<NodeDeps, "raft" | "storage" | "splits" | "host" | "now">;
+
+/** How far accepted work may exceed a limit on bytes. Even a tiny limit leaves room for hundreds of keys. */
+const reserveOf = (bytes: number): number => Math.max(262_144, bytes / 10);
 
 /** Each cache is cleared when it reaches this size. */
 const REMEMBERED_MAX = 10_000;
@@ -35,11 +39,10 @@ interface Count extends Record<keyof Usage, number> {
 interface Hints {
   /** The usage of tenants, by prefix. */
   readonly counts?: readonly (readonly [string, Count])[];
+  readonly debts?: readonly Debt[];
 }
 
 export class Quotas implements BackgroundTask {
-  /** Increases when this node changes a stored limit. */
-  version = 0;
   readonly #deps: Deps;
   /** The logs as of the leader's last entry, committed or not. */
   readonly #view: LogView;
@@ -49,8 +52,7 @@ export class Quotas implements BackgroundTask {
   readonly #stored = new Map<string, readonly Quota[]>();
   /** The usage, by prefix. */
   readonly #counts: Map<string, Count>;
-  /** Token buckets, by prefix and rate: how many appends were left, and when. */
-  readonly #buckets = new Map<string, { readonly left: number; readonly at: number }>();
+  readonly #rates: AppendRates;
 
   constructor(deps: Deps, view: LogView, limiter: RateLimiter, hints: Hints) {
     this.#view = view;
@@ -58,11 +60,14 @@ export class Quotas implements BackgroundTask {
     this.#limiter = limiter;
     this.#term = deps.raft.state.currentTerm;
     this.#counts = new Map(hints.counts);
+    this.#rates = new AppendRates(deps, hints.debts ?? []);
   }
 
   sleep(): Hints {
     this.#review();
-    return { counts: [...this.#counts].sort(([, a], [, b]) => b.logs - a.logs).slice(0, HINTED_MAX) };
+    const counts = [...this.#counts].sort(([, a], [, b]) => b.logs - a.logs).slice(0, HINTED_MAX);
+    const debts = this.#rates.debts.slice(0, HINTED_MAX);
+    return { counts, ...(debts.length > 0 && { debts }) };
   }
 
   /**
@@ -71,13 +76,13 @@ export class Quotas implements BackgroundTask {
    */
   of({ tenant = "", limits }: RequestHeader, commands: readonly Command[]): readonly Quota[] | "counting" {
     if ((tenant === "" && limits === undefined) || !commands.some(mayGrow)) return [];
-    const stored = this.storedFor(tenant);
+    const stored = this.#storedFor(tenant);
     const quotas = limits === undefined ? stored : [...stored, { prefix: tenant, ...limits }];
     return quotas.every((quota) => this.#count(quota, tenant)) ? quotas : "counting";
   }
 
   /** The stored quotas over a prefix or a log, the widest first. */
-  storedFor(name: string): readonly Quota[] {
+  #storedFor(name: string): readonly Quota[] {
     this.#review();
     const stored = this.#stored.get(name) ?? storedQuotas(name, this.#view);
     this.#stored.set(name, stored);
@@ -85,43 +90,37 @@ export class Quotas implements BackgroundTask {
   }
 
   /**
-   * Charges a timer to the append rates of a tenant, or returns false if it must wait. Timers leave half of
-   * each burst to the tenant's clients.
+   * How many appends the work that follows from a log's accepted records may make now. It may go beyond
+   * the stored limits by a reserve, so a tenant can't stop it by filling its quota. Returns `"full"` if the
+   * reserve of bytes is used up, and `"counting"` as `of` does.
    */
-  admitTimer(tenant: string, now: number): boolean {
-    const quotas = this.storedFor(tenant);
-    const isCounted = quotas.every((quota) => this.#count(quota, tenant));
-    return isCounted && !this.isFull(tenant) && this.#takeAppend(quotas, now, 0.5);
+  allowance(log: string): number | "full" | "counting" {
+    const quotas = this.#storedFor(log);
+    if (quotas.length === 0) return Infinity;
+    if (!quotas.every((quota) => this.#count(quota, quota.prefix))) return "counting";
+    const isFull = ({ prefix, bytes }: Quota): boolean =>
+      bytes !== null && (this.#counts.get(prefix)?.bytes ?? 0) > bytes + reserveOf(bytes);
+    return quotas.some(isFull) ? "full" : this.#rates.allowance(quotas);
   }
 
-  /** Whether a tenant is known to be beyond a stored limit on its bytes. */
-  isFull(tenant: string): boolean {
-    return this.storedFor(tenant).some(
-      ({ prefix, bytes }) => (this.#counts.get(prefix)?.bytes ?? 0) > (bytes ?? Infinity),
-    );
+  /** Charges such work to the stored rates over its log, even beyond its allowance. */
+  charge(log: string, appends: number): void {
+    this.#rates.charge(this.#storedFor(log), appends);
+  }
+
+  /** Puts a log without an allowance in line, and returns the ms until its turn. */
+  reserveTurn(log: string): number {
+    return this.#rates.reserveTurn(this.#storedFor(log));
   }
 
   /**
    * Returns the limit that forbids an entry. If there is none, charges the entry to the append rate and
-   * returns null. `quotas` must come from `of`, and `now` must never go backwards.
+   * returns null. `quotas` must come from `of`.
    */
-  admit(quotas: readonly Quota[], entry: LogEntry, now: number): FailureReason | null {
+  admit(quotas: readonly Quota[], entry: LogEntry): FailureReason | null {
     const exceeded = this.exceeded(quotas, entry);
     if (exceeded !== null || batchOf(entry) === null) return exceeded;
-    return this.#takeAppend(quotas, now, 0) ? null : "appends-limit";
-  }
-
-  /** Takes one append from each bucket, if that leaves the fraction `reserve` in all of them. */
-  #takeAppend(quotas: readonly Quota[], now: number, reserve: number): boolean {
-    const buckets = quotas.flatMap(({ prefix, appendsPerSecond: rate }) => {
-      if (rate === null) return [];
-      const key = `${rate} ${prefix}`;
-      const { left, at } = this.#buckets.get(key) ?? { left: rate, at: now };
-      return { key, rate, left: Math.min(rate, left + ((now - at) * rate) / 1_000) - 1 };
-    });
-    if (buckets.some(({ left, rate }) => left < Math.floor(reserve * rate))) return false;
-    for (const { key, left } of buckets) this.#buckets.set(key, { left, at: now });
-    return true;
+    return this.#rates.admitRequest(quotas) ? null : "appends-limit";
   }
 
   /** Returns the limit on logs or bytes that an entry would exceed, or null if it fits. */
@@ -137,10 +136,7 @@ export class Quotas implements BackgroundTask {
 
   /** Updates the counts for an entry that has been proposed but not written yet. */
   proposed(log: string, entry: LogEntry): void {
-    if (log === TENANTS_LOG) {
-      this.#stored.clear();
-      this.version += 1;
-    }
+    if (log === TENANTS_LOG) this.#stored.clear();
     // This may be the step of a split that moves logs away. Only this shard's own logs count.
     if (log === SHARDS_LOG) this.#counts.clear();
     if (this.#counts.size === 0) return;
@@ -179,7 +175,7 @@ export class Quotas implements BackgroundTask {
 
   #review(): void {
     const { currentTerm } = this.#deps.raft.state;
-    for (const known of [this.#stored, this.#counts, this.#buckets])
+    for (const known of [this.#stored, this.#counts, this.#rates])
       if (currentTerm !== this.#term || known.size >= REMEMBERED_MAX) known.clear();
     this.#term = currentTerm;
   }

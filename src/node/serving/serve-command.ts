@@ -170,7 +170,7 @@ function serveProposal(
   recipients: readonly Recipient[],
 ): Failure | null {
   const quotas = recipients[0]?.caller.quotas ?? [];
-  const limit = quotas.length === 0 ? null : deps.quotas.admit(quotas, entry, deps.now());
+  const limit = quotas.length === 0 ? null : deps.quotas.admit(quotas, entry);
   if (limit !== null) return failAll(deps, limit, recipients);
   const proposal = deps.storageLimit.takes(entry, entryBytes(entry), deps.logs)
     ? deps.propose({ by: "request", name, entry, writes: recipients.length })

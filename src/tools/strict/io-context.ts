@@ -57,8 +57,16 @@ export class IoContext<E extends object = object> {
    */
   adopt(signal: AbortSignal): void {
     const listen = signal.addEventListener.bind(signal);
-    signal.addEventListener = (type, listener, options) =>
-      listen(type, (event) => withEnv(this.env, () => (listener as EventListener)(event)), options);
+    const unlisten = signal.removeEventListener.bind(signal);
+    const wrappers = new WeakMap<object, EventListener>();
+    const wrapped = (listener: object): EventListener => {
+      const inEnv: EventListener = (event) => withEnv(this.env, () => (listener as EventListener)(event));
+      const wrapper = wrappers.get(listener) ?? inEnv;
+      wrappers.set(listener, wrapper);
+      return wrapper;
+    };
+    signal.addEventListener = (type, listener, options) => listen(type, wrapped(listener), options);
+    signal.removeEventListener = (type, listener, options) => unlisten(type, wrapped(listener), options);
   }
 
   /** Makes a subrequest that holds one of the six allowed connections until the answer's headers arrive. */

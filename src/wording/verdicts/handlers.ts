@@ -59,13 +59,13 @@ const checks: readonly Check[] = [
       advice: slowLog ? `${slowLogText(slowLog)}.` : see("where", name),
     },
   (handler) => handler.heldBack?.refusesAppends === false && heldRetention(handler),
-  // A tenant's own limit can hold its timers back. Causes that need an operator have their own verdicts.
+  // A burst can make timers late. Causes that need an operator have their own verdicts.
   ({ overdueTimer }) =>
     overdueTimer !== null && {
       kind: "timers-overdue",
       log: overdueTimer.log,
       text: overdueTimerText(overdueTimer),
-      advice: `Check that ${overdueTimer.target} takes appends, and that the tenant is within its limits.`,
+      advice: `Check that ${overdueTimer.target} takes appends.`,
     },
   // These can wait. Otherwise one customer's garbage would keep the uptime monitor red, and hide an outage.
   ({ name, deadLetters }) =>

@@ -2,10 +2,8 @@
 import { describe, expect, it } from "vitest";
 import { SLICE_STATE_BYTES } from "../../../src/handlers/rules/invocation.ts";
 import { define } from "../../../src/handlers/runner/definition.ts";
-import { TENANTS_LOG } from "../../../src/log/limits.ts";
-import { encodeLimits, noLimits, type TenantLimits } from "../../../src/log/metadata.ts";
-import { createCommand } from "../../../src/log/state.ts";
 import { doing } from "../../node/splitting.ts";
+import { limitAnn } from "../fairness/limits.ts";
 import { range } from "../rules/records.ts";
 import { appending, deployed, HandlerApp, minuteMs } from "./handler-app.ts";
 import { calling } from "./ledger.ts";
@@ -137,21 +135,14 @@ describe("timers", () => {
     );
   }
 
-  function limitAnn(app: HandlerApp, limits: Partial<TenantLimits>): void {
-    app.ask(doing(createCommand(TENANTS_LOG)));
-    const value = encodeLimits({ ...noLimits, ...limits });
-    app.do({ kind: "metadata", name: TENANTS_LOG, key: "in/ann/", value, expectedVersion: null });
-  }
-
   it.each([logs, "**"])(
     "that multiply keep to their tenant's rate, and delay nobody in %s",
     async (pattern) => {
       const app = await deploy(pattern);
       limitAnn(app, { appendsPerSecond: 20 });
       app.append("in/ann/0", "more");
-      await app.until(() => app.calls.length > 200);
+      await app.until(() => app.calls.length > 240);
       expect(app.now - (app.calls[0]?.at ?? 0)).toBeGreaterThan(9_000);
-      expect(app.ask({ ...doing(appending("in/ann/1", [0])), tenant: "in/ann/" }).kind).toBe("outcome");
       app.append("in/bob/0", 1);
       await app.pass(1_000);
       expect(app.read("in/bob/0")).toEqual([1, "0"]);
@@ -160,14 +151,18 @@ describe("timers", () => {
 
   it("that multiply stop at their tenant's bytes, let the shard sleep, and go on with a higher limit", async () => {
     const app = await deploy(logs);
+    // This uses up the reserve.
+    app.append("in/ann/large", "x".repeat(262_144));
     limitAnn(app, { bytes: 30_000 });
     app.append("in/ann/0", "more");
-    await app.pass(5_000);
+    // A record takes less room than its timer did, so the log goes on a few more times.
+    await app.pass(2 * minuteMs);
     await app.untilAsleep();
     const { length } = app.calls;
     await app.pass(minuteMs);
     expect(app.calls).toHaveLength(length);
     limitAnn(app, { bytes: 150_000 });
+    app.operate({ kind: "resume", at: app.now });
     await app.pass(1_000);
     expect(app.calls.length).toBeGreaterThan(length);
   });
@@ -175,27 +170,28 @@ describe("timers", () => {
   it("of a full tenant hold up nobody, let the shard sleep, and fire in order once it frees space", async () => {
     const app = await deploy(logs);
     app.append("in/ann/large", megabyte);
-    limitAnn(app, { bytes: 900_000, appendsPerSecond: 20 });
+    limitAnn(app, { bytes: 700_000, appendsPerSecond: 20 });
     for (const at of range(0, 50)) app.append(`in/ann/${at}`, 2);
     await app.pass(1_000);
     app.append("in/bob/0", 1);
     await app.pass(1_000);
     expect(app.read("in/bob/0")).toEqual([1, "0"]);
+    await app.pass(5 * minuteMs);
     await app.untilAsleep();
     app.restart();
     await app.pass(60 * minuteMs);
     expect(app.read("in/ann/0")).toEqual([2]);
     app.do({ kind: "delete", name: "in/ann/large" });
+    app.operate({ kind: "resume", at: app.now });
     await app.pass(8_000);
     for (const at of range(0, 50)) expect(app.read(`in/ann/${at}`)).toEqual([2, "0", "1"]);
   });
 
-  it("that were passed over keep their order, also when the limits change", async () => {
+  it("that were passed over keep their order", async () => {
     const app = await deploy(logs);
-    limitAnn(app, { appendsPerSecond: 20 });
     app.append("in/ann/0", 200);
-    await app.pass(3_000);
-    limitAnn(app, {});
+    await app.pass(50);
+    app.cluster.jumpClocks(minuteMs);
     await app.untilIdle();
     expect(app.read("in/ann/0").slice(1)).toEqual(range(0, 200).map(String));
   });

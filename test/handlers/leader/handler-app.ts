@@ -266,7 +266,7 @@ export class HandlerApp {
         return definitions();
       },
       secret: () => `${machine.name} ${this.now}`,
-      invoke: (invocation, _, report) => {
+      invoke: (invocation, _, report, signal) => {
         const back = machine.wayBack();
         this.invocations.push(invocation);
         const send = (results: Report): void => {
@@ -275,7 +275,7 @@ export class HandlerApp {
           else this.cluster.world.spawn(this.io(this.#computedMs).then(arrive));
           this.#computedMs = 0;
         };
-        this.cluster.world.spawn(this.#invoke(machine, invocation, send));
+        this.cluster.world.spawn(this.#invoke(machine, invocation, send, signal));
       },
       append: (command, version, done) => {
         if (this.hasHangingAppends) return;
@@ -287,7 +287,12 @@ export class HandlerApp {
     };
   }
 
-  async #invoke(machine: ScriptedMachine, invocation: Invocation, send: (report: Report) => void) {
+  async #invoke(
+    machine: ScriptedMachine,
+    invocation: Invocation,
+    send: (report: Report) => void,
+    signal?: AbortSignal,
+  ) {
     const handler = this.#definitions.find(({ name }) => name === invocation.handler);
     if (handler === undefined) throw new Error(`${invocation.handler} is not declared`);
     const runner = this.#runnerOf(machine, invocation, handler);
@@ -295,7 +300,7 @@ export class HandlerApp {
     await null;
     const fault = this.runnerFault ?? runner.refusalOf(handler, invocation);
     if (fault === "restart") throw new Error("a runner has missed its restart");
-    if (fault === null) await runner.invoke(handler, invocation.jobs, send);
+    if (fault === null) await runner.invoke(handler, invocation.jobs, send, signal);
     else send(invocation.jobs.map((_, at) => [at, fault]));
   }
 

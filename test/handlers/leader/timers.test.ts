@@ -194,6 +194,7 @@ it.each<[string, (app: HandlerApp) => unknown, number]>([
   await app.pass(235_000);
   const fired = () => logs.map((log) => app.read(log).slice(delays.length));
   expect(fired().flat()).toEqual([]);
+  expect(app.status()?.overdueTimer).toMatchObject({ log: "in/0" });
   await fault(app);
   await app.pass(minuteMs);
   app.do({ kind: "delete", name: "filler" });

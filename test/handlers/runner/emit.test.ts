@@ -192,9 +192,9 @@ describe("timers", () => {
     ]);
   });
 
-  it.each([-5, "-5s"] as const)("with a delay of %s are due at once", async (delay) => {
+  it.each([-5_000, "-5s"] as const)("with a delay of %s keep their time in the past", async (delay) => {
     const { timers } = await emitting((emit) => emit("out", { json: 1 }, { delay }));
-    expect(timers).toMatchObject([{ due: { delayMs: 0 } }]);
+    expect(timers).toMatchObject([{ due: { delayMs: -5_000 } }]);
   });
 
   it("are dropped in a replay that does not emit", async () => {

@@ -6,6 +6,7 @@ import { comparisonMutants } from "./comparison-mutants.ts";
 import { cursorMutants } from "./cursor-mutants.ts";
 import { deploymentMutants } from "./deployment-mutants.ts";
 import { diskMutants } from "./disk-mutants.ts";
+import { fairnessMutants } from "./fairness-mutants.ts";
 import { testedCleanupMutants } from "./forgetting-mutants.ts";
 import { gapMutants } from "./gap-mutants.ts";
 import { layerMutants } from "./layer-mutants.ts";
@@ -18,6 +19,7 @@ import { storeMutants } from "./store-mutants.ts";
 
 export const testedMutants: readonly TestedMutant[] = [
   ...cursorMutants,
+  ...fairnessMutants,
   ...expiryMutants,
   ...sicknessMutants,
   ...comparisonMutants,
@@ -330,12 +332,20 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "timers",
   },
   {
-    name: "sharing: an evicted leader forgets a full tenant's timers",
+    name: "timers: an evicted leader forgets those that wait for storage",
     file: "src/handlers/leader/outputs/timers.ts",
-    original: " || this.#due.hasPassed",
-    fault: "",
-    tests: "test/handlers/leader/fairness.test.ts",
-    named: "of a full tenant",
+    original: "this.#blocked.size > 0 ? START",
+    fault: "false ? START",
+    tests: "test/handlers/leader/timers.test.ts",
+    named: "storage was full, if all nodes are evicted",
+  },
+  {
+    name: "timers: only postponed ones are overdue",
+    file: "src/handlers/leader/outputs/overdue-timers.ts",
+    original: "[...first, this",
+    fault: "[this",
+    tests: "test/handlers/leader/timers.test.ts",
+    named: "storage was full, if the leader stays",
   },
   {
     name: "sharing: a declined job does not wait for its tenant's quota",

@@ -95,13 +95,6 @@ export const verdictMutants: readonly VerdictMutant[] = [
     fault: "return true ?",
   },
   {
-    name: "verdicts: only postponed timers are overdue",
-    drill: "timers wait for their tenant",
-    file: "src/handlers/leader/outputs/overdue-timers.ts",
-    original: "[...first, this",
-    fault: "[this",
-  },
-  {
     name: "verdicts: a stopped handler needs nobody",
     drill: "a handler stops",
     file: "src/wording/verdicts/handlers.ts",

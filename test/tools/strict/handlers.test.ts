@@ -29,11 +29,14 @@ const nameIn = (shard: number, prefix: string) =>
 
 /** The paths that handlers have fetched. */
 let fetched: string[] = [];
+/** The paths of the requests that have ended. */
+const closed: string[] = [];
 /** Whether a request for `/hook` is never answered, like one for `/open`. */
 let hangs = true;
 const server = createServer(({ url = "" }, response) => {
   fetched.push(url);
-  if (url !== "/open" && (url !== "/hook" || !hangs)) response.end(url);
+  response.on("close", () => closed.push(url));
+  if (!url.startsWith("/open") && (url !== "/hook" || !hangs)) response.end(url);
 });
 const recordFor = (path: string) => ({
   json: `http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`,
@@ -86,6 +89,15 @@ describe("on the paid plan", () => {
     await Promise.all(range(0, 40).map((at) => client.log(`wide/${at}`).append(recordFor("/open"))));
     await expect.poll(() => fetched.length).toBe(32);
     expect(await paid.platform.usage()).toMatchObject({ queued: 0 });
+  });
+
+  test("a run is aborted long before its timeout when the leader moves", async () => {
+    const client = new Timberline({ url: paid.url });
+    await client.log("careful").append(recordFor("/open?careful"));
+    await expect.poll(() => fetched).toContain("/open?careful");
+    expect(closed).not.toContain("/open?careful");
+    await client.cluster().transfer(2);
+    await expect.poll(() => closed).toContain("/open?careful");
   });
 });
 

@@ -162,6 +162,19 @@ export class Discovery {
     this.#lastScanned.delete(item);
   }
 
+  /** Whether some logs that a pass has scanned have yet to begin their turns. */
+  get awaitsTurns(): boolean {
+    return this.#lastScanned.size > 0;
+  }
+
+  /**
+   * Lets a pass go on without those turns, as far as the memory allows. Suppose that the first tenant in the
+   * alphabet hangs, and has its share of the runners. The pass must still reach the other tenants.
+   */
+  scanAhead(): void {
+    if (!this.#cursors.isCrowded) this.#lastScanned.clear();
+  }
+
   #scanNames(): void {
     const cursors = this.#cursors;
     const { scans, replay } = cursors.progress;

@@ -44,12 +44,15 @@ export class LoadedCursor {
   recordMs: number | null = null;
   /** Whether there was no memory for its last job. The log gets its next turn once there is. */
   wasTooLarge = false;
+  /** Whether its last job has hung. That is not stored, so any failure from before the load counts. */
+  hasHung: boolean;
 
   constructor(log: string, cursor: Cursor, pending: Pending | null) {
     this.log = log;
     this.cursor = cursor;
     this.saved = cursor;
     this.pending = pending;
+    this.hasHung = cursor.retry !== null;
   }
 
   get isIdle(): boolean {

@@ -5,9 +5,6 @@
  * firing them. So the leader reads ahead, and tenants take turns. Once a tenant has its share of the memory,
  * the leader passes over its further timers, and comes back for them later.
  *
- * Suppose that each timer sets two more. They stop at their tenant's limit on bytes. The leader then passes
- * over all of them, and can sleep until the tenant has room again.
- *
  * Invariant: a log's timers are handed out in the order of their times.
  */
 
@@ -46,14 +43,9 @@ export class DueTimers {
 
   /** When the next timer is due, in ms since the epoch. */
   get dueAt(): number {
-    const { quotas } = this.#store.deps;
-    if (this.#taken.size > 0 || [...this.#passed.keys()].some((tenant) => !quotas.isFull(tenant))) return 0;
+    if (this.#taken.size > 0 || this.#passed.size > 0) return 0;
     const { head } = this.#store.timers;
     return head === null ? Infinity : timeIn(head);
-  }
-
-  get hasPassed(): boolean {
-    return this.#passed.size > 0;
   }
 
   get hasReady(): boolean {
@@ -73,26 +65,16 @@ export class DueTimers {
 
   /** Reads the index again from its start. The timers in the queue go too, or they would overtake others. */
   restart(): void {
-    for (const [tenant, timer] of this.#ready.heads()) {
-      this.#ready.remove(tenant, timer);
-      this.release(timer);
-    }
+    for (const timer of this.take()) this.release(timer);
     this.#passed.clear();
     this.#store.timers.add(START);
   }
 
-  /** Hands out the timers whose tenants are within their limits. The caller must `release` each. */
+  /** Hands out the timers, one of each tenant in turn. The caller must `release` each. */
   *take(): Generator<DueTimer> {
-    const { quotas, now } = this.#store.deps;
     for (const [tenant, timer] of this.#ready.heads()) {
-      if (quotas.admitTimer(tenant, now())) {
-        this.#ready.remove(tenant, timer);
-        yield timer;
-      } else if (quotas.isFull(tenant))
-        for (const waiting of this.#ready.removeAll(tenant)) {
-          this.release(waiting);
-          this.#passOver(tenant, waiting.due);
-        }
+      this.#ready.remove(tenant, timer);
+      yield timer;
     }
   }
 
@@ -121,17 +103,14 @@ export class DueTimers {
     const { size } = this.#passed;
     for (const [tenant, at] of this.#passed) {
       if (this.#ready.has(tenant) || !this.#permits.hasRoomForOne(tenant)) continue;
-      if (this.#store.deps.quotas.isFull(tenant)) continue;
       this.#passed.delete(tenant);
       this.#store.timers.add(dueKey("timers", at));
     }
     return this.#passed.size < size;
   }
 
-  /** Logs under the same limits are one tenant, so that a timer that waits for those holds up no others. */
   #tenantOf(key: string): string {
     const { handler = "", log = "" } = parseLogKey(key) ?? {};
-    const limited = this.#store.deps.quotas.storedFor(log).at(-1);
-    return limited?.prefix ?? tenantOf(this.#store.declaration(handler)?.pattern ?? "", log);
+    return tenantOf(this.#store.declaration(handler)?.pattern ?? "", log);
   }
 }

@@ -80,14 +80,12 @@ export class Timers {
   #retryAt = Infinity;
   /** Whether the last cycle left work. A retry waits for that, so that each pass gets to its end. */
   #hasMore = false;
-  #quotasVersion: number;
 
   constructor(term: TermContext, overdue: OverdueTimers) {
     this.#overdue = overdue;
     this.#term = term;
     this.#pacer = new Pacer(term);
     this.#due = new DueTimers(term.store);
-    this.#quotasVersion = term.deps.quotas.version;
   }
 
   /** When the next timer is due, in ms since the epoch. */
@@ -97,7 +95,7 @@ export class Timers {
 
   /** Where the leader must go on reading the index if it is evicted in its sleep. */
   get hint(): string | null {
-    return this.#blocked.size > 0 || this.#due.hasPassed ? START : this.#term.store.timers.head;
+    return this.#blocked.size > 0 ? START : this.#term.store.timers.head;
   }
 
   /** Fires some timers. Returns whether more can be done immediately. */
@@ -105,9 +103,7 @@ export class Timers {
     if (this.#pacer.mustWait()) return false;
     const { store, deps } = this.#term;
     const isRetryDue = this.#retryAt <= deps.host.now() && !this.#hasMore;
-    // New limits can let timers go on, and can give a log to another tenant.
-    const hasNewLimits = this.#quotasVersion !== deps.quotas.version;
-    if (hasNewLimits || isRetryDue) this.#unblock();
+    if (isRetryDue) this.#unblock();
     const hasRead = this.#due.read();
     this.#inFlight = this.#inFlight.filter((index) => index > deps.indexes.committed);
     const isReady = this.#due.hasReady || this.#answered.length > 0;
@@ -127,7 +123,6 @@ export class Timers {
   #unblock(): void {
     this.#blocked.clear();
     this.#retryAt = Infinity;
-    this.#quotasVersion = this.#term.deps.quotas.version;
     this.#due.restart();
   }
 

@@ -7,6 +7,7 @@ import { sortable } from "../../../base/sortable.ts";
 import { coalesce, groupsOf } from "../../../log/decide-append.ts";
 import type { Incarnation } from "../../../log/view.ts";
 import { stateBytes } from "../../rules/app-state.ts";
+import type { NewTimer } from "../../rules/invocation.ts";
 import { type LetterChange, opening, outputLetter } from "../../rules/letters.ts";
 import { appendOf, outboxOf, outboxProducer } from "../../rules/outputs.ts";
 import type { JobEffects } from "../../rules/results.ts";
@@ -124,8 +125,12 @@ function writeRest(cursors: Cursors, { item, incarnation, effects, delayed, refu
   const { host, indexes } = store.deps;
   const { name: log, state } = incarnation;
   const now = host.now();
-  for (const { output, due, id: oldId } of effects.timers) {
-    const at = Math.max(now, "at" in due ? due.at : now + due.delayMs);
+  // Timers in the past are all due now, and those fire in the order of their writes. If they kept their
+  // times, each would send the leader back in the index, and would look overdue from the start.
+  const timeOf = ({ due }: NewTimer): number => ("at" in due ? due.at : now + due.delayMs);
+  for (const timer of effects.timers.toSorted((a, b) => timeOf(a) - timeOf(b))) {
+    const { output, id: oldId } = timer;
+    const at = Math.max(now, timeOf(timer));
     const timerId = oldId ?? `${sortable(at)}.${uniqueName(cursors)}`;
     writeTimer(cursors, { handler, log, createdAt: state.changedAt.incarnation, id: timerId, at, output });
   }

@@ -26,13 +26,6 @@ export class FairQueue<Item = string> {
     if (items?.size) this.#tenants.set(tenant, items);
   }
 
-  removeAll(tenant: string): Iterable<Item> {
-    const items = this.#tenants.get(tenant) ?? new Set();
-    this.#tenants.delete(tenant);
-    this.#size -= items.size;
-    return items;
-  }
-
   /** The first item of each tenant. If the caller removes it, that tenant's next item follows in its turn. */
   *heads(): Generator<readonly [tenant: string, item: Item]> {
     for (const [tenant, [item]] of this.#tenants) if (item !== undefined) yield [tenant, item];

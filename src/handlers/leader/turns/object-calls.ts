@@ -33,6 +33,7 @@ interface InFlight {
   readonly handler: string;
   readonly runner: string;
   readonly pending: PendingJobs;
+  readonly signal: AbortSignal | undefined;
   /** Null once the runner has it. */
   body: Uint8Array | null;
 }
@@ -56,7 +57,12 @@ export class ObjectCalls implements HandlerHost {
     return crypto.randomUUID();
   }
 
-  invoke(invocation: Invocation, timeoutMs: number, report: (report: Report) => void): void {
+  invoke(
+    invocation: Invocation,
+    timeoutMs: number,
+    report: (report: Report) => void,
+    signal?: AbortSignal,
+  ): void {
     const { until, guard } = this.#deps;
     const { handler, jobs } = invocation;
     const runner = `${handler}/${invocation.runner}`;
@@ -66,7 +72,7 @@ export class ObjectCalls implements HandlerHost {
         this.#runners.delete(runner);
       guard(() => report(results));
     });
-    const request = { handler, runner, pending, body: packWire([invocation]) };
+    const request = { handler, runner, pending, signal, body: packWire([invocation]) };
     void until(this.#invoke(request, timeoutMs, true)).then((result) => pending.end(result));
   }
 
@@ -90,12 +96,16 @@ export class ObjectCalls implements HandlerHost {
     };
     const limits = (ms: number, run: () => void) => {
       const cancels = [byTimer(ms, run), byTimer(HEADERS_MS, () => hasBegun() || run())];
-      return () => cancels.map((cancel) => cancel());
+      request.signal?.addEventListener("abort", run);
+      return () => {
+        request.signal?.removeEventListener("abort", run);
+        for (const cancel of cancels) cancel();
+      };
     };
     try {
       return await reach(`the runner of ${handler}`, timeoutMs, use, { after: limits });
     } catch (error) {
-      if (hasBegun()) return { kind: "lost" };
+      if (hasBegun() || request.signal?.aborted) return { kind: "lost" };
       this.#runners.delete(runner);
       // A cached stub fails if its runner was reset since the last call, so try once more with a new one.
       const wasReset = error instanceof TransportError && error.linkBroke;

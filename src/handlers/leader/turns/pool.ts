@@ -8,7 +8,6 @@
  *   may share the leader's thread, and can't time itself: a Worker's clock stands still while code computes.
  */
 
-import { type Holders, PermitPool } from "../../../isolate/rate-limiter.ts";
 import { stateBytes } from "../../rules/app-state.ts";
 import {
   type Declaration,
@@ -19,6 +18,7 @@ import {
   TIME_SLICE_MS,
 } from "../../rules/invocation.ts";
 import type { TermContext } from "../term-context.ts";
+import { type JobClaim, TenantShares } from "./shares.ts";
 
 /** After this time, a job no longer counts towards the pool's default size. So hanging jobs can't fill it. */
 const SLOW_MS = 1_000;
@@ -31,12 +31,9 @@ const RECORDS_MAX = 4_000;
 const JOBS_MAX = 128;
 const CYCLE_BYTES_MAX = 1_048_576;
 
-/** Counts the jobs of failing logs. No tenant has this name. */
-export const FAILING = " failing";
-
 interface Running {
   readonly job: Job;
-  readonly releasePermit: () => void;
+  readonly claim: JobClaim;
   readonly beganAt: number;
   readonly done: (result: JobResult) => void;
 }
@@ -59,9 +56,8 @@ export class Pool {
   /** The invocations that `flush` will send. */
   readonly #unsent = new Map<Runner, Running[]>();
   #cycle = { jobs: 0, records: 0, bytes: 0 };
-  #jobs = 0;
-  /** One for each running job. */
-  #permits: PermitPool;
+  /** Counts the running jobs. */
+  readonly #shares = new TenantShares();
   /** The jobs that began within `SLOW_MS`, oldest first. */
   readonly #young = new Set<Running>();
   /** How many jobs of an invocation are expected to end without I/O, and so to need no connection. */
@@ -74,7 +70,6 @@ export class Pool {
   constructor(term: TermContext, handler: Declaration) {
     this.#term = term;
     this.#handler = handler;
-    this.#permits = new PermitPool(this.#capacity / 2);
   }
 
   get handler(): Declaration {
@@ -83,7 +78,6 @@ export class Pool {
 
   redeclare(handler: Declaration): void {
     this.#handler = handler;
-    this.#permits = new PermitPool(this.#capacity / 2);
   }
 
   get #capacity(): number {
@@ -91,18 +85,19 @@ export class Pool {
     return Math.min(this.#handler.maxConcurrency ?? Infinity, connections * runnersMax);
   }
 
-  /**
-   * Whether a tenant may have one more job. It may use all of `maxConcurrency`, which the application has
-   * chosen. And jobs that only compute hold no connection.
-   */
-  hasShare(tenant: string): boolean {
-    const onlyComputes = this.#instantJobs > 0 && this.#jobs === this.#cycle.jobs;
-    return this.handler.maxConcurrency !== null || onlyComputes || this.#permits.hasRoomForOne(tenant);
+  get #jobs(): number {
+    return this.#shares.total;
   }
 
-  /** Failing logs may hang again, so together they get half of the pool. */
-  get mayRetry(): boolean {
-    return this.#permits.heldBy(FAILING) < this.#capacity / 2;
+  /**
+   * Whether a tenant may have one more job. Jobs that are expected to only compute share one runner, and need
+   * no share. If they hang after all, it declines all but a few, which must leave half of the pool free.
+   */
+  hasShare(claim: JobClaim): boolean {
+    const capacity = this.#capacity;
+    const onlyComputes = this.#instantJobs > 0 && this.#jobs === this.#cycle.jobs;
+    if (onlyComputes && this.#term.deps.options.pool.connections <= capacity / 2) return true;
+    return this.#shares.admits(claim, capacity - this.#jobs, 1);
   }
 
   /** Whether only the end of a running job can make room. */
@@ -144,21 +139,18 @@ export class Pool {
   }
 
   /** Adds a job to an invocation of this cycle. Without room, the job is declined at once. */
-  submit(job: Job, holders: Holders, done: (result: JobResult) => void): void {
+  submit(job: Job, claim: JobClaim, done: (result: JobResult) => void): void {
     const runner = this.#nextRunner();
     if (runner === null) {
       done({ kind: "declined" });
       return;
     }
-    const permits = this.#permits;
-    permits.take(holders, 1);
-    const releasePermit = (): void => permits.giveBack(holders, 1);
-    const running = { job, releasePermit, beganAt: this.#term.deps.now(), done };
+    const running = { job, claim, beganAt: this.#term.deps.now(), done };
     this.#runners[runner.number] = runner;
     this.#unsent.set(runner, [...(this.#unsent.get(runner) ?? []), running]);
     this.#young.add(running);
     runner.jobs += 1;
-    this.#jobs += 1;
+    this.#shares.add(claim, 1);
     this.#cycle.jobs += 1;
     this.#cycle.bytes += bytesOf(job);
     for (const { count } of job.batches) this.#cycle.records += count;
@@ -177,7 +169,7 @@ export class Pool {
   }
 
   #invoke(runner: Runner, jobs: readonly Running[]): void {
-    const { deps, store, resume } = this.#term;
+    const { deps, store, resume, signal } = this.#term;
     const { name, pattern, hasState } = this.handler;
     const invocation = {
       handler: name,
@@ -191,13 +183,14 @@ export class Pool {
     let isFirst = true;
     this.#term.subrequestsLeft -= 1;
     this.#computesUntil = sentAt + SLOW_MS;
-    deps.app.invoke(invocation, invocationMs(this.handler), (report) => {
+    const onReport = (report: Report): void => {
       const records = this.#end(runner, open, report);
       if (isFirst) this.#learnKind(runner, report, open.size);
       if (records > 0) this.#learnSpeed(records, deps.now() - sentAt);
       isFirst = false;
       resume();
-    });
+    };
+    deps.app.invoke(invocation, invocationMs(this.handler), onReport, signal);
   }
 
   /** Ends the reported jobs, and returns how many records they handled. */
@@ -209,8 +202,7 @@ export class Pool {
       open.delete(at);
       this.#young.delete(running);
       runner.jobs -= 1;
-      this.#jobs -= 1;
-      running.releasePermit();
+      this.#shares.add(running.claim, -1);
       if (result.kind === "handled") records += result.next - (running.job.batches[0]?.start ?? 0);
       running.done(result);
     }

@@ -17,7 +17,7 @@ import type { TermContext } from "../term-context.ts";
 import { commitSome, type Finished } from "./commit.ts";
 import { Pool } from "./pool.ts";
 import { takeTurn } from "./turn.ts";
-import { type Coroutine, type HandlerParts, hasMemory, TurnContext } from "./turn-context.ts";
+import { type Coroutine, claimOf, type HandlerParts, TurnContext } from "./turn-context.ts";
 import type { TurnEnd } from "./work-queue.ts";
 
 /** The most turns that begin in one cycle. Only calls begin while this many steps wait for a transaction. */
@@ -45,6 +45,7 @@ export class Scheduler implements HandlerParts {
   readonly pool: Pool;
   readonly finished = new Set<Finished>();
   readonly inDoubt = new Set<string>();
+  readonly hungTenants = new Set<string>();
   discovery: Discovery;
   readonly #turns = new Map<TurnContext, Coroutine<TurnEnd>>();
   /** The version of the control that was last applied. */
@@ -124,13 +125,15 @@ export class Scheduler implements HandlerParts {
     return cursors.queue.next({
       admitsClass: (workClass) => {
         if (onlyCalls && workClass !== "calls" && workClass !== "large") return false;
-        return workClass === "outputs" || (hasRunner && (workClass !== "retries" || pool.mayRetry));
+        return workClass === "outputs" || hasRunner;
       },
       admitsLog: (log, { workClass, tenant }) => {
         if (onlyCalls && !this.term.store.hasCallers(log)) return false;
         if (workClass === "outputs") return true;
-        const isLargeJob = workClass === "large" || cursors.loaded.get(log)?.wasTooLarge;
-        return pool.hasShare(tenant) && hasMemory(this, tenant, isLargeJob ? "large" : "small");
+        const item = cursors.loaded.get(log);
+        const claim = claimOf(this, tenant, item);
+        const mayBeSmall = workClass !== "large" && !item?.wasTooLarge;
+        return pool.hasShare(claim) && this.term.memory.budgetFor(claim, mayBeSmall) !== null;
       },
     });
   }
@@ -195,6 +198,8 @@ export class Scheduler implements HandlerParts {
         begun += 1;
       }
     }
+    if (discovery.awaitsTurns && this.pool.hasRoom && this.#firstAdmitted(true) === null)
+      discovery.scanAhead();
     if (this.#suspected === null) return;
     const isEmpty = this.#firstAdmitted(true) === null;
     const hasCaughtUp = !discovery.hasNext && !this.#isLoadingDue && isEmpty;
@@ -242,7 +247,8 @@ export class Scheduler implements HandlerParts {
     const { indexes } = this.term.deps;
     this.#inFlight = this.#inFlight.filter((index) => index > indexes.committed);
     // Waiting steps hold memory. Once a newcomer would find none, a pause delays it more than a write does.
-    const keysMax = this.#pacer.mustWait() && hasMemory(this, "", "large") ? 0 : BULK_KEYS_MAX;
+    const keysMax =
+      this.#pacer.mustWait() && this.term.memory.main.admits(claimOf(this, "")) ? 0 : BULK_KEYS_MAX;
     const steps = [...this.finished].filter(({ bulkKeys }) => bulkKeys === 0 || keysMax > 0);
     if (!this.#mustSave(steps, isAwaited)) return;
     const inFlightMax = steps.some(({ hasResults }) => hasResults) ? CALL_TRANSACTIONS_MAX : TRANSACTIONS_MAX;

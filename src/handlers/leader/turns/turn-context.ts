@@ -6,9 +6,14 @@
  * anything may change across a `yield`, except for the term: a deposed leader drops its turns.
  */
 
-import { costMs, type Holders } from "../../../isolate/rate-limiter.ts";
-import { BATCH_BYTES_MAX } from "../../../log/limits.ts";
-import { type Declaration, invocationMs, type Job, type JobResult } from "../../rules/invocation.ts";
+import { costMs } from "../../../isolate/rate-limiter.ts";
+import {
+  type Declaration,
+  type Handled,
+  invocationMs,
+  type Job,
+  type JobResult,
+} from "../../rules/invocation.ts";
 import { tenantOf } from "../../rules/pattern.ts";
 import { hasWork } from "../../rules/plan.ts";
 import type { HandlerSource } from "../../rules/position.ts";
@@ -19,7 +24,8 @@ import { isLarge, type LoadedCursor } from "../cursors/loaded-cursor.ts";
 import type { HandlerDeps } from "../host.ts";
 import type { TermContext } from "../term-context.ts";
 import { bulkKeysOf, type Finished, weightOf } from "./commit.ts";
-import { bytesOf, FAILING, type Pool } from "./pool.ts";
+import { bytesOf, type Pool } from "./pool.ts";
+import { type JobClaim, type MemoryBudget, SMALL_JOB_BYTES } from "./shares.ts";
 
 /** Work that spans several cycles. The scheduler resumes it once in each cycle. */
 export type Coroutine<T> = Generator<void, T, void>;
@@ -33,6 +39,8 @@ export interface HandlerParts {
   readonly finished: Set<Finished>;
   /** The logs in which an earlier leader may have lost a call without counting it: see `run`. */
   readonly inDoubt: Set<string>;
+  /** The tenants whose last job has hung, oldest first. */
+  readonly hungTenants: Set<string>;
 }
 
 /** A call keeps its shard awake for this long. If it takes longer, the shard may sleep while it waits. */
@@ -41,19 +49,15 @@ const SHORT_CALL_MS = 2_000;
 /** The share of `maxBatchSize` that a log may have handled without a write. A crash repeats these records. */
 const UNSAVED_SHARE = 0.1;
 
-/** Who is charged for the memory of a job. */
-const holdersOf = ({ name }: Declaration, tenant: string): Holders => [tenant, `handler ${name}`];
-
-const SMALL_JOB_BYTES = 4_096;
+/** A job has hung if it times out, or fails after this long. A function may have a timeout of its own. */
+const HUNG_MS = 3_000;
 
 /**
- * Whether a tenant may begin a job. Small ones go on even if hanging jobs hold their handler's whole share.
- * Any other waits until the largest would fit. A stream of 100 kB jobs would otherwise take each byte that
- * is freed, and one of 200 kB would wait for ever.
+ * Whom a log's next job counts for. The log alone would not tell whether it may hang, because a tenant can
+ * bring ever new logs. Nor would the tenant, which may have a healthy log beside the one that hangs.
  */
-export function hasMemory({ term, pool }: HandlerParts, tenant: string, size: "small" | "large"): boolean {
-  if (size === "small") return term.memory.hasRoom(tenant, SMALL_JOB_BYTES);
-  return term.memory.hasRoom(holdersOf(pool.handler, tenant), BATCH_BYTES_MAX);
+export function claimOf({ pool, hungTenants }: HandlerParts, tenant: string, item?: LoadedCursor): JobClaim {
+  return { handler: pool.handler.name, tenant, mayHang: item?.hasHung || hungTenants.has(tenant) };
 }
 
 /** What the steps of one turn share. */
@@ -68,9 +72,10 @@ export class TurnContext {
   tailAtStart = 0;
   readonly #parts: HandlerParts;
   readonly #generation: number;
-  readonly #tenant: string;
-  /** What its job and its effects have of `TermContext.memory`. */
-  #heldBytes = 0;
+  readonly #claim: JobClaim;
+  /** The budget that pays for its job and its effects, and how much they hold. */
+  #budget: MemoryBudget;
+  readonly #heldBytes = { job: 0, effects: 0 };
   /** The calls in flight. `beganAt` is on Raft's clock, and `endsAt` is in ms since the epoch. */
   #calls: { readonly beganAt: number; readonly endsAt: number } | null = null;
 
@@ -83,12 +88,13 @@ export class TurnContext {
     this.item = item;
     this.#parts = parts;
     this.#generation = item.generation;
-    this.#tenant = tenantOf(parts.cursors.queue.pattern, item.log);
+    this.#claim = claimOf(parts, tenantOf(parts.cursors.queue.pattern, item.log), item);
+    this.#budget = parts.term.memory.main;
   }
 
   /** How many records its job should get. A single one may still fit when memory is short. */
   get jobSize(): number {
-    return hasMemory(this.#parts, this.#tenant, "large") ? this.pool.jobSize : 1;
+    return this.term.memory.main.admits(this.#claim) ? this.pool.jobSize : 1;
   }
 
   /** The time until which the shard may sleep, or 0 if it must stay awake. */
@@ -135,7 +141,7 @@ export class TurnContext {
       holdsUpLog,
       at: this.deps.now(),
     };
-    this.#hold(weightOf(effects));
+    this.#hold(weightOf(effects), "effects");
     this.#parts.finished.add(step);
     while (this.#parts.finished.has(step)) yield;
     if (!mayGoOn) yield* this.committed(item.savedAt);
@@ -189,19 +195,48 @@ export class TurnContext {
       return { kind: "declined" };
     }
     const bytes = bytesOf(job);
-    if (!hasMemory(this.#parts, this.#tenant, bytes > SMALL_JOB_BYTES ? "large" : "small")) {
+    const budget = this.term.memory.budgetFor(this.#claim, bytes <= SMALL_JOB_BYTES);
+    if (budget === null) {
       this.item.wasTooLarge = true;
       this.pool.skip(job);
       return { kind: "declined" };
     }
-    this.#hold(bytes);
+    this.#budget = budget;
+    this.#hold(bytes, "job");
+
     const results: JobResult[] = [];
-    const holders: Holders = this.item.workClass === "retries" ? [this.#tenant, FAILING] : this.#tenant;
-    this.pool.submit(job, holders, (result) => results.push(result));
+    const beganAt = this.deps.now();
+    this.pool.submit(job, this.#claim, (result) => results.push(result));
     yield* this.until(() => results.length > 0, invocationMs(this.handler));
     const result = results[0] ?? { kind: "lost" };
+
+    this.#noteHanging(result, this.deps.now() - beganAt);
+    if (result.kind === "handled") this.#chargeOutputs(result);
     while (result.kind === "handled" && !this.term.store.versions.record(result.version)) yield;
     return result;
+  }
+
+  #noteHanging(result: JobResult, ms: number): void {
+    if (result.kind === "declined" || result.kind === "unavailable") return;
+    const hasFailed = result.kind === "lost" || result.failure !== null || result.skipped.length > 0;
+    this.item.hasHung = hasFailed && ms >= Math.min(HUNG_MS, this.handler.timeoutMs);
+
+    const { hungTenants } = this.#parts;
+    hungTenants.delete(this.#claim.tenant);
+    if (!this.item.hasHung) return;
+    hungTenants.add(this.#claim.tenant);
+    const [oldest = ""] = hungTenants;
+    if (hungTenants.size > this.deps.options.discovery.queuedMax) hungTenants.delete(oldest);
+  }
+
+  /**
+   * Charges each emitted record to the log's tenant as one append. Batches would not do. Suppose that each
+   * timer sets two more for the same time. Each round would be one batch, twice as large as the last.
+   */
+  #chargeOutputs({ outputs, timers }: Handled): void {
+    const batches = [...outputs, ...timers.map(({ output }) => output)];
+    const records = batches.reduce((sum, { count }) => sum + count, 0);
+    if (records > 0) this.deps.quotas.charge(this.item.log, records);
   }
 
   /**
@@ -224,14 +259,15 @@ export class TurnContext {
     while (!isPaid) yield;
   }
 
-  #hold(bytes: number): void {
-    this.#heldBytes += bytes;
-    this.term.memory.take(holdersOf(this.handler, this.#tenant), bytes);
+  #hold(bytes: number, of: "job" | "effects"): void {
+    this.#heldBytes[of] += bytes;
+    this.#budget.add(this.#claim, bytes, of);
   }
 
   /** Call this once, when the turn has ended or is dropped. */
   release(): void {
-    this.term.memory.giveBack(holdersOf(this.handler, this.#tenant), this.#heldBytes);
+    this.#budget.add(this.#claim, -this.#heldBytes.job, "job");
+    this.#budget.add(this.#claim, -this.#heldBytes.effects, "effects");
   }
 
   /** Waits for calls that end within `timeoutMs`, and that then resume the term. */

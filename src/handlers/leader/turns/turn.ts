@@ -34,6 +34,7 @@ import { DELIVERY_MS } from "../host.ts";
 import { failedCallsIn, readAppState } from "../metadata/app-state.ts";
 import { hasLetter, lettersIn } from "../metadata/letters.ts";
 import { deliver } from "../outputs/delivery.ts";
+import { admitJob } from "./tenant-limits.ts";
 import type { Coroutine, TurnContext } from "./turn-context.ts";
 import type { TurnEnd } from "./work-queue.ts";
 
@@ -145,9 +146,13 @@ const resumed = (cursor: Cursor, { control }: HandlerSource): Cursor => ({
 
 function* invoke(turn: TurnContext, source: HandlerSource, until: number): Coroutine<Delay | null> {
   const { item, deps } = turn;
+  const emitsMax = yield* admitJob(turn, source);
+  if (emitsMax === 0) return null;
+
   const { position } = item.cursor;
   const count = Math.min(until - position, turn.jobSize);
-  const job = detached(nextJob(turn, source, readRecords(turn, position, count)));
+  const next = nextJob(turn, source, readRecords(turn, position, count));
+  const job = detached(emitsMax === Infinity ? next : { ...next, emitsMax });
   item.waitingSince = job.batches[0]?.timestamp ?? null;
   const beganAt = deps.now();
   const result = yield* turn.run(job);

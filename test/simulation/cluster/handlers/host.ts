@@ -50,7 +50,7 @@ export class SimulatedHandlerHost implements HandlerHost {
     return crypto.randomUUID();
   }
 
-  /** The runner goes on if its caller has crashed or given up. */
+  /** The runner goes on if its caller has crashed or given up, as it would if it never heard of that. */
   invoke(invocation: Invocation, timeoutMs: number, report: (report: Report) => void): void {
     const { world, nemesis } = this.#deps;
     const { handler, jobs } = invocation;

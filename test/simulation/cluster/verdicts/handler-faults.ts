@@ -51,13 +51,25 @@ export const handlerFaults = {
   "a handler fails": failure("handler-failing"),
   "a handler stops": failure("handler-stopped"),
 
-  "timers wait for their tenant": async (site) => {
+  "a log waits for its tenant": async (site) => {
     const { client, ledger, log, record } = site;
-    const limit = (bytes: number | null) => client.cluster().limit("log-drill/", { bytes });
+    const limit = (appendsPerSecond: number | null) =>
+      client.cluster().limit("log-drill/", { appendsPerSecond });
+    let outputs = 45;
     await limit(1);
-    await deploy(site, ({ emit }) => emit(logIn(ledger, "log-drill/out/"), record(), { delay: 1_000 }));
-    const named = [{ kinds: ["timers-overdue"], handler, log }] as const;
-    return { ...allIsWell, named, requestEveryMs: 5_000, end: () => limit(null) };
+    await deploy(site, ({ emit }) => {
+      for (let left = outputs; left > 0; left -= 1) emit(logIn(ledger, "log-drill/out/"), record());
+    });
+    const end = () => {
+      outputs = 1;
+      return limit(null);
+    };
+    return {
+      ...allIsWell,
+      named: [{ kinds: ["handler-failing"], handler, log }],
+      requestEveryMs: 5_000,
+      end,
+    };
   },
 
   "timers wait for another shard": async (site) => {

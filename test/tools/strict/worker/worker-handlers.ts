@@ -49,6 +49,10 @@ handle<string>("mail", { logs: "mails", maxRetries: 0 }, async ({ json: url }, {
   emit("sent", { json: await (await fetch(url)).text() });
 });
 
+handle<string>("careful", { logs: "careful" }, async ({ json: url }, { signal }) => {
+  await fetch(url, { signal });
+});
+
 // It ignores its signal, so each attempt that times out keeps its connection.
 handle<string>(
   "careless",
