@@ -22,7 +22,8 @@ import {
 import { crc32c } from "../raft/crc32c.ts";
 import type { Entry } from "../raft/types.ts";
 import { formatOf } from "./format-of.ts";
-import { producerCodec, logStateCodec as state, toPosition } from "./state-codec.ts";
+import { toPosition } from "./position-codec.ts";
+import { producerCodec, logStateCodec as state } from "./state-codec.ts";
 import type { Batch, Block, LogEntry, LoggedBatch, Segment } from "./types.ts";
 
 /** The tag that identifies each kind of entry. Tags are stored, so never reuse one. */

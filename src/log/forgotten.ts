@@ -10,8 +10,8 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { concat, viewOf } from "../base/bytes.ts";
 import { CodecError, pack, toBytes, toList, toNatural, unpack } from "../base/packed.ts";
 import { FORGOTTEN_LOG, LAYER_LOG, LAYER_PREFIX, systemLogs } from "./limits.ts";
+import { toPosition } from "./position-codec.ts";
 import { slotOf } from "./slot.ts";
-import { toPosition } from "./state-codec.ts";
 import { type Seq, toSeq } from "./types.ts";
 import type { LogView } from "./view.ts";
 

@@ -6,7 +6,7 @@
 import { nullable, pack, toBytes, toNatural, toText, tuple, unpack } from "../base/packed.ts";
 import { TENANTS_LOG } from "./limits.ts";
 import type { ConsumerOffset, Lease } from "./outcome.ts";
-import { toPosition } from "./state-codec.ts";
+import { toPosition } from "./position-codec.ts";
 import type { AppSnapshot, LogId, SetMetadataEntry } from "./types.ts";
 import type { LogView, MetadataEntry } from "./view.ts";
 

@@ -2,6 +2,7 @@
  * Encodes a log's state. Every change stores the whole state again (decision 7), so the encoding leaves out
  * default settings and rarely used fields.
  */
+
 import {
   type Codec,
   CodecError,
@@ -18,20 +19,10 @@ import {
   tuple,
   unpack,
 } from "../base/packed.ts";
+import { toPosition } from "./position-codec.ts";
 import { isSame, type Settings } from "./settings.ts";
 import { plainSettings } from "./state.ts";
-import {
-  type ChangeTimes,
-  type Epoch,
-  type FencedAt,
-  type Fork,
-  type LogState,
-  type ProducerTuple,
-  type Seq,
-  toSeq,
-} from "./types.ts";
-
-export const toPosition = (field: unknown): Seq => toSeq(toNatural(field));
+import type { ChangeTimes, Epoch, FencedAt, Fork, LogState, ProducerTuple } from "./types.ts";
 
 /** Most appends have a producer, so this is coded by hand, and leaves out the fields that are not set. */
 export const producerCodec: Codec<ProducerTuple, unknown[]> = {

@@ -21,7 +21,8 @@ import {
 import { sortable } from "../../base/sortable.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import { batchCodec, segmentCodec } from "../entry-codec.ts";
-import { logStateCodec, toPosition } from "../state-codec.ts";
+import { toPosition } from "../position-codec.ts";
+import { logStateCodec } from "../state-codec.ts";
 import type { LogId } from "../types.ts";
 import type { Incarnation, MetadataEntry, ProducerBatch, Tail } from "../view.ts";
 import {

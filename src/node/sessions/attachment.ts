@@ -2,7 +2,7 @@
 // readers would spend most of that on field names, so they are packed as lists.
 
 import { pack, toList, toNatural, toRaftIndex, toText, unpack } from "../../base/packed.ts";
-import { toPosition } from "../../log/state-codec.ts";
+import { toPosition } from "../../log/position-codec.ts";
 import type { SavedReader, SessionState, SocketContext } from "../../protocol/sessions/protocol.ts";
 
 export interface Attachment extends SocketContext {

@@ -1,4 +1,5 @@
 /** What all billed loads share. */
+
 import { sortedId } from "../../../src/client/appending.ts";
 import {
   define,
@@ -6,6 +7,7 @@ import {
   type HandlerOptions,
   type HandlerRecord,
 } from "../../../src/handlers/runner/definition.ts";
+import { handlersIn } from "../../../src/handlers/wire/envelope.ts";
 import { encodeRecords, type RawRecord } from "../../../src/log/records.ts";
 import type { Command } from "../../../src/log/types.ts";
 import type { BilledShard } from "../billed-shard.ts";
@@ -52,7 +54,7 @@ export async function runAll(shard: BilledShard, commands: readonly Command[]): 
 
 /** Throws unless the handlers have done all their work. A handler that hangs would be cheap. */
 export function checkHandled({ leader }: BilledShard): void {
-  const { handlers } = leader;
+  const handlers = handlersIn(leader.report());
   if (handlers === null || handlers.some(({ lag, openLetters, timers }) => lag + openLetters + timers > 0))
     throw new Error(`Work is left: ${JSON.stringify(handlers)}`);
 }

@@ -75,8 +75,8 @@ export const readyz = (layer: LayerStatus) =>
     summary: "Check that the cluster takes appends",
     description:
       "This route needs no token, wakes no node and creates nothing. The cluster is ready once it is " +
-      "bootstrapped, every shard has a leader, and no verdict has the level `down`. The result may be a few " +
-      "seconds old.",
+      "bootstrapped, every shard has a leader, and no verdict has the level `down`. The result may be a " +
+      "few seconds old.",
     responses: { 200: json("Every shard takes appends.", healthOutput) },
     async handle({ c, api, context }) {
       const result = await readiness.get(api, async () => readinessOf(layer, await context(STATUS_MS)));
@@ -116,8 +116,8 @@ export const alertz = (layer: LayerStatus) =>
     summary: "Check whether an operator must act",
     description:
       "This route is for an uptime monitor. It fails with 503 `unavailable` while a verdict has `must_act`, " +
-      "but not during an election, or for a fault that the cluster copes with. It needs no token, gives no " +
-      "details, and does not wake a healthy cluster. The result may be 20 seconds old, and may take 10 " +
+      "but not during an election, or for a fault that the cluster copes with. It needs no token, gives " +
+      "no details, and does not wake a healthy cluster. The result may be 20 seconds old, and may take 10 " +
       "seconds during an outage.",
     responses: { 200: json("Nothing needs an operator.", healthOutput) },
     async handle({ c, api, context }) {
