@@ -115,10 +115,10 @@ export const alertz = (layer: LayerStatus) =>
   route({
     summary: "Check whether an operator must act",
     description:
-      "This route is for an uptime monitor. It fails with 503 `unavailable` while a verdict has `must_act`, " +
-      "but not during an election, or for a fault that the cluster copes with. It needs no token, gives " +
-      "no details, and does not wake a healthy cluster. The result may be 20 seconds old, and may take 10 " +
-      "seconds during an outage.",
+      "This route is for an uptime monitor. It fails with 503 `unavailable` while a verdict has " +
+      "`must_act`, but not during an election, or for a fault that the cluster copes with. It needs no " +
+      "token, gives no details, and does not wake a healthy cluster. The result may be 20 seconds old, " +
+      "and may take 10 seconds during an outage.",
     responses: { 200: json("Nothing needs an operator.", healthOutput) },
     async handle({ c, api, context }) {
       const check = () =>
