@@ -1,5 +1,5 @@
 /**
- * All keys of the state machine, with their types (decision 50). Keys and values are stored, and copied
+ * The keys of the state machine, with their types (decision 50). Keys and values are stored, and copied
  * between nodes, so a change here is a change of the format.
  *
  * The layout decides the price, because a checkpoint pays for each page that has changed. So the keys of a

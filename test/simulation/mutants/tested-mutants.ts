@@ -10,6 +10,7 @@ import { fairnessMutants } from "./fairness-mutants.ts";
 import { testedCleanupMutants } from "./forgetting-mutants.ts";
 import { gapMutants } from "./gap-mutants.ts";
 import { layerMutants } from "./layer-mutants.ts";
+import { keyMutants } from "./key-mutants.ts";
 import type { TestedMutant } from "./mutant.ts";
 import { outageMutants } from "./outage-mutants.ts";
 import { restoreMutants } from "./restore-mutants.ts";
@@ -395,6 +396,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...outageMutants,
   ...backupMutants,
   ...restoreMutants,
+  ...keyMutants,
   ...testedSnapshotMutants,
   ...catchUpMutants,
 ];

@@ -1,0 +1,47 @@
+import type { TestedMutant } from "./mutant.ts";
+
+const tests = "test/handlers/leader/key-table.test.ts";
+
+/** Faults in the code that works from the table of keys (decision 61). */
+export const keyMutants: readonly TestedMutant[] = [
+  {
+    name: "keys: those that outlive their log are free",
+    file: "src/handlers/map/map-keys.ts",
+    original: "? logOfKey(key) :",
+    fault: "? null :",
+    tests,
+    named: "still count",
+  },
+  {
+    name: "keys: a restore misses the kinds without an id",
+    file: "src/handlers/backup/found-handlers.ts",
+    original: ": [only]",
+    fault: ": []",
+    tests,
+    named: "brings back",
+  },
+  {
+    name: "keys: a restored cursor can lie beyond the tail",
+    file: "src/handlers/leader/requests/restore.ts",
+    original: "reachedBy(step.cursor) > tail",
+    fault: "false",
+    tests,
+    named: "does not restore",
+  },
+  {
+    name: "keys: the layer does not check the steps of a restore",
+    file: "src/backup/api/restore.ts",
+    original: "layer.checkStep(step.value)",
+    fault: "continue",
+    tests: "test/handlers/backup/steps.test.ts",
+    named: "could not work with",
+  },
+  {
+    name: "keys: the layer accepts an output from before an erasure",
+    file: "src/handlers/rules/fences.ts",
+    original: "sender.index < index",
+    fault: "false",
+    tests: "test/handlers/leader/erasure.test.ts",
+    named: "creates no erased log",
+  },
+];
