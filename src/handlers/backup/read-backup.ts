@@ -2,7 +2,7 @@
 
 import { type Contents, contentsOf } from "../../backup/format/contents.ts";
 import type { FoundLog } from "../../backup/format/found-logs.ts";
-import type { LayerPart } from "../../backup/format/layer.ts";
+import type { LayerPart, RestoredRecords } from "../../backup/format/layer.ts";
 import type { Section } from "../../backup/format/sections.ts";
 import type { Slots } from "../../log/slot.ts";
 import type { Control } from "../rules/state.ts";
@@ -12,8 +12,6 @@ import { handlerSteps, soughtTimesOf } from "./steps.ts";
 export interface Backup extends Contents {
   /** The newest control of each handler. */
   readonly controls: Controls;
-  /** The handlers that have anything to do with a log. */
-  readonly handlersOf: (log: FoundLog) => readonly FoundHandler[];
 }
 
 interface ShardControls {
@@ -24,41 +22,48 @@ interface ShardControls {
 /** See `contentsOf`. Throws `BackupError`. */
 export async function readBackup(sections: AsyncIterable<Section>): Promise<Backup> {
   const shards: ShardControls[] = [];
-  const byPart = new Map<LayerPart, readonly FoundHandler[]>();
   const contents = await contentsOf(sections, (shard, slots) => {
     const controls = controlsIn(shard);
     shards.push({ slots, controls });
-    return (log) => {
-      const found = foundIn(log, shard, controls);
-      const part = partOf(found);
-      byPart.set(part, found.handlers);
-      return part;
-    };
+    return (log) => new HandlersPart(foundIn(log, shard, controls));
   });
-  const handlersOf = (log: FoundLog) => byPart.get(log.layer) ?? [];
 
   // A handler with a suspect state must decide nothing before an operator has checked that state.
   const controls = mergedControls(shards);
-  const suspects = suspectHandlers({ logs: contents.logs, handlersOf });
+  const suspects = suspectHandlers(contents.logs);
   for (const [name, control] of controls)
     if (suspects.has(name)) controls.set(name, { ...control, isPaused: true });
-  return { ...contents, controls, handlersOf };
+  return { ...contents, controls };
 }
 
-const partOf = ({ handlers, hasState, reached }: ReturnType<typeof foundIn>): LayerPart => ({
-  hasState,
-  reached,
-  soughtTimes: handlers.flatMap(soughtTimesOf),
-  *steps(records) {
-    for (const found of handlers) yield* handlerSteps(found, records);
-  },
-});
+class HandlersPart implements LayerPart {
+  readonly handlers: readonly FoundHandler[];
+  readonly hasState: boolean;
+  readonly reached: number;
+
+  constructor({ handlers, hasState, reached }: ReturnType<typeof foundIn>) {
+    this.handlers = handlers;
+    this.hasState = hasState;
+    this.reached = reached;
+  }
+
+  get soughtTimes(): readonly number[] {
+    return this.handlers.flatMap(soughtTimesOf);
+  }
+
+  *steps(records: RestoredRecords): Generator<Uint8Array> {
+    for (const found of this.handlers) yield* handlerSteps(found, records);
+  }
+}
+
+/** The handlers that have anything to do with a log from `readBackup`. */
+export function handlersOf({ layer }: FoundLog): readonly FoundHandler[] {
+  if (!(layer instanceof HandlersPart)) throw new Error("a backup was read without its handlers");
+  return layer.handlers;
+}
 
 /** The names of the handlers that have a suspect state. */
-export function suspectHandlers({
-  logs,
-  handlersOf,
-}: Pick<Backup, "logs" | "handlersOf">): ReadonlySet<string> {
+export function suspectHandlers(logs: readonly FoundLog[]): ReadonlySet<string> {
   const handlers = logs.filter(({ isSuspect }) => isSuspect).flatMap(handlersOf);
   return new Set(handlers.filter(({ control }) => control.hasState).map(({ name }) => name));
 }

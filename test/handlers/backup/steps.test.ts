@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { sectionsOf } from "../../../src/backup/format/sections.ts";
 import { decodeWith, pack, unpack } from "../../../src/base/packed.ts";
 import type { Connection } from "../../../src/client/connection.ts";
-import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
+import { handlersOf, readBackup } from "../../../src/handlers/backup/read-backup.ts";
 import { mapKeys } from "../../../src/handlers/map/map-keys.ts";
 import type { Declaration } from "../../../src/handlers/rules/invocation.ts";
 import { handlerKeys } from "../../../src/handlers/rules/keys.ts";
@@ -111,9 +111,7 @@ test.each([0, 1])("after a split, only the cursor and the keys in a log's own ha
     run(machine, [set(handlerKeys.controls().at("h").key, { ...control, secrets })]);
     return backUp(machine, { shard: { name: shard, shards: 2 } });
   });
-  const { logs, controls, handlersOf } = await readBackup(
-    sectionsOf(inPieces((await Promise.all(halves)).flat())),
-  );
+  const { logs, controls } = await readBackup(sectionsOf(inPieces((await Promise.all(halves)).flat())));
   expect(logs.map((log) => handlersOf(log)[0]?.cursor.position)).toEqual([own]);
   expect(controls.get("h")?.secrets).toEqual([
     [0, "0 0"],

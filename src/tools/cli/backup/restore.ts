@@ -7,7 +7,7 @@ import { randomInt } from "node:crypto";
 import { allLogs, type Contents, oneLog, type Selection } from "../../../backup/format/contents.ts";
 import { stepsOf } from "../../../backup/format/replay.ts";
 import type { Timberline } from "../../../client/timberline.ts";
-import { type Backup, readBackup, suspectHandlers } from "../../../handlers/backup/read-backup.ts";
+import { handlersOf, readBackup, suspectHandlers } from "../../../handlers/backup/read-backup.ts";
 import { shardIdOf } from "../../../log/slot.ts";
 import { isIncomplete } from "../../../log/state.ts";
 import { count, formatList } from "../../../wording/text.ts";
@@ -36,11 +36,11 @@ export async function restoreBackup(path: string, options: RestoreOptions): Prom
   const selection = log === undefined || as === undefined ? allLogs(contents) : oneLog(contents, log, as);
   if (selection === null) throw new CliError(`${path} has no log ${log} as of ${timeOf(contents.shards)}.`);
   const found = summaryOf(contents, selection);
-  const warnings = warningsOf(found, contents, selection, options);
+  const warnings = warningsOf(found, selection, options);
   const text = (): string => [headline(found, timeOf(contents.shards)), ...warnings].join("\n");
   if (verify) return printOutput(found, () => `${path} is intact. ${text()}`);
   const { timberline, connection } = connect();
-  if (log !== undefined) await confirmLostStates(timberline, contents, selection, options);
+  if (log !== undefined) await confirmLostStates(timberline, selection, options);
   const from = `${nameOf(contents)}${as === log ? "" : ` ${log}`}`;
   const wanted = new Set(selection.targets.map(({ name }) => name));
   const tails = await tailsOf(timberline, from, wanted, as ?? null);
@@ -62,7 +62,6 @@ export async function restoreBackup(path: string, options: RestoreOptions): Prom
 /** A single log brings no handlers with it. One that is deployed later would compute its state again. */
 async function confirmLostStates(
   client: Timberline,
-  { handlersOf }: Backup,
   { targets }: Selection,
   { yes }: RestoreOptions,
 ): Promise<void> {
@@ -128,12 +127,7 @@ const headline = ({ cluster, logs, records }: Summary, moment: string): string =
   `${count(logs, "log")} with ${count(records, "record")} of ${cluster} as of ${moment}.`;
 
 /** Warnings about anything that won't be restored the way the user might expect. */
-function warningsOf(
-  summary: Summary,
-  { handlersOf }: Backup,
-  { targets }: Selection,
-  options: RestoreOptions,
-): readonly string[] {
+function warningsOf(summary: Summary, { targets }: Selection, options: RestoreOptions): readonly string[] {
   const { incomplete, lost, suspect } = summary;
   const names = (some: typeof targets): string => some.map(({ name }) => name).join(", ");
   const hidden = targets.filter(({ log, name }) => log.isHidden && !log.deleted && name === log.name);
@@ -143,7 +137,7 @@ function warningsOf(
     return !options.keepAll && !log.deleted && firstLoss <= Date.now();
   });
   const logs = targets.map(({ log }) => log);
-  const paused = options.log === undefined ? [...suspectHandlers({ logs, handlersOf })] : [];
+  const paused = options.log === undefined ? [...suspectHandlers(logs)] : [];
   return [
     suspect && suspectText(suspect),
     paused.length > 0 && `These handlers stay paused until you resume them: ${paused.join(", ")}.`,
