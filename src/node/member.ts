@@ -134,7 +134,7 @@ export class Member {
    * immediately, even if they are flushed only after the messages are sent.
    */
   #takeReady(reply: MessageReply | null = null): void {
-    const { raft, storage, splits, storageLimit, sickness, comparison } = this.deps;
+    const { raft, storage, splits, storageLimit, sickness, comparison, divergence } = this.deps;
     const { persist, afterPersist } = raft.ready();
     if (persist !== null) {
       const waits = raft.state.role.name === "leader" && onlyAppends(persist);
@@ -146,9 +146,9 @@ export class Member {
       storageLimit.gauge.written(persist);
     }
     storage.commit(raft.state.commitIndex);
-    const messages = afterPersist.messages.map((message) =>
-      comparison.withGossip(sickness.withGossip(this.#withHostFields(message))),
-    );
+    const messages = divergence
+      .sendable(afterPersist.messages)
+      .map((message) => comparison.withGossip(sickness.withGossip(this.#withHostFields(message))));
     this.#output.add({ messages, reads: afterPersist.reads }, reply);
   }
 

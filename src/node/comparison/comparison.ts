@@ -36,7 +36,7 @@ const SHORT_WAKE_TIMEOUTS = 30;
 const WAIT_TIMEOUTS = 2;
 
 /** What nodes add to Raft's messages, as JSON. Most messages have none of it. */
-interface Gossip {
+export interface ComparisonGossip {
   differences?: readonly Difference[];
   /** From the leader. */
   request?: { readonly range: ComparedRange; readonly progress: PassProgress };
@@ -95,15 +95,15 @@ export class Comparison {
     return Object.keys(gossip).length === 0 ? message : { ...message, comparison: JSON.stringify(gossip) };
   }
 
-  #leaderGossip(to: NodeId): Gossip {
+  #leaderGossip(to: NodeId): ComparisonGossip {
     const round = this.#round;
     if (round === null || round.hashes.has(to)) return {};
     return { request: { range: round.range, progress: this.#own.progress } };
   }
 
-  #followerGossip(): Gossip {
+  #followerGossip(): ComparisonGossip {
     const { current, wantsPass } = this.#own;
-    const gossip: Gossip = wantsPass ? { wantsPass } : {};
+    const gossip: ComparisonGossip = wantsPass ? { wantsPass } : {};
     if (this.#isAsked && current?.result) gossip.answer = { range: current.range, hash: current.result.hash };
     return gossip;
   }
@@ -113,7 +113,7 @@ export class Comparison {
     if (message.type !== "AppendEntries" && message.type !== "AppendEntriesAccepted") return;
     const { currentTerm, leader, role, sleepState } = this.#deps.raft.state;
     if (message.term !== currentTerm) return;
-    const gossip: Gossip = message.comparison === undefined ? {} : JSON.parse(message.comparison);
+    const gossip: ComparisonGossip = message.comparison === undefined ? {} : JSON.parse(message.comparison);
     const { differences, request, answer, wantsPass } = gossip;
     if (differences) this.#note(differences);
     if (message.from === leader) {
@@ -132,6 +132,7 @@ export class Comparison {
     const { role, sleepState } = raft.state;
     if (this.#round?.leader !== role) this.#round = null;
     if (role.name !== "leader" || sleepState !== null || role.peers.size === 0) return;
+    this.#note(this.#deps.divergence.implied);
     this.#since ??= now();
     const elapsedMs = now() - this.#since;
     if (this.#own.wantsPass && !this.isBusy) this.beginFastPass();

@@ -4,6 +4,7 @@
 // and in any term. It ceases to matter when one of the two leaves the shard, because no id is used again.
 
 import { type Configuration, isMember, membersOf } from "../../core/raft/configuration.ts";
+import type { Message } from "../../core/raft/messages.ts";
 import type { NodeId } from "../../core/raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import type { Difference } from "../store/comparison-state.ts";
@@ -35,6 +36,27 @@ export class Divergence {
   /** Whether this node has diverged. It then votes and stores entries, but nothing may rely on its map. */
   get hasDiverged(): boolean {
     return this.divergedNodes.includes(this.#deps.raft.state.id);
+  }
+
+  /**
+   * A diverged leader sends no snapshot. The receiver would give up a right map for a wrong one, and the two
+   * would then be a majority. A successor needs none, because a majority has all committed entries.
+   */
+  sendable(messages: readonly Message[]): readonly Message[] {
+    return this.hasDiverged ? messages.filter(({ type }) => type !== "CopyChunk") : messages;
+  }
+
+  /**
+   * A new member gets the majority's data, so it differs from a diverged node too. Suppose that 3 differs
+   * from 1 and 2, and 4 replaces 2. Without this, 3 could lead again until a pass reaches its wrong key.
+   */
+  get implied(): readonly Difference[] {
+    const { divergedNodes } = this;
+    return divergedNodes.flatMap((odd) =>
+      membersOf(this.#deps.raft.state.configuration)
+        .filter((id) => !divergedNodes.includes(id))
+        .map((id) => ({ low: Math.min(id, odd), high: Math.max(id, odd) })),
+    );
   }
 
   /** Stores the differences that are new, and returns whether there were any. */

@@ -12,6 +12,8 @@ export class Participant {
   readonly #store: RaftStore;
   /** Null after a start, when only the bookmark is left. */
   #next: string | null = null;
+  /** The first fast pass that this node has seen since the copy that ended at `copyEnd`. */
+  #firstSeen: { readonly copyEnd: number; readonly pass: number } | null = null;
 
   constructor(store: RaftStore) {
     this.#store = store;
@@ -48,6 +50,7 @@ export class Participant {
   /** Hashes a range once the map is at its index. A late request is ignored, because no map goes back. */
   take(range: ComparedRange, progress: PassProgress): void {
     const store = this.#store;
+    if (progress.isFast && this.wantsPass) this.#sawFastPass(progress.pass);
     if (range.index < store.appliedIndex) return;
     const isRepeated = this.current !== null && isSameRange(this.current.range, range);
     if (isRepeated && progress.pass === this.progress.pass) return;
@@ -57,8 +60,22 @@ export class Participant {
     store.watch(range.index, (map) => {
       // Suppose that a page has gone back to an older version. The cache would hide that until a restart.
       current.result = store.pages.pastCache(() => hashRange(map, range));
-      if (progress.isFast && range.from === "")
-        store.comparison = { ...store.comparison, checkedCopy: store.lastCopyEnd };
+      if (progress.isFast && range.from === "") this.#stopAsking();
     });
+  }
+
+  /**
+   * The first pass may have begun before the copy ended, but the second is this node's last chance. Suppose
+   * that it is always too slow for the first range. It would otherwise keep its shard busy for ever.
+   */
+  #sawFastPass(pass: number): void {
+    const copyEnd = this.#store.lastCopyEnd;
+    if (this.#firstSeen?.copyEnd !== copyEnd) this.#firstSeen = { copyEnd, pass };
+    else if (pass > this.#firstSeen.pass) this.#stopAsking();
+  }
+
+  #stopAsking(): void {
+    const store = this.#store;
+    store.comparison = { ...store.comparison, checkedCopy: store.lastCopyEnd };
   }
 }

@@ -107,6 +107,34 @@ describe("a node that has diverged", () => {
     expect(cluster.node(1).status()?.differing).toBeUndefined();
   });
 
+  it("sends no snapshot, and waits for a successor that needs none", () => {
+    const cluster = withDiverged(2);
+    forceSnapshot(cluster, 3);
+    cluster.stop(1);
+    cluster.until(() => cluster.leader() === 2);
+    cluster.pass(20_000);
+    expect(hasHadCopy(cluster, 3)).toBe(false);
+
+    cluster.restart(1);
+    cluster.until(() => hasHadCopy(cluster, 3));
+    cluster.pass(1_000);
+    expect(cluster.ask(3, localRead)).toMatchObject({ result: { tail: 2 } });
+  });
+
+  it("stays blamed while a healthy node is replaced", () => {
+    const cluster = shardWith();
+    // The maps are equal, as they are in all ranges but one. So no pass can bring the blame back.
+    cluster.node(1).deps?.divergence.add([1, 2].map((low) => ({ low, high: 3 })));
+    work(cluster, 500);
+    cluster.wipe(2);
+    cluster.until(() => {
+      expect([blamedAt(cluster, 1), blamedAt(cluster, 3)]).toEqual([[3], [3]]);
+      return String(cluster.node(3).configuration?.voters) === "1,3,4";
+    });
+    work(cluster, 1_000);
+    expect([1, 3, 4].map((id) => blamedAt(cluster, id))).toEqual([[3], [3], [3]]);
+  });
+
   it("hears of it before the shard sleeps", () => {
     const cluster = shardWith({ sleepAfterMs: 200 });
     garbleRecords(cluster, 3);
@@ -135,6 +163,17 @@ describe("a pass", () => {
     expect(hasHadCopy(cluster, 3)).toBe(true);
     wakeBriefly(cluster);
     expect(progressOf(cluster).last).toMatchObject({ pass: pass + 1, missed: [] });
+  });
+
+  it("is repeated only once for a member that never gives its hash", () => {
+    const cluster = filled({ sleepAfterMs: 200 });
+    const { pass } = progressOf(cluster);
+    forceSnapshot(cluster, 3);
+    vi.spyOn(storeAt(cluster, 3), "watch").mockReturnValue();
+    cluster.pass(30_000);
+    // Each fast pass takes the place of a slow one, which had a number too.
+    expect(progressOf(cluster)).toMatchObject({ isFast: false, last: { pass: pass + 3, missed: [3] } });
+    cluster.untilAsleep();
   });
 
   it("goes on at the next leader", () => {

@@ -109,4 +109,28 @@ export const comparisonMutants: readonly TestedMutant[] = [
     tests: "test/node/archive.test.ts",
     named: "has diverged",
   },
+  {
+    name: "comparison: a diverged leader sends a snapshot",
+    file: "src/node/comparison/divergence.ts",
+    original: 'type !== "CopyChunk"',
+    fault: "true",
+    tests,
+    named: "sends no snapshot",
+  },
+  {
+    name: "comparison: replacing a healthy node lifts the blame",
+    file: "src/node/comparison/comparison.ts",
+    original: "this.#note(this.#deps.divergence.implied);",
+    fault: "",
+    tests,
+    named: "stays blamed",
+  },
+  {
+    name: "comparison: a slow member asks for passes for ever",
+    file: "src/node/comparison/participant.ts",
+    original: "pass > this.#firstSeen.pass",
+    fault: "false",
+    tests,
+    named: "repeated only once",
+  },
 ];
