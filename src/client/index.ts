@@ -72,6 +72,7 @@ export type {
   Page,
   PageOptions,
   Position,
+  ProgressOptions,
   ReadOptions,
   Records,
   SnapshotOrRecord,

@@ -18,6 +18,7 @@ import {
   type PageOptions,
   type PageRequest,
   type Position,
+  type ProgressOptions,
   pageOfLoop,
   positionAfter,
   type ReadOptions,
@@ -32,7 +33,8 @@ import { webSocketOf } from "./sessions/socket.ts";
 
 /** The options of `Log.tail`. */
 export interface TailOptions<From = Position>
-  extends Pick<PageOptions, "consistency" | "allowMissing" | "signal"> {
+  extends Pick<PageOptions, "consistency" | "allowMissing" | "signal">,
+    ProgressOptions {
   /** Where to begin. With the default, the first record is the next one that is appended. @default "tail" */
   readonly from?: From;
   /**
@@ -298,6 +300,7 @@ export class LiveReader {
 
   /** Called when the loop has handled all records so far. Runs the callbacks if it has caught up. */
   #reportProgress(): void {
+    this.#options.onProgress?.({ seq: this.#next, epoch: this.#epoch });
     if (!this.#isLive && this.#next >= (this.#liveAt ?? Infinity)) {
       this.#isLive = true;
       this.#options.onStatus?.("live");

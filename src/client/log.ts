@@ -54,6 +54,7 @@ import {
   type FromSnapshot,
   type Page,
   type PageOptions,
+  type ProgressOptions,
   pageOfLoop,
   type ReadOptions,
   Records,
@@ -144,7 +145,7 @@ export class Log<In = unknown, Out = In> {
    * has started are left out. The loop throws the same problems as `page`.
    * @example for await (const { seq, json } of log.read({ from: 100 })) console.log(seq, json);
    */
-  read(options?: ReadOptions): Records<Out>;
+  read(options?: ReadOptions & ProgressOptions): Records<Out>;
   /**
    * Reads the log's snapshot, if it has one, and then the records after it. If the next records are trimmed
    * during the loop, you get the newer snapshot instead. Throws `trimmed` if no snapshot covers them.
@@ -154,8 +155,10 @@ export class Log<In = unknown, Out = In> {
    *   count = item.isSnapshot ? item.json : count + 1;
    * }
    */
-  read<State = unknown>(options: FromSnapshot<ReadOptions>): Records<Out, SnapshotOrRecord<State, Out>>;
-  read(options: ReadOptions<Start> = {}): Records<Out, unknown> {
+  read<State = unknown>(
+    options: FromSnapshot<ReadOptions & ProgressOptions>,
+  ): Records<Out, SnapshotOrRecord<State, Out>>;
+  read(options: ReadOptions<Start> & ProgressOptions = {}): Records<Out, unknown> {
     checkedOptions(options, readRules);
     const connection = this.#connection();
     const pageAt = (range: PageOptions) => pageOfLoop(connection, this.#path("records"), options.from, range);

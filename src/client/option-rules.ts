@@ -65,9 +65,10 @@ const aStart = either(
 );
 
 export const queryRules = { consistency: among("linearizable", "local", "cached"), signal: aSignal };
-export const readRules = { ...queryRules, from: aStart, until: aCount };
+const rangeRules = { ...queryRules, from: aStart, until: aCount };
+export const readRules = { ...rangeRules, onProgress: aFunction };
 export const pageRules = {
-  ...readRules,
+  ...rangeRules,
   limit: aCount,
   maxBytes: aCount,
   waitMs: aCount,
@@ -79,6 +80,7 @@ export const tailRules = {
   allowMissing: aBoolean,
   maxLag: aCount,
   onCaughtUp: aFunction,
+  onProgress: aFunction,
   onStatus: aFunction,
   via: among("websocket", "events", "poll"),
 };

@@ -62,6 +62,16 @@ export interface ReadOptions<From = Position> {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** For a loop that saves its position. */
+export interface ProgressOptions {
+  /**
+   * Called whenever your loop has handled all records that have arrived. Save the position, and pass it as
+   * `from` to a later loop. That loop throws `history-changed` if a restore has removed your last record.
+   * @default none
+   */
+  readonly onProgress?: (position: { readonly seq: number; readonly epoch: number | undefined }) => void;
+}
+
 /** How long a page is, and how long it waits for its first record. */
 export interface PageOptions extends ReadOptions<Start> {
   /** The maximum number of records in the page. @default 1_000 */
@@ -272,15 +282,16 @@ export function fromParameter(position: Start): string {
  * writers are faster than the reader.
  */
 export async function* readPages<
-  Options extends ReadOptions<Start>,
+  Options extends ReadOptions<Start> & ProgressOptions,
   Found extends Pick<Page, "next" | "epoch" | "tail">,
 >(options: Options, pageAt: (options: Options) => Promise<Found>): AsyncGenerator<Found, void, undefined> {
   let page = await pageAt(options);
   const until = Math.min(options.until ?? page.tail, page.tail);
-  yield page;
-  while (page.next < until) {
-    page = await pageAt({ ...options, from: positionAfter(page), until });
+  for (;;) {
     yield page;
+    options.onProgress?.({ seq: page.next, epoch: page.epoch });
+    if (page.next >= until) return;
+    page = await pageAt({ ...options, from: positionAfter(page), until });
   }
 }
 
@@ -360,6 +371,8 @@ class PagedIterator<Item> implements AsyncIterableIterator<Item, undefined, unde
   /** Loads the next page. Returns false if there is none. */
   async #turn(): Promise<boolean> {
     try {
+      // After an abort in the middle of a page, the source must not report that page as handled.
+      if (this.#signal.aborted) await this.#pages.return();
       const { done, value } = await this.#pages.next();
       this.#signal.throwIfAborted();
       this.#page = value ?? [];

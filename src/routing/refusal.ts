@@ -5,6 +5,7 @@ import type { Refusal } from "../core/log/outcome.ts";
 import { isIncomplete } from "../core/log/state.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
+import { isMissing } from "../protocol/transport/answers.ts";
 import type { PageResult, PageStart } from "../protocol/transport/requests.ts";
 
 /** The problem is named after the refusal's reason, except that `batch-too-large` becomes `too-large`. */
@@ -98,8 +99,10 @@ export function assertInHistory(from: PageStart, history: History, log: string):
  * to come, or maybe a snapshot that replaces them.
  */
 export function assertContinues(from: PageStart, page: PageResult, log: string): void {
-  assertInHistory(from, page.state, log);
   const resumes = from.at === "seq" && from.epoch !== undefined;
+  // A missing log has no history to compare with. Its restore may yet bring the reader's records back.
+  if (resumes && from.seq > 0 && isMissing(page)) throw refusalProblem({ reason: "log-not-found" }, log);
+  assertInHistory(from, page.state, log);
   if (resumes && isIncomplete(page) && (from.seq > page.tail || from.seq < page.earliest))
     throw new ProblemError("unavailable", `The log ${log} is still being restored.`);
   assertInRange(from, page, log);

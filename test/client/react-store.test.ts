@@ -192,3 +192,31 @@ it.each<[View<object>, object]>([
   await pass(40_000);
   expect(store.current()).toEqual({ status: "live", ...empty });
 });
+
+it.each([
+  ["waits for a log that is not restored yet", 1, { status: "live", state: 2 }],
+  ["fails for a deleted log, and keeps its state", 2, { status: "failed", state: 3 }],
+])("%s", async (_, refusals, expected) => {
+  const { server, store } = watch(counting(), { WebSocket: null });
+  server.tail = 3;
+  await pass(1_000);
+  server.answers.push(...Array.from({ length: refusals }, () => problem("log-not-found", 404)));
+  while (server.answers.length === refusals) await pass(10);
+  server.tail = 2;
+  await pass(40_000);
+  expect(store.current()).toMatchObject(expected);
+});
+
+it("opened during a bad build, it says why it waits, and is live after the rollback", async () => {
+  const { server, store } = watch(counting(), { WebSocket: null });
+  server.answers.push(...Array.from({ length: 100 }, () => problem("misconfigured", 500)));
+  await pass(20_000);
+  expect(store.current()).toMatchObject({
+    status: "connecting",
+    error: { problem: { kind: "misconfigured" } },
+  });
+  server.answers.length = 0;
+  server.tail = 2;
+  await pass(40_000);
+  expect(store.current()).toEqual({ status: "live", state: 2 });
+});

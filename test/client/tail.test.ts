@@ -227,3 +227,31 @@ describe("a reader", () => {
     expect(server.sockets).toEqual([]);
   });
 });
+
+describe.each(["read", "tail"] as const)("the progress of %s", (method) => {
+  /** A closed log with two pages, each from its own epoch. */
+  function reading(signal?: AbortSignal) {
+    const server = new FakeServer({ WebSocket: null });
+    for (const next of [2, 4]) {
+      const page = { records: [{ seq: next - 2 }, { seq: next - 1 }], next, tail: 4, closed: next === 4 };
+      server.answers.push(Response.json(page, { headers: { "Timberline-Epoch": `${next}0` } }));
+    }
+    const seen: unknown[] = [];
+    const options = { from: 0, signal, onProgress: (position: object) => seen.push(position) };
+    const log = logOf(server);
+    return { seen, records: method === "read" ? log.read(options) : log.tail(options) };
+  }
+
+  it("has the epoch, and comes after the loop has handled the records", async () => {
+    const { seen, records } = reading();
+    for await (const { seq } of records) seen.push(seq);
+    expect(seen).toEqual([0, 1, { seq: 2, epoch: 20 }, 2, 3, { seq: 4, epoch: 40 }]);
+  });
+
+  it("never passes a record that an abort has kept from the loop", async () => {
+    const stop = new AbortController();
+    const { seen, records } = reading(stop.signal);
+    await expect(Array.fromAsync(records, () => stop.abort())).rejects.toMatchObject({ name: "AbortError" });
+    expect(seen).toEqual([]);
+  });
+});

@@ -105,7 +105,7 @@ export class LogStore<Value extends object> {
     try {
       const options = { signal, onStatus, allowMissing: true };
       const onOutage = (reason: Error) => onStatus("connecting", reason);
-      await throughOutages(() => this.#view.follow(log, options, onChange), onOutage, signal);
+      await throughOutages(log, () => this.#view.follow(log, options, onChange), onOutage, signal);
     } catch (thrown) {
       onStatus("failed", thrown instanceof Error ? thrown : new Error(String(thrown)));
     }
@@ -117,6 +117,7 @@ export class LogStore<Value extends object> {
  * is opened during an outage must recover. After a restore, starting over drops the lost records.
  */
 async function throughOutages(
+  log: Log,
   follow: () => Promise<void>,
   onOutage: (error: Error) => void,
   signal: AbortSignal,
@@ -125,16 +126,26 @@ async function throughOutages(
     try {
       return await follow();
     } catch (error) {
-      if (!isOutage(error) && !isProblem(error, "history-changed")) throw error;
+      if (isProblem(error, "log-not-found")) {
+        if (!(await mayComeBack(log, signal))) throw error;
+      } else if (!isOutage(error) && !isProblem(error, "history-changed")) throw error;
       onOutage(error);
       await pause(backoffMs(attempt), signal);
     }
   }
 }
 
+/**
+ * Suppose that a tab reconnects to a new cluster before its log is restored. It should wait, as a new tab
+ * would. Only a deleted log is not found despite `allowMissing`.
+ */
+const mayComeBack = (log: Log, signal: AbortSignal): Promise<boolean> =>
+  log.page({ from: "tail", allowMissing: true, signal }).then(() => true, isOutage);
+
+/** This includes `misconfigured`, which ends when a bad build is rolled back. */
 function isOutage(error: unknown): error is TimberlineError {
   if (!(error instanceof TimberlineError)) return false;
   const { kind, status } = error.problem;
   if (kind === "unreachable" || kind === "no-token") return true;
-  return status === 429 || (status >= 500 && kind !== "misconfigured");
+  return status === 429 || status >= 500;
 }

@@ -98,4 +98,12 @@ export const restoreMutants: readonly TestedMutant[] = [
     tests: "test/node/sessions/missing-logs.test.ts",
     named: "end of a restore",
   },
+  {
+    name: "epochs: a log that is not restored yet has another one",
+    file: "src/routing/refusal.ts",
+    original: "isMissing(page)",
+    fault: "false",
+    tests: "test/worker/api/logs/restored-readers.test.ts",
+    named: "a missing log",
+  },
 ];

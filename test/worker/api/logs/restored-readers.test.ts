@@ -99,3 +99,10 @@ test("at no step of a restore is a reader refused for good, or given an overwrit
     ["finish", 200, [{ data: "kept" }], [{ data: "kept" }]],
   ]);
 });
+
+test.each(["linearizable", "local", "cached"])("a missing log has no other history (%s)", async (level) => {
+  const api = new Streams(oneRegion);
+  await api.put("other", plain);
+  const resumed = await api.read("s", `?from=2@7&allow_missing=true&consistency=${level}`);
+  expect(resumed).toMatchObject(problem(404, "log-not-found"));
+});
