@@ -142,6 +142,7 @@ describe("the health of a cluster", () => {
         { storageFull: true },
       ),
     ],
+    ["down", "Otherwise the error of a refused append says", status(three, { storageFull: true })],
     ["down", "There is no leader now", status(three, { leader: null })],
     ["down", "No node answers", status([], { configuration: null })],
     ["down", "All nodes have lost their storage", status([], { configuration: null, storageLost: true })],

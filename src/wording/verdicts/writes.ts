@@ -26,6 +26,9 @@ interface Cause {
 
 const SEND_LESS = "Send fewer, larger batches, or split the shard.";
 const SEE_TENANT = "Raise the limit if it is too low: see `timberline tenants ls`.";
+/** No trim frees ids or the names of deleted logs. Only the leader knows whether those fill the shard. */
+const MAKE_ROOM =
+  "Delete or trim logs if records fill it. Otherwise the error of a refused append says what does.";
 
 const causes: Readonly<Record<RefusedWrites["reason"], Cause>> = {
   overloaded: { why: "the leader gets more than it can serve", advice: SEND_LESS, needsOperator: true },
@@ -40,7 +43,7 @@ const causes: Readonly<Record<RefusedWrites["reason"], Cause>> = {
   "appends-limit": { why: "a tenant is at its limit of appends per second", advice: SEE_TENANT },
   "bytes-limit": { why: "a tenant is at its limit of bytes", advice: SEE_TENANT },
   "logs-limit": { why: "a tenant is at its limit of logs", advice: SEE_TENANT },
-  "storage-full": { why: "the storage has no room for them", advice: "Delete or trim logs." },
+  "storage-full": { why: "the storage has no room for them", advice: MAKE_ROOM },
   "waits-for-copy": {
     why: "a snapshot, a split or a backup has to catch up",
     advice: "Wait for it to end, or write more slowly.",
@@ -125,5 +128,5 @@ function full(members: readonly ClusterMember[], { noun }: ShardWording): Verdic
   const text =
     `The storage of ${nodeList(nodes)} is full, so the ${noun} refuses records and new logs, but ` +
     "serves other requests.";
-  return { ...storageIsFull, nodes: idsOf(nodes), text, advice: "Delete or trim logs." };
+  return { ...storageIsFull, nodes: idsOf(nodes), text, advice: MAKE_ROOM };
 }
