@@ -41,7 +41,7 @@ const probeRates = { none: 0, low: 1, high: 4 };
 const BUSY_SHARE = 0.1;
 
 /** What nodes tell each other, as JSON. Every field is optional, so that versions can mix. */
-interface Gossip {
+export interface Gossip {
   /** When the sender started, on its wall clock. Only set shortly after a restart while it was awake. */
   readonly restartedAt?: number | undefined;
   /** From a follower. */

@@ -16,6 +16,7 @@ export const names = {
   segment: `segment-${stored}.bin`,
   backup: `backup-${BACKUP_VERSION}.bin`,
   wire: `wire-${WIRE_FORMAT}.txt`,
+  control: `control-${WIRE_FORMAT}.txt`,
 } as const;
 
 export type Kind = keyof typeof names;

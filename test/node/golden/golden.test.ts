@@ -11,6 +11,7 @@ import { clusterWith, fileOf, restore } from "../../core/backup/files.ts";
 import { valuesIn } from "../../core/handlers/records.ts";
 import { begun, storageOn } from "../storage/fixture.ts";
 import { NodeDatabase } from "../storage/node-database.ts";
+import { controlLines } from "./control.ts";
 import { decoders, goldenDatabase, metadataKinds } from "./decode.ts";
 import {
   base64,
@@ -51,6 +52,10 @@ it.each(["database", "segment", "backup"] as const)(
     expect(await decoders[kind]()).toEqual(linesOf(decodedName(kind)));
   },
 );
+
+it("the build sends the golden control messages", async () => {
+  expect(await controlLines()).toEqual(linesOf(names.control));
+});
 
 it("a new node has the tables of the golden database", () => {
   const database = new NodeDatabase();

@@ -3,6 +3,7 @@
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type GoldenRow, goldenRows } from "../../../src/node/storage/golden-rows.ts";
+import { controlLines } from "./control.ts";
 import { decoders } from "./decode.ts";
 import {
   base64,
@@ -36,7 +37,12 @@ function sourceOfRows(): string {
   ].join("\n");
 }
 
-const contents = { rows: textOf(goldenRows()), wire: textOf(goldenMessages), ...(await goldenShard()) };
+const contents = {
+  rows: textOf(goldenRows()),
+  wire: textOf(goldenMessages),
+  control: `${(await controlLines()).join("\n")}\n`,
+  ...(await goldenShard()),
+};
 
 mkdirSync(pathOf(""), { recursive: true });
 for (const kind of Object.keys(names) as Kind[]) {
@@ -45,7 +51,7 @@ for (const kind of Object.keys(names) as Kind[]) {
     continue;
   }
   writeFileSync(pathOf(names[kind]), contents[kind]);
-  if (kind !== "rows" && kind !== "wire")
+  if (kind !== "rows" && kind !== "wire" && kind !== "control")
     writeFileSync(pathOf(decodedName(kind)), `${(await decoders[kind]()).join("\n")}\n`);
   appendFileSync(pathOf(HASHES), `${hashLine(kind)}\n`);
   console.log(`${names[kind]} is new.`);
