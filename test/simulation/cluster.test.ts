@@ -73,13 +73,14 @@ test("fixed seeds of the handlers and the bank find nothing, and replay to the s
 });
 
 test("drills compare the verdicts with the truth", async () => {
-  const runs = [...(await runsOf("cluster", [7, 56, 84])), ...(await runsOf("handlers", [21]))];
+  const runs = [...(await runsOf("cluster", [7, 56, 84, 105])), ...(await runsOf("handlers", [21]))];
   expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
     expect.arrayContaining([
       "verdicts: all is well",
       "verdicts: named node-down",
       "verdicts: named node-crashing",
       "verdicts: named writes-refused",
+      "verdicts: named replicas-differ",
       "verdicts: named timers-overdue",
       "verdicts: /alertz fails",
     ]),

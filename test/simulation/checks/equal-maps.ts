@@ -10,13 +10,16 @@ const SAMPLE_EVERY = 16;
 export class EqualMaps {
   /** How often a map was compared with an earlier one. */
   comparisons = 0;
+  /** A node that a drill has given wrong hashes. An alarm about it is true. */
+  oddNode: number | null = null;
   readonly #first = new Map<number, { readonly name: string; readonly digest: number }>();
   readonly #sampledAt = new WeakMap<RaftStore, number>();
 
   /** Checks at some indexes only, so it is cheap enough for each step. */
   sample(name: string, store: RaftStore): void {
     const { appliedIndex, differences } = store;
-    require(differences.length === 0, "no false alarm", () => `${name} has ${JSON.stringify(differences)}`);
+    const areTrue = differences.every(({ low, high }) => low === this.oddNode || high === this.oddNode);
+    require(areTrue, "no false alarm", () => `${name} has ${JSON.stringify(differences)}`);
     if (appliedIndex % SAMPLE_EVERY !== 0 || this.#sampledAt.get(store) === appliedIndex) return;
     this.#sampledAt.set(store, appliedIndex);
     this.check(name, store);

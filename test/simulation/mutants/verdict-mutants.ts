@@ -108,4 +108,11 @@ export const verdictMutants: readonly VerdictMutant[] = [
     original: '"handler-stopped",\n      mustAct: true,',
     fault: '"handler-stopped",',
   },
+  {
+    name: "verdicts: a diverged node is not named",
+    drill: "a node differs",
+    file: "src/node/status.ts",
+    original: "divergedNodes.includes(id)",
+    fault: "false",
+  },
 ];

@@ -30,7 +30,8 @@ const faults = { ...nodeFaults, ...handlerFaults };
 export type DrillName = keyof typeof faults | "no fault";
 
 const drills = {
-  cluster: ["no fault", ...Object.keys(nodeFaults)] as readonly DrillName[],
+  // Only even seeds have handlers. With an even number of drills, half of them would never meet one.
+  cluster: ["no fault", ...Object.keys(nodeFaults), "no fault"] as readonly DrillName[],
   handlers: ["no fault", ...Object.keys(handlerFaults), "all nodes throw"] as readonly DrillName[],
 };
 

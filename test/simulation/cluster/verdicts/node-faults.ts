@@ -2,6 +2,7 @@
 
 import type { VerdictKind } from "../../../../src/client/verdict.ts";
 import { createCommand } from "../../../../src/core/log/state.ts";
+import type { MapView } from "../../../../src/core/map/keys.ts";
 import { require } from "../../checks/finding.ts";
 import type { Machine } from "../../splits/machine.ts";
 import type { Barrier } from "../../splits/network.ts";
@@ -177,5 +178,21 @@ export const nodeFaults = {
     await client.erase({ log });
     const fault = withoutVictim(site, { kinds: ["erasure-waiting"] });
     return { ...fault, named: [...fault.named, ...eachOf([victim], shard, "node-down")] };
+  }),
+
+  "a node differs": ofMinority(async ({ client, ledger, victim, shard }) => {
+    // Only the comparison sees the wrong map, so the other oracles still check the real one.
+    const { store } = victim.storage;
+    const watch = store.watch.bind(store);
+    const wrong: MapView = { get: () => null, scan: () => [["wrong", new Uint8Array(1)]] };
+    store.watch = (index, read) => watch(index, () => read(wrong));
+    ledger.maps.oddNode = victim.id;
+    await client.cluster().compare({ shard });
+    return {
+      ...allIsWell,
+      needsOperator: true,
+      named: eachOf([victim], shard, "replicas-differ"),
+      end: () => client.cluster().changeMembers({ remove: [victim.id] }, { shard }),
+    };
   }),
 } satisfies Record<string, BeginFault>;
