@@ -84,4 +84,12 @@ export const deploymentMutants: readonly TestedMutant[] = [
     tests: "test/node/entry-size.test.ts",
     named: "largest outbox",
   },
+  {
+    name: "deployment: a corrupt file only crashes its node",
+    file: "src/node/store/errors.ts",
+    original: 'error.message.startsWith("database disk image is malformed")',
+    fault: "false",
+    tests: "test/cluster/corrupt-file.test.ts",
+    named: "zeroed block in pages",
+  },
 ];

@@ -143,4 +143,20 @@ export const diskMutants: readonly TestedMutant[] = [
     tests: "test/node/compaction.test.ts",
     named: "lets requests wait",
   },
+  {
+    name: "disk: the ballast shrinks after each checkpoint",
+    file: "src/node/storage/ballast.ts",
+    original: " && this.#mayShrink(dataBytes, isAsleep)",
+    fault: "",
+    tests: "test/node/storage/ballast.test.ts",
+    named: "ballast once",
+  },
+  {
+    name: "disk: a shard that is full of ids asks for a trim",
+    file: "src/core/state-machine/space-holder.ts",
+    original: "records >= Math.max(keys, handlers)",
+    fault: "true",
+    tests: "test/node/space-holder.test.ts",
+    named: "full of ids",
+  },
 ];

@@ -116,8 +116,8 @@ async function hunt(copy: MutatedCopy, mutant: Mutant): Promise<boolean> {
   return isCleanWithout(mutant, found.seed);
 }
 
-/** Whether its tests pass without the fault, and fail with it. */
-function failsTests(mutant: TestedMutant): boolean {
+/** Whether the tests of each fault pass without it, and fail with it. */
+function failTheirTests(tested: readonly TestedMutant[]): boolean {
   const copy = new MutatedCopy([
     "package.json",
     ...globSync("tsconfig*.json", { cwd: root }),
@@ -128,12 +128,22 @@ function failsTests(mutant: TestedMutant): boolean {
     "src",
     "test",
   ]);
-  const command = ["node_modules/vitest/vitest.mjs", "run", mutant.tests, "-t", mutant.named];
-  const passes = (): boolean => spawnSync(process.execPath, command, { cwd: copy.directory }).status === 0;
+  const passes = (tests: string, named: string): boolean => {
+    const command = ["node_modules/vitest/vitest.mjs", "run", tests, "-t", named, "--bail=1"];
+    return spawnSync(process.execPath, command, { cwd: copy.directory }).status === 0;
+  };
+  let areFound = true;
   try {
-    const isFound = passes() && !copy.with(mutant, passes);
-    console.log(`${mutant.name.padEnd(79)} ${isFound ? "fails" : "is not found by"} ${mutant.tests}`);
-    return isFound;
+    for (const [tests, group] of Map.groupBy(tested, (mutant) => mutant.tests)) {
+      const isClean = passes(tests, group.map(({ named }) => named).join("|"));
+      if (!isClean) console.log(`${tests} fails without a fault`);
+      for (const mutant of group) {
+        const isFound = isClean && !copy.with(mutant, () => passes(tests, mutant.named));
+        console.log(`${mutant.name.padEnd(79)} ${isFound ? "fails" : "is not found by"} ${tests}`);
+        areFound &&= isFound;
+      }
+    }
+    return areFound;
   } finally {
     copy.remove();
   }
@@ -160,7 +170,7 @@ await runProgram(USAGE, async () => {
     for (const mutant of simulated) copy.checkApplies(mutant);
     console.log(`${"fault".padEnd(72)} seeds  finding`);
     for (const mutant of chosen) if (!(await hunt(copy, mutant))) isRight = false;
-    for (const mutant of tested) if (!failsTests(mutant)) isRight = false;
+    if (!failTheirTests(tested)) isRight = false;
   } finally {
     copy.remove();
   }
