@@ -14,6 +14,8 @@ export const logMutants: readonly Mutant[] = [
     file: "src/core/state-machine/derived.ts",
     original: "schema.batches(id).afterUpTo(kept, end)",
     fault: "schema.batches(id).afterUpTo(kept, Math.min(end + 1, Number.MAX_SAFE_INTEGER))",
+    // A redaction would put the batch back. So each one waits for the cleanup, as that of a large batch does.
+    also: [{ file: "src/core/state-machine/derived.ts", original: "bytes > bytesMax", fault: "true" }],
   },
   {
     name: "a trim goes back",
