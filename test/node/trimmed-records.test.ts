@@ -32,6 +32,17 @@ it.each([
     expect([rowsContaining(database, "secret"), rowsContaining(database, "kept")]).toEqual([0, 1]);
 });
 
+it("the last of a chain of forks keeps the records that all the others have trimmed", () => {
+  const cluster = shardWith({ sleepAfterMs: 200 });
+  run(cluster, appending("a", ["erika"]), forkOf("a", "x"), forkOf("x", "y"), forkOf("y", "z"));
+  const rowsAfterTrims = (...names: readonly string[]): number => {
+    for (const name of names) run(cluster, { kind: "trim", name, before: 1 });
+    cluster.pass(86_400_000 + 60_000);
+    return rowsContaining(cluster.machine(1).database, "erika");
+  };
+  expect([rowsAfterTrims("y", "x", "a"), rowsAfterTrims("z")]).toEqual([1, 0]);
+});
+
 it("a tenant pays for the batch that its trim writes again", () => {
   const cluster = shardWith();
   run(cluster, appendTo("a", { count: 2, bytes: 250_000, fill: 1 }));

@@ -69,4 +69,12 @@ export const gapMutants: readonly TestedMutant[] = [
     tests: nodeTests,
     named: "retention does not",
   },
+  {
+    name: "gaps: the first needed record ignores forks of forks",
+    file: "src/core/log/view.ts",
+    original: "firstNeeded(fork, view, known)",
+    fault: "presentIncarnation(fork, view)?.state.earliest ?? Infinity",
+    tests: nodeTests,
+    named: "chain of forks",
+  },
 ];

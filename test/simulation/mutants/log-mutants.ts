@@ -52,13 +52,6 @@ export const logMutants: readonly Mutant[] = [
     fault: "return own;",
   },
   {
-    name: "the first needed record ignores forks of forks",
-    suits: hasForks,
-    file: "src/core/log/view.ts",
-    original: "const first = firstNeeded(fork, view, known);",
-    fault: "const first = presentIncarnation(fork, view)?.state.earliest ?? Number.POSITIVE_INFINITY;",
-  },
-  {
     name: "a name is used again while forks hold its log",
     suits: hasForks,
     file: "src/core/log/decide.ts",
