@@ -87,8 +87,10 @@ async function nodeBytes(): Promise<number> {
 }
 
 const [rounds, quotaBytes] = [20, 2_000_000];
-/** Replaced values that a node may still keep in its Raft log: 8 MiB after its checkpoint, and 2 before. */
-const replacedBytes = 10_485_760;
+/** Replaced values that a node at rest keeps in its Raft log: 2 MiB before its checkpoint, 256 KiB after. */
+const replacedBytes = 2_359_296;
+/** The room that it reserves for a checkpoint of such values. See `BallastKeeper`. */
+const ballastBytes = 4_194_304;
 
 describe("with heartbeats, which let the nodes free space,", () => {
   beforeAll(async () => {
@@ -117,7 +119,7 @@ describe("with heartbeats, which let the nodes free space,", () => {
           // The last type of body is the most general one, and so the largest.
           await statusOf(probes.findLast(({ path }) => path === probes[0]?.path) as Probe);
         }
-      await expect.poll(nodeBytes).toBeLessThanOrEqual(before + quotaBytes + replacedBytes);
+      await expect.poll(nodeBytes).toBeLessThanOrEqual(before + quotaBytes + replacedBytes + ballastBytes);
     },
   );
 });

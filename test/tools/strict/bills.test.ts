@@ -85,7 +85,7 @@ describe("after many commits of positions", size.options, () => {
       append: () => fetch(`${cluster.url}/v1/logs/log-0/records`, { method: "POST", body: "x" }),
     };
     // An alarm may be left from before, or fire because the machine is slow.
-    for (const isEvicted of [false, true])
+    const expectBills = async (isEvicted: boolean, rowsReadMax: number): Promise<void> => {
       for (const [name, work] of Object.entries(works))
         await vi.waitFor(async () => {
           // An append that comes sooner after the last attempt's is not alone: the leader then stays awake
@@ -101,12 +101,18 @@ describe("after many commits of positions", size.options, () => {
           expect(response.status, await response.text()).toBe(200);
           const { requests, rowsWritten, rowsRead } = await usageAtRest();
           const cost = { requests, rowsWritten, rowsRead: starts.rowsRead + rowsRead };
-          // Each new instance replays its log since the last checkpoint.
-          expect(cost.rowsRead).toBeLessThanOrEqual(isEvicted ? 3 * 300 : 100);
+          expect(cost.rowsRead).toBeLessThanOrEqual(rowsReadMax);
           expect(cost.rowsWritten).toBeLessThanOrEqual(12);
           expect(cost.requests).toBeLessThanOrEqual(5);
           await annotate(`${name}, evicted: ${isEvicted}: ${JSON.stringify(cost)}`);
         }, polling);
+    };
+    await expectBills(false, 100);
+    // Each new instance replays up to 160 rows of its log. Timing decides how many commits share a row.
+    await expectBills(true, 3 * 300);
+    // This much makes the nodes take a checkpoint before they sleep, so that timing adds nothing.
+    await append("log-1", "x".repeat(optionsFrom({}).store.replayAsleepMax.bytes));
+    await expectBills(true, 3 * 100);
   });
 });
 
