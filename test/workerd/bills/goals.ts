@@ -27,7 +27,7 @@ const accounts = { logs: 1_000, everyMs: 100 };
 const calls = { ...accounts, effect: "call", kept: 900 } as const;
 
 export const goals: Record<BillName, Measure> = {
-  shop: orders("the shop", {}, { rows: 7, dollars: 190 }),
+  shop: orders("the shop", {}, { rows: 7, dollars: 190, passHours: 24 }),
   tenth: orders("a tenth of its load", { perSecond: ORDERS_PER_SECOND / 10 }, { dollars: 25 }),
   ids: orders("the shop with a week of random ids", { hasRandomIds: true }, { rows: 10 }),
   customers: orders(
@@ -130,12 +130,19 @@ export const goals: Record<BillName, Measure> = {
 
 const checkpointsOf = ({ isQuick }: Setup): number => (isQuick ? 1 : 3);
 
-function orders(name: string, variant: Partial<Variant>, most: { rows?: number; dollars?: number }): Measure {
+function orders(
+  name: string,
+  variant: Partial<Variant>,
+  most: { rows?: number; dollars?: number; passHours?: number },
+): Measure {
   return async (setup) => {
     const shop = await Shop.open(await setup.newDisk(), variant);
     const rows = rowsOf(name, await shop.bill(checkpointsOf(setup)), most.rows);
     const { total } = shopMonth(rows.work, variant.perSecond ?? ORDERS_PER_SECOND);
-    return [rows, { what: `dollars a month: ${name}`, value: total, goal: most.dollars }];
+    const bill = [rows, { what: `dollars a month: ${name}`, value: total, goal: most.dollars }];
+    if (most.passHours === undefined) return bill;
+    const hours = 1e9 / (await shop.comparisonRate()) / 3_600;
+    return [...bill, { what: `hours to compare 1 GB: ${name}`, value: hours, goal: most.passHours }];
   };
 }
 

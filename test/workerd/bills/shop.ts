@@ -95,6 +95,26 @@ export class Shop {
     return mapBill((item) => steady[item] + daily[item] / this.#ordersIn(DAY_MS));
   }
 
+  /** How many bytes the replicas compare in a second, over half a minute of orders. */
+  async comparisonRate(): Promise<number> {
+    const { now } = this.shard.world;
+    const comparedBytes = async (): Promise<number> => {
+      await this.order();
+      const progress = this.shard.leader.status()?.comparison;
+      if (progress?.isFast !== false) throw new Error("No ordinary pass is running.");
+      return progress.bytes;
+    };
+    const beganAt = now();
+    let sum = 0;
+    for (let before = await comparedBytes(); now() < beganAt + 30_000; ) {
+      const bytes = await comparedBytes();
+      // A new pass begins at 0.
+      sum += Math.max(0, bytes - before);
+      before = bytes;
+    }
+    return (1_000 * sum) / (now() - beganAt);
+  }
+
   /** Waits for the next order's time, and sends it. */
   async order(): Promise<void> {
     const { random, now } = this.shard.world;
