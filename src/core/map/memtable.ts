@@ -9,19 +9,17 @@
 import type { KeyRange, MapChange } from "../log/map-change.ts";
 import { invariant } from "../raft/types.ts";
 import { keyTree } from "./key-tree.ts";
-import {
-  AFTER_KEYS,
-  type BlobReference,
-  isKey,
-  type KeyValue,
-  type MapView,
-  VALUE_BYTES_MAX,
-} from "./keys.ts";
+import { AFTER_KEYS, isKey, type KeyValue, type MapView, VALUE_BYTES_MAX } from "./keys.ts";
 
 /** What V8 needs for a key besides its characters and its value: a string, an array, a buffer and a slot. */
 const OVERHEAD_BYTES = 240;
 
-const sizeOf = (key: string, value: { readonly length: number } | null): number =>
+/** A value, or a reference that stands for one. */
+interface Sized {
+  readonly length: number;
+}
+
+const sizeOf = (key: string, value: Sized | null): number =>
   OVERHEAD_BYTES + key.length + (value?.length ?? 0);
 
 /** V8 keeps a shorter array without a buffer, until somebody asks for one. */
@@ -31,7 +29,7 @@ const INLINE_BYTES_MAX = 64;
 const inOwnBuffer = (value: Uint8Array): Uint8Array =>
   value.length > INLINE_BYTES_MAX && value.length === value.buffer.byteLength ? value : new Uint8Array(value);
 
-export class Memtable<Reference extends BlobReference = never> implements MapView<Uint8Array | Reference> {
+export class Memtable<Reference extends Sized = never> implements MapView<Uint8Array | Reference> {
   /** The view below. It may be replaced by one with the same contents. */
   base: MapView<Uint8Array | Reference>;
   /** Null hides a key of the base. */

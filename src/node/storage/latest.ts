@@ -3,13 +3,14 @@
  * view, so that one need not wait for the commit of the one before.
  */
 
-import type { MapChange } from "../../core/log/map-change.ts";
+import { isMetadata } from "../../core/log/entry-codec.ts";
+import type { MapChange, Payload } from "../../core/log/map-change.ts";
 import type { LogId } from "../../core/log/types.ts";
 import type { Incarnation } from "../../core/log/view.ts";
 import type { KeyValue, MapView } from "../../core/map/keys.ts";
 import { Memtable } from "../../core/map/memtable.ts";
 import { type Entry, type Index, toIndex } from "../../core/raft/types.ts";
-import { applyEntry } from "../../core/state-machine/apply.ts";
+import { stateMachine } from "../../core/state-machine/apply.ts";
 import { MapReads } from "../../core/state-machine/reads.ts";
 import { schema } from "../../core/state-machine/schema.ts";
 import type { TypedKey } from "../../core/state-machine/typed-keys.ts";
@@ -19,8 +20,32 @@ type AppliedLog = Pick<Store, "log" | "appliedIndex">;
 
 interface AddedEntry {
   readonly index: Index;
+  readonly batch: LazyBatch | null;
+  /** Those besides the batch. */
   readonly changes: readonly MapChange[];
 }
+
+/** A leader rarely reads a batch before its commit. So the records stay in their entry until it does. */
+class LazyBatch {
+  readonly key: string;
+  readonly length: number;
+  readonly #payload: Payload;
+  #value: Uint8Array | null = null;
+
+  constructor(payload: Payload) {
+    this.key = payload.key;
+    this.length = payload.bytes.length;
+    this.#payload = payload;
+  }
+
+  get value(): Uint8Array {
+    this.#value ??= this.#payload.encodeValue().slice();
+    return this.#value;
+  }
+}
+
+const bytesOf = (value: Uint8Array | LazyBatch): Uint8Array =>
+  value instanceof LazyBatch ? value.value : value;
 
 /** Enough for the logs of two full cycles. */
 const DECODED_MAX = 512;
@@ -32,7 +57,7 @@ const DECODED_MAX = 512;
 export class LatestMap implements MapView {
   readonly #store: AppliedLog;
   #entries: AddedEntry[] = [];
-  #changes: Memtable;
+  #changes: Memtable<LazyBatch>;
   readonly #decoded = new Map<string, unknown>();
 
   /** Begins with all entries that the store's log has. */
@@ -45,10 +70,13 @@ export class LatestMap implements MapView {
 
   /** Call this for each new entry, before the next read. It need not be written yet. */
   add(entry: Entry): void {
-    this.#apply({ index: entry.index, changes: applyEntry(entry) });
+    const payload = isMetadata(entry.data) ? null : stateMachine.payloadOf(entry);
+    const changes = [...(payload?.otherChanges() ?? stateMachine.apply(entry))];
+    this.#apply({ index: entry.index, batch: payload && new LazyBatch(payload), changes });
   }
 
   #apply(entry: AddedEntry): void {
+    if (entry.batch !== null) this.#changes.putReference(entry.batch.key, entry.batch);
     for (const change of entry.changes) {
       this.#changes.apply(change);
       if (change.kind === "delete-range") this.#decoded.clear();
@@ -79,11 +107,12 @@ export class LatestMap implements MapView {
   }
 
   get(key: string): Uint8Array | null {
-    return this.#changes.get(key);
+    const value = this.#changes.get(key);
+    return value && bytesOf(value);
   }
 
-  scan(from: string, until: string): Iterable<KeyValue> {
-    return this.#changes.scan(from, until);
+  *scan(from: string, until: string): Iterable<KeyValue> {
+    for (const [key, value] of this.#changes.scan(from, until)) yield [key, bytesOf(value)];
   }
 }
 

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { createCommand } from "../../../src/core/log/state.ts";
+import { AFTER_KEYS } from "../../../src/core/map/keys.ts";
 import { createEntry } from "../../../src/core/raft/messages.ts";
 import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
 import { keyRanges } from "../../../src/core/state-machine/schema.ts";
@@ -54,6 +55,22 @@ test("the latest view has a queued entry, and loses a truncated one", () => {
   expect(names()).toEqual([undefined, "b"]);
   storage.commit(toIndex(1));
   expect(names()).toEqual(["b", "b"]);
+});
+
+test("the latest view has the same bytes for queued batches as the map has after their commit", () => {
+  const storage = open();
+  const append = [1, 2, 3].map((index) => {
+    const batch = { count: 1, records: new Uint8Array(100).fill(index) };
+    return command(index, { ...madeLog(`log-${index}`, 0, index), batch });
+  });
+  storage.append(persist({ append }));
+  const scanned = [...storage.latest.map.scan("", AFTER_KEYS)];
+  const lookedUp = scanned.map(([key]) => [key, storage.latest.map.get(key)]);
+  storage.flush();
+  storage.commit(toIndex(3));
+  const committed = [...storage.committed.map.scan("", AFTER_KEYS)];
+  expect(scanned).toEqual(committed);
+  expect(lookedUp).toEqual(committed);
 });
 
 test("the latest view decodes a log once, until an entry changes it", () => {
