@@ -14,6 +14,7 @@ import { clusterWith, fileOf, restore } from "../../backup/format/files.ts";
 import { valuesIn } from "../../handlers/rules/records.ts";
 import { begun, storageOn } from "../database/fixture.ts";
 import { NodeDatabase } from "../database/node-database.ts";
+import { controlLines } from "./control.ts";
 import { decoders, goldenDatabase, metadataKinds } from "./decode.ts";
 import {
   base64,
@@ -54,6 +55,10 @@ it.each(["database", "segment", "backup"] as const)(
     expect(await decoders[kind]()).toEqual(linesOf(decodedName(kind)));
   },
 );
+
+it("the build sends the golden control messages", async () => {
+  expect(await controlLines()).toEqual(linesOf(names.control));
+});
 
 it("a new node has the tables of the golden database", () => {
   const database = new NodeDatabase();

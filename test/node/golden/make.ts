@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { GoldenRow } from "../../../src/base/golden-row.ts";
 import { handlerRows } from "../../../src/handlers/map/golden-rows.ts";
 import { goldenRows } from "../../../src/node/database/golden-rows.ts";
+import { controlLines } from "./control.ts";
 import { decoders } from "./decode.ts";
 import {
   base64,
@@ -42,6 +43,7 @@ function sourceOf(constant: string, own: Readonly<Record<string, GoldenRow>>): s
 const contents = {
   rows: textOf({ ...goldenRows(), ...handlerRows() }),
   wire: textOf(goldenMessages),
+  control: `${(await controlLines()).join("\n")}\n`,
   ...(await goldenShard()),
 };
 
@@ -52,7 +54,7 @@ for (const kind of Object.keys(names) as Kind[]) {
     continue;
   }
   writeFileSync(pathOf(names[kind]), contents[kind]);
-  if (kind !== "rows" && kind !== "wire")
+  if (kind !== "rows" && kind !== "wire" && kind !== "control")
     writeFileSync(pathOf(decodedName(kind)), `${(await decoders[kind]()).join("\n")}\n`);
   appendFileSync(pathOf(HASHES), `${hashLine(kind)}\n`);
   console.log(`${names[kind]} is new.`);

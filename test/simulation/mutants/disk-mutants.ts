@@ -143,4 +143,20 @@ export const diskMutants: readonly TestedMutant[] = [
     tests: "test/node/compaction.test.ts",
     named: "lets requests wait",
   },
+  {
+    name: "disk: the ballast shrinks after each checkpoint",
+    file: "src/node/database/ballast.ts",
+    original: " && this.#mayShrink(dataBytes, isAsleep)",
+    fault: "",
+    tests: "test/node/database/ballast.test.ts",
+    named: "ballast once",
+  },
+  {
+    name: "disk: a shard that is full of ids asks for a trim",
+    file: "src/log/state-machine/space-holder.ts",
+    original: "records >= Math.max(keys, layer)",
+    fault: "true",
+    tests: "test/node/space-holder.test.ts",
+    named: "full of ids",
+  },
 ];

@@ -14,6 +14,8 @@ export const logMutants: readonly Mutant[] = [
     file: "src/log/state-machine/derived.ts",
     original: "schema.batches(id).afterUpTo(kept, end)",
     fault: "schema.batches(id).afterUpTo(kept, Math.min(end + 1, Number.MAX_SAFE_INTEGER))",
+    // A redaction would put the batch back. So each one waits for the cleanup, as that of a large batch does.
+    also: [{ file: "src/log/state-machine/derived.ts", original: "bytes > bytesMax", fault: "true" }],
   },
   {
     name: "a trim goes back",
@@ -41,6 +43,13 @@ export const logMutants: readonly Mutant[] = [
     file: "src/log/needed.ts",
     original: "firstNeeded(fork, view)",
     fault: "presentIncarnation(fork, view)?.state.earliest ?? Infinity",
+  },
+  {
+    name: "the first needed record ignores forks",
+    suits: hasForks,
+    file: "src/log/view.ts",
+    original: "return forks.reduce((first, needed) => Math.min(first, needed), own);",
+    fault: "return own;",
   },
   {
     name: "a name is used again while forks hold its log",
