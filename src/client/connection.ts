@@ -167,15 +167,30 @@ export class Connection {
   async request<T>(call: ApiCall, read: (answer: BufferedResponse) => T): Promise<T> {
     this.#requireRoot();
     const { history = { isUncertain: false }, signal } = call;
+    try {
+      // A direct attempt has no request to abort, and an `AbortController` is expensive in a Worker.
+      if (call.direct) return await this.#retry(call, history, read);
+      return await this.#untilStopped(signal, (stop) =>
+        this.#retry({ ...call, signal: stop }, history, read),
+      );
+    } catch (error) {
+      signal?.throwIfAborted();
+      throw history.isUncertain && !isConclusive(error) ? new OutcomeUnknownError(error) : error;
+    }
+  }
+
+  /** Gives `run` a signal that also aborts when the login ends. */
+  async #untilStopped<T>(
+    signal: AbortSignal | undefined,
+    run: (stop: AbortSignal) => Promise<T>,
+  ): Promise<T> {
     const stop = new AbortController();
     const releaseSignal = signal && whenAborted(signal, () => stop.abort(signal.reason));
     const releaseLogin = this.login.whenEnded((reason) => stop.abort(reason));
     try {
-      return await this.#retry({ ...call, signal: stop.signal }, history, read);
-    } catch (thrown) {
-      signal?.throwIfAborted();
-      const error = stop.signal.aborted ? stop.signal.reason : thrown;
-      throw history.isUncertain && !isConclusive(error) ? new OutcomeUnknownError(error) : error;
+      return await run(stop.signal);
+    } catch (error) {
+      throw stop.signal.aborted ? stop.signal.reason : error;
     } finally {
       releaseSignal?.();
       releaseLogin();
@@ -260,7 +275,7 @@ export class Connection {
       const timeoutMs = ATTEMPT_MS + serverMsOf(call) + body.length / UPLOAD_RATE;
       answer =
         typeof request === "function"
-          ? await answerInTime(request(), timeoutMs, signal)
+          ? await answerInTime(request(), timeoutMs, this.login, signal)
           : await fetchBuffered((ended) => this.send(call, request, ended), timeoutMs, body !== "", signal);
       this.saw(Number(answer.headers.get("Timberline-Index")) || 0);
       result = answer.ok ? { value: read(answer) } : failureIn(answer);
@@ -271,9 +286,12 @@ export class Connection {
           : unread(answer, error, this.#isKnown);
     }
     this.#isKnown ||= "value" in result || !isProblem(result.error, "unreachable", "unexpected-answer");
+    const urlOf = (): string => this.url(path, query);
     this.options.onAttempt?.({
       method,
-      url: this.url(path, query),
+      get url() {
+        return urlOf();
+      },
       attempt,
       status: answer?.status ?? null,
       durationMs: performance.now() - startedAt,

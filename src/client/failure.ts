@@ -3,6 +3,7 @@
 
 import { settlesEarlierAttempts } from "../protocol/transport/settling.ts";
 import { isProblem, type Problem, problemIn, TimberlineError } from "./errors.ts";
+import type { Login } from "./login.ts";
 import { unlessAborted, whenAborted } from "./pause.ts";
 
 /**
@@ -131,18 +132,26 @@ const SILENCE_MS = 15_000;
 
 const TOO_LATE = "no answer in time";
 
-/** Like `fetchBuffered`, for an answer from this isolate. There is no request to abort. */
-export function answerInTime(
+/** Like `fetchBuffered`, for an answer from this isolate. It also rejects when the login ends. */
+export async function answerInTime(
   answer: Promise<BufferedResponse>,
   timeoutMs: number,
+  login: Login,
   signal?: AbortSignal,
 ): Promise<BufferedResponse> {
-  let timer: ReturnType<typeof setTimeout>;
-  const timed = new Promise<BufferedResponse>((resolve, reject) => {
-    timer = setTimeout(() => reject(new Error(TOO_LATE)), timeoutMs);
+  let stop: (reason: unknown) => void = () => {};
+  const stoppable = new Promise<BufferedResponse>((resolve, reject) => {
+    stop = reject;
     answer.then(resolve, reject);
   });
-  return unlessAborted(timed, signal).finally(() => clearTimeout(timer));
+  const timer = setTimeout(() => stop(new Error(TOO_LATE)), timeoutMs);
+  const release = login.whenEnded(stop);
+  try {
+    return await unlessAborted(stoppable, signal);
+  } finally {
+    clearTimeout(timer);
+    release();
+  }
 }
 
 /**

@@ -17,6 +17,13 @@ const clientApp = createApp(api, handlerApi);
 const mount = { prefix: "", isOwn: true, authorize: async () => everything };
 const execution = () => ({ exports, waitUntil }) as ExecutionContext;
 
+/** The runtime's `env` is a proxy. A spread would ask it for each binding twice. */
+function withMount(bindings: object): Env {
+  const env = {} as Env;
+  for (const name of Reflect.ownKeys(bindings)) Reflect.set(env, name, Reflect.get(bindings, name));
+  return Object.assign(env, { mount });
+}
+
 /** Like a route, this is only loaded when it is first needed. */
 let direct: { serveDirectCall: typeof serveDirectCall } | undefined;
 
@@ -25,8 +32,7 @@ const options: OwnOptions = {
   fetch: (url, init) => serveOwn(ownRequest(url, init), ownEnv as unknown as Env),
   async [directCalls](call) {
     direct ??= await import("../handlers/api/direct-calls.ts");
-    const env = { ...(ownEnv as unknown as Env), mount };
-    return direct.serveDirectCall(api, { env, executionCtx: execution() }, call);
+    return direct.serveDirectCall(api, { env: withMount(ownEnv), executionCtx: execution() }, call);
   },
   onAttempt: countOutage,
 };
