@@ -10,14 +10,14 @@ import { validated } from "../../protocol/http/validation.ts";
 import { readRecord } from "../../protocol/records/append-body.ts";
 import type { Api } from "../../routing/context.ts";
 import { ownBody } from "../../worker/http/body.ts";
-import { type Caller, contextOf, ownCaller } from "../../worker/http/request-context.ts";
+import { contextOf, ownSource, type RequestSource } from "../../worker/http/request-context.ts";
 import { beginLogLine, type LogLine } from "../../worker/http/request-log.ts";
 import { callHeaders, callQuery, handlerLogParams, performCall } from "./calls.ts";
 
 /** Returns what the route would respond to a caller with all permissions. It never throws. */
 export async function serveDirectCall(
   api: Api,
-  worker: Pick<Caller, "env" | "executionCtx">,
+  worker: Pick<RequestSource, "env" | "executionCtx">,
   { handler, log, path, query, idempotencyKey, body }: DirectCall,
 ): Promise<BufferedResponse> {
   const request = { method: "POST", path: `/v1/${path}` };
@@ -30,7 +30,7 @@ export async function serveDirectCall(
       params: validated(handlerLogParams, "path", { handler, log }),
       headers: validated(callHeaders, "header", { "idempotency-key": idempotencyKey }),
       record: () => readRecord(mediaTypes.json, async (bytesMax) => ownBody(body, bytesMax)),
-      context: (timeoutMs) => contextOf(ownCaller(worker, line?.traceparent), api, timeoutMs),
+      context: (timeoutMs) => contextOf(ownSource(worker, line?.traceparent), api, timeoutMs),
     });
     line?.write({ ...request, status: 200 });
     const get = (name: string) => (name === "Timberline-Index" ? `${index}` : null);

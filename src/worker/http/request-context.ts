@@ -32,20 +32,23 @@ export interface AppEnv {
 }
 
 /** The part of Hono's context that routing depends on. */
-export interface Caller extends Pick<Context<AppEnv>, "env" | "executionCtx"> {
+export interface RequestSource extends Pick<Context<AppEnv>, "env" | "executionCtx"> {
   /** The Worker's own code can do without a request. */
   readonly req?: { readonly raw: Request };
   get<Name extends keyof AppEnv["Variables"]>(name: Name): AppEnv["Variables"][Name];
 }
 
-/** The Worker's own code as a caller. It has no tenant and no location. */
-export function ownCaller(worker: Pick<Caller, "env" | "executionCtx">, traceparent?: string): Caller {
+/** The Worker's own code as a source. It has no tenant and no location. */
+export function ownSource(
+  worker: Pick<RequestSource, "env" | "executionCtx">,
+  traceparent?: string,
+): RequestSource {
   const variables: AppEnv["Variables"] = traceparent === undefined ? {} : { traceparent };
   return { ...worker, get: (name) => variables[name] };
 }
 
 /** The runtime's context of a request. Hono throws if the app's caller gave it none. */
-export function executionOf(c: Pick<Caller, "executionCtx">): ExecutionContext | undefined {
+export function executionOf(c: Pick<RequestSource, "executionCtx">): ExecutionContext | undefined {
   try {
     return c.executionCtx as ExecutionContext;
   } catch {
@@ -54,7 +57,7 @@ export function executionOf(c: Pick<Caller, "executionCtx">): ExecutionContext |
 }
 
 /** Begins a call with a deadline in `timeoutMs`. */
-export function callOf(c: Caller, world: World, timeoutMs: number): Call {
+export function callOf(c: RequestSource, world: World, timeoutMs: number): Call {
   const traceparent = c.get("traceparent");
   const tenant = c.get("tenant");
   const limits = c.get("limits");
@@ -79,7 +82,7 @@ export function callOf(c: Caller, world: World, timeoutMs: number): Call {
 }
 
 /** A new context that ends within `timeoutMs`. Throws the problem `misconfigured`. */
-export async function contextOf(c: Caller, api: Api, timeoutMs: number): Promise<RequestContext> {
+export async function contextOf(c: RequestSource, api: Api, timeoutMs: number): Promise<RequestContext> {
   const checking = api.world.checkSetup?.(c.env, () => executionOf(c));
   if (checking) await checking;
   const call = callOf(c, api.world, timeoutMs);
