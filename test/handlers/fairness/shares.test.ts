@@ -23,7 +23,7 @@ const waves = fc.array(
 it.each<[string, (place: number, nth: number) => JobClaim, readonly JobClaim[]]>([
   ["a crowd in one handler", (_, nth) => claim("0", `${nth}`), [claim("1", "good"), claim("1", "0")]],
   ["a tenant in one handler", () => claim("0", "bad"), [claim("0", "good"), claim("1", "bad")]],
-  ["a tenant in twenty handlers", (place) => claim(`${place}`, "bad"), [claim("0", "good")]],
+  ["a tenant in twenty handlers", (place, nth) => claim(`${nth % (place + 1)}`, "bad"), [claim("0", "good")]],
   ["a crowd that has hung before", (_, nth) => claim("0", `${nth}`, true), [claim("0", "good")]],
   [
     "a crowd and a tenant in two handlers",

@@ -43,12 +43,6 @@ export const fairnessMutants: readonly TestedMutant[] = [
   ]),
   ...foundBy("generated", "has timed out", [
     {
-      name: "fairness: a tenant that has hung is forgotten with its log",
-      file: `${turns}/turn-context.ts`,
-      original: "hungTenants.has(tenant)",
-      fault: "false",
-    },
-    {
       name: "fairness: a quick failure waits among those that hang",
       file: `${turns}/turn-context.ts`,
       original: "const HUNG_MS = 3_000;",
@@ -76,18 +70,6 @@ export const fairnessMutants: readonly TestedMutant[] = [
       original: " && !isAtLimit",
       fault: "",
     },
-    {
-      name: "fairness: an eviction forgives a tenant's debt",
-      file: "src/node/requests/quotas.ts",
-      original: "hints.debts ?? []",
-      fault: "[]",
-    },
-    {
-      name: "fairness: a log that has waited its turn must wait again",
-      file: `${turns}/tenant-limits.ts`,
-      original: "before?.error === BEYOND_RATE",
-      fault: "false",
-    },
   ]),
   ...foundBy("generated", "too late", [
     {
@@ -103,6 +85,30 @@ export const fairnessMutants: readonly TestedMutant[] = [
       file: "src/handlers/leader/term.ts",
       original: "this.#controller.abort();",
       fault: "",
+    },
+  ]),
+  ...foundBy("rare-cases", "with new logs", [
+    {
+      name: "fairness: a tenant that has hung is forgotten with its log",
+      file: `${turns}/turn-context.ts`,
+      original: "hungTenants.has(tenant)",
+      fault: "false",
+    },
+  ]),
+  ...foundBy("rare-cases", "an eviction", [
+    {
+      name: "fairness: an eviction forgives a tenant's debt",
+      file: "src/node/requests/quotas.ts",
+      original: "hints.debts ?? []",
+      fault: "[]",
+    },
+  ]),
+  ...foundBy("rare-cases", "take turns", [
+    {
+      name: "fairness: a log that has waited its turn must wait again",
+      file: `${turns}/tenant-limits.ts`,
+      original: "before?.error === BEYOND_RATE",
+      fault: "false",
     },
   ]),
 ];
