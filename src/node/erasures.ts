@@ -18,7 +18,7 @@ import {
   type ErasureStep,
   erases,
 } from "../protocol/transport/erasure.ts";
-import { ERASURE } from "../store/deletions.ts";
+import { VACUUM_REQUEST } from "../store/deletions.ts";
 import type { NodeDeps } from "./host.ts";
 import type { LayerTerm } from "./layer/layer.ts";
 
@@ -139,6 +139,6 @@ function requestVacuum({ storage, host, propose }: Deps): boolean {
   if (incarnation === null) return false;
 
   const subject = { incarnation, tail: view.tail(incarnation.id), view, now };
-  const entry = { ...metadataChange(subject, "erased", null), derived: [ERASURE] };
+  const entry = { ...metadataChange(subject, "erased", null), derived: [VACUUM_REQUEST] };
   return typeof propose({ by: "request", name: LAYER_LOG, entry }) !== "string";
 }

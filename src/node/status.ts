@@ -78,7 +78,7 @@ export function statusOf(boot: Boot, member: Deps | null, clock: number): Status
   };
   const overload = member?.growth.overload ?? null;
   const isRemoved = state?.isRemoved === true;
-  const erasure = member?.compaction.waitingErasure;
+  const erasure = member?.compaction.waitingVacuum;
   if (erasure) Object.assign(status, { erasure });
   const comparison = member?.comparison.progress;
   if (comparison) Object.assign(status, { comparison });

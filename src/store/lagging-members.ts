@@ -10,8 +10,8 @@
 
 import type { State } from "../raft/state.ts";
 import { type Index, type NodeId, toIndex } from "../raft/types.ts";
+import type { MemberPin, StorageEngine } from "./engine.ts";
 import type { RowExtras } from "./raft-state.ts";
-import type { MemberPin, Store } from "./store.ts";
 
 interface Member extends MemberPin {
   /** Null on a follower, which only knows that there is such a member. */
@@ -19,23 +19,23 @@ interface Member extends MemberPin {
 }
 
 export class LaggingMembers {
-  readonly #store: Store;
+  readonly #engine: StorageEngine;
   readonly #stored: Pick<RowExtras, "slowestIndex">;
 
-  constructor(store: Store, stored: Pick<RowExtras, "slowestIndex">) {
-    this.#store = store;
+  constructor(engine: StorageEngine, stored: Pick<RowExtras, "slowestIndex">) {
+    this.#engine = engine;
     this.#stored = stored;
   }
 
   /** The other members, without those that need a snapshot or a replacement anyway. */
   members(state: State): readonly Member[] {
-    return this.#allMembers(state).filter(({ index }) => this.#store.canCatchUp(index));
+    return this.#allMembers(state).filter(({ index }) => this.#engine.canCatchUp(index));
   }
 
-  /** Those of them that lack entries which the running erasure drops. */
-  behindErasure(state: State): readonly Member[] {
-    const { erasureEnd } = this.#store.log;
-    return erasureEnd === null ? [] : this.members(state).filter(({ index }) => index < erasureEnd);
+  /** Those of them that lack entries which the running vacuum drops. */
+  behindVacuum(state: State): readonly Member[] {
+    const { vacuumEnd } = this.#engine.log;
+    return vacuumEnd === null ? [] : this.members(state).filter(({ index }) => index < vacuumEnd);
   }
 
   /** The last committed entry that all of them have, as far as this node knows. */
@@ -53,7 +53,7 @@ export class LaggingMembers {
 
   /**
    * Takes the leader's announcement. Suppose that an old one arrives after this node has fallen asleep. No
-   * newer one would follow, so an erasure would wait for a member that has everything.
+   * newer one would follow, so a vacuum would wait for a member that has everything.
    */
   heard(index: Index, { sleepState }: State): void {
     if (sleepState === null || index > this.#stored.slowestIndex) this.#stored.slowestIndex = index;
@@ -61,7 +61,7 @@ export class LaggingMembers {
 
   #allMembers({ role }: State): readonly Member[] {
     // The index is only a lower bound, and may stand for several members. One may need all that we have.
-    const slowest = toIndex(Math.max(this.#stored.slowestIndex, this.#store.log.compacted.index));
+    const slowest = toIndex(Math.max(this.#stored.slowestIndex, this.#engine.log.compacted.index));
     if (role.name !== "leader") return [{ id: null, index: slowest, isUp: false }];
     const intact = [...role.peers].filter(([, { fault }]) => fault === null);
     // A leader that was just elected or restarted has no `matchIndex` for a member that is down.

@@ -25,7 +25,7 @@ export interface Rewind {
 }
 
 /** A request to remove the bytes of the entries up to `index`. */
-export interface Erasure {
+export interface Vacuum {
   readonly index: Index;
   /** When it stops waiting for members, in ms since the epoch. Null until it first has to wait. */
   readonly deadline: number | null;
@@ -44,10 +44,10 @@ export interface Directory extends Extents {
   readonly first: number;
   /** In order. The stored list may lack those in the last extent, whose headers a start reads anyway. */
   readonly rewinds: readonly Rewind[];
-  /** The running erasure, and the next. */
-  readonly erasures: readonly Erasure[];
+  /** The running vacuum, and the next. */
+  readonly vacuums: readonly Vacuum[];
   /** When the node wants to begin another, in ms since the epoch. */
-  readonly erasureDueAt: number | null;
+  readonly vacuumDueAt: number | null;
   /** See `RowCounter`. */
   readonly rowsWritten: number;
 }
@@ -58,8 +58,8 @@ export const directoryCodec = tuple<Directory>({
   runs: listOf(tuple<Run>({ id: toNatural, count: toNatural })),
   spares: listOf({ read: toNatural, write: (id) => id }),
   rewinds: listOf(tuple<Rewind>({ number: toNatural, from: toRaftIndex })),
-  erasures: listOf(tuple<Erasure>({ index: toRaftIndex, deadline: nullable(toNatural) })),
-  erasureDueAt: nullable(toNatural),
+  vacuums: listOf(tuple<Vacuum>({ index: toRaftIndex, deadline: nullable(toNatural) })),
+  vacuumDueAt: nullable(toNatural),
   rowsWritten: toNatural,
 });
 

@@ -19,10 +19,10 @@ import {
   type CompactionPoint,
   type Directory,
   directoryCodec,
-  type Erasure,
   extentAt,
   extentCount,
   nextExtent,
+  type Vacuum,
   withExtent,
   withoutFirst,
 } from "./log-directory.ts";
@@ -123,8 +123,8 @@ export class LogRows {
       runs: [{ id: 0, count: 1 }],
       spares: [],
       rewinds: [],
-      erasures: [],
-      erasureDueAt: null,
+      vacuums: [],
+      vacuumDueAt: null,
       rowsWritten: 0,
     };
     sql.exec("CREATE TABLE IF NOT EXISTS wal (slot INTEGER PRIMARY KEY, header BLOB, data BLOB)");
@@ -267,17 +267,17 @@ export class LogRows {
     this.#write({ spares: spares.slice(count) });
   }
 
-  get erasures(): readonly Erasure[] {
-    return this.#directory.erasures;
+  get vacuums(): readonly Vacuum[] {
+    return this.#directory.vacuums;
   }
 
-  get erasureDueAt(): number | null {
-    return this.#directory.erasureDueAt;
+  get vacuumDueAt(): number | null {
+    return this.#directory.vacuumDueAt;
   }
 
   /** Needs no transaction. */
-  setErasures(erasures: readonly Erasure[], erasureDueAt = this.erasureDueAt): void {
-    this.#write({ erasures, erasureDueAt });
+  setVacuums(vacuums: readonly Vacuum[], vacuumDueAt = this.vacuumDueAt): void {
+    this.#write({ vacuums, vacuumDueAt });
   }
 
   /** Verifies the next row in use on the disk, and returns its data. `seed` chooses where to begin. */

@@ -1,6 +1,6 @@
 /**
  * A durable ordered map. Changes collect in memory, and a checkpoint writes them to pages in small steps.
- * What a crash loses, the caller applies again from its log: see `store.ts`.
+ * What a crash loses, the caller applies again from its log: see `engine.ts`.
  *
  * A checkpoint takes the changes so far, and later ones collect on top of them. So it ends under any load,
  * and a range that it deletes can't take a later key with it.

@@ -84,7 +84,7 @@ export class Pins {
     const isTooFarBehind = (index: Index): boolean =>
       index < this.#log.compacted.index || this.#isFull(index);
     this.#backups = this.#backups.filter(({ index, expiresAt }) => now < expiresAt && !isTooFarBehind(index));
-    // Suppose that this node is cut off during a copy. It never hears of the end, and yet it has to erase.
+    // Suppose that this node is cut off during a copy. It never hears of the end, and yet it has to vacuum.
     this.#ledAt = role.name === "leader" ? now : Math.max(this.#ledAt, leaderHeardAt);
     const isCurrent = pinnedIndex !== null && now - this.#ledAt < this.#idleMsMax;
     const snapshot = isCurrent ? this.#inLog(pinnedIndex) : Infinity;

@@ -15,6 +15,7 @@ import { withChecksum } from "./checksums.ts";
 import { firstEntries, itemsOfChunk, scanChunk } from "./chunks.ts";
 import { type Difference, firstComparison, type StoredComparison } from "./comparison-state.ts";
 import { column, type Database, type Sql } from "./database.ts";
+import { type StateMachine, StorageEngine, type VacuumWait } from "./engine.ts";
 import { LaggingMembers } from "./lagging-members.ts";
 import type { MapView } from "./map/keys.ts";
 import type { StoreMemory } from "./memory.ts";
@@ -29,7 +30,6 @@ import {
   raftMetadataCodec,
   readRaftMetadata,
 } from "./raft-state.ts";
-import { type ErasureWait, type StateMachine, Store } from "./store.ts";
 
 /** What a node knows about Raft when it starts. */
 export interface StoredRaft extends RowState, Pick<RaftInit, "lastIndex" | "lastTerm" | "snapshot"> {
@@ -58,7 +58,7 @@ export class RaftStore {
   readonly pins: Pins;
   readonly #database: Database;
   readonly #options: StoreOptions;
-  readonly #store: Store;
+  readonly #engine: StorageEngine;
   #metadata: RaftMetadata;
   #rowState: RowState;
   readonly #extras: RowExtras;
@@ -67,12 +67,12 @@ export class RaftStore {
   constructor(database: Database, machine: StateMachine, memory: StoreMemory, options = defaultStoreOptions) {
     this.#database = database;
     this.#options = options;
-    this.#store = new Store(database, machine, memory, options);
+    this.#engine = new StorageEngine(database, machine, memory, options);
     this.#metadata = readRaftMetadata(database.sql);
-    this.#rowState = decodeRowState(this.#store.log.state);
-    this.#extras = decodeRowExtras(this.#store.log.state);
-    this.lagging = new LaggingMembers(this.#store, this.#extras);
-    this.pins = new Pins(this.#store.log, options.pinIdleMsMax);
+    this.#rowState = decodeRowState(this.#engine.log.state);
+    this.#extras = decodeRowExtras(this.#engine.log.state);
+    this.lagging = new LaggingMembers(this.#engine, this.#extras);
+    this.pins = new Pins(this.#engine.log, options.pinIdleMsMax);
   }
 
   static create(database: Database): void {
@@ -87,7 +87,7 @@ export class RaftStore {
     const state = { hardState: { currentTerm: 0, votedFor: null }, sleepState: null, hints: null };
     const extras = { slowestIndex: toIndex(0), records: 0, recordBytes: 0, comparison: null };
     database.transactionSync(() => {
-      Store.create(database, encodeRowState(state, extras));
+      StorageEngine.create(database, encodeRowState(state, extras));
       database.sql.exec("CREATE TABLE IF NOT EXISTS raft_metadata (data BLOB)");
       database.sql.exec("INSERT INTO raft_metadata VALUES (?)", withChecksum(raftMetadataCodec, metadata));
     });
@@ -104,7 +104,7 @@ export class RaftStore {
   }
 
   get stored(): StoredRaft {
-    const { log } = this.#store;
+    const { log } = this.#engine;
     const { incomingSnapshot, consistentIndex } = this.#metadata;
     return {
       ...decodeRowState(log.state),
@@ -129,7 +129,9 @@ export class RaftStore {
    */
   get baseMap(): MapView | null {
     const { incomingSnapshot, consistentIndex } = this.#metadata;
-    return incomingSnapshot === null && this.#store.log.lastIndex >= consistentIndex ? this.#store.map : null;
+    return incomingSnapshot === null && this.#engine.log.lastIndex >= consistentIndex
+      ? this.#engine.map
+      : null;
   }
 
   /**
@@ -138,29 +140,31 @@ export class RaftStore {
    */
   get map(): MapView | null {
     const { incomingSnapshot, consistentIndex } = this.#metadata;
-    return incomingSnapshot === null && this.#store.appliedIndex >= consistentIndex ? this.#store.map : null;
+    return incomingSnapshot === null && this.#engine.appliedIndex >= consistentIndex
+      ? this.#engine.map
+      : null;
   }
 
   /** Whether new entries must wait for a checkpoint. A scan has none, and its chunks need no memory. */
   get lacksMemory(): boolean {
-    return this.#metadata.incomingSnapshot === null && this.#store.lacksMemory;
+    return this.#metadata.incomingSnapshot === null && this.#engine.lacksMemory;
   }
 
   get isBacklogged(): boolean {
-    return this.#metadata.incomingSnapshot === null && this.#store.isBacklogged;
+    return this.#metadata.incomingSnapshot === null && this.#engine.isBacklogged;
   }
 
   /** A map that is half dropped has gaps. */
   scrub(pages: number, rows: number, seed: number): void {
-    if (this.#metadata.incomingSnapshot === null) this.#store.scrub(pages, rows, seed);
+    if (this.#metadata.incomingSnapshot === null) this.#engine.scrub(pages, rows, seed);
   }
 
   /**
-   * See `Store.watch`. `read` is skipped before a snapshot's consistent index, when the map still mixes
-   * several indexes.
+   * See `StorageEngine.watch`. `read` is skipped before a snapshot's consistent index, when the map still
+   * mixes several indexes.
    */
   watch(index: Index, read: (map: MapView) => void): void {
-    this.#store.watch(index, () => {
+    this.#engine.watch(index, () => {
       const exact = this.map;
       if (exact !== null) read(exact);
     });
@@ -187,43 +191,43 @@ export class RaftStore {
     this.#writeMetadata({ differences });
   }
 
-  // These are the same as in `Store`, even during a snapshot.
+  // These are the same as in `StorageEngine`, even during a snapshot.
 
-  get pages(): Store["pages"] {
-    return this.#store.pages;
+  get pages(): StorageEngine["pages"] {
+    return this.#engine.pages;
   }
 
-  get log(): Store["log"] {
-    return this.#store.log;
+  get log(): StorageEngine["log"] {
+    return this.#engine.log;
   }
 
   get appliedIndex(): Index {
-    return this.#store.appliedIndex;
+    return this.#engine.appliedIndex;
   }
 
-  get isErasing(): boolean {
-    return this.#store.isErasing;
+  get isVacuuming(): boolean {
+    return this.#engine.isVacuuming;
   }
 
-  get arePagesErased(): boolean {
-    return this.#store.arePagesErased;
+  get arePagesVacuumed(): boolean {
+    return this.#engine.arePagesVacuumed;
   }
 
   get space(): Pick<
-    Store,
+    StorageEngine,
     "roomBytes" | "obsoleteBytes" | "trailingBytes" | "duplicateBytes" | "deletions" | "replaySize"
   > {
-    return this.#store;
+    return this.#engine;
   }
 
-  readonly requestCheckpoint = (): void => this.#store.requestCheckpoint();
-  readonly requestErasure = (): void => this.#store.requestErasure();
-  readonly prepareSleep = (): void => this.#store.prepareSleep();
+  readonly requestCheckpoint = (): void => this.#engine.requestCheckpoint();
+  readonly requestVacuum = (): void => this.#engine.requestVacuum();
+  readonly prepareSleep = (): void => this.#engine.prepareSleep();
 
   /** What this node has written since it was set up. No restart lowers these numbers. */
   get totals() {
     const { records, recordBytes } = this.#extras;
-    return { records, recordBytes, rowsWritten: this.#store.rowsWritten };
+    return { records, recordBytes, rowsWritten: this.#engine.rowsWritten };
   }
 
   /** Call it before their entry is written, so that the same row stores the totals. */
@@ -251,14 +255,14 @@ export class RaftStore {
    * Applies the entries up to `index`. Those of the old log have no map to go to while a snapshot comes in.
    */
   commit(index: Index): void {
-    if (this.#metadata.incomingSnapshot === null) this.#store.commit(index);
+    if (this.#metadata.incomingSnapshot === null) this.#engine.commit(index);
   }
 
   /**
    * Does a bounded part of the background work, and returns false if there was none. This is an input to the
    * core, which learns how far the log is compacted.
    */
-  step(raft: Consensus, now: number, erasureWaitsFor: ErasureWait = "members-up"): boolean {
+  step(raft: Consensus, now: number, vacuumWaitsFor: VacuumWait = "members-up"): boolean {
     const pinned = this.pins.review(raft.state, now);
     const pins = this.pins.changeOf(this.#metadata.pins, raft.state);
     if (pins !== null) this.#writeMetadata({ pins });
@@ -266,17 +270,17 @@ export class RaftStore {
     const { stepBytes } = this.#options;
     // No checkpoint may run during a scan. It would write changes of the old map into the new one.
     if (incomingSnapshot !== null)
-      return incomingSnapshot.next === SCAN_START && this.#store.snapshotTarget.dropSome(stepBytes);
+      return incomingSnapshot.next === SCAN_START && this.#engine.snapshotTarget.dropSome(stepBytes);
     const members = this.lagging.members(raft.state);
-    const copy = toIndex(Math.min(this.#store.appliedIndex, pinned));
-    const hasWorked = this.#store.step({ copy, members, erasureWaitsFor });
-    raft.compact(this.#store.log.compacted.index);
+    const copy = toIndex(Math.min(this.#engine.appliedIndex, pinned));
+    const hasWorked = this.#engine.step({ copy, members, vacuumWaitsFor });
+    raft.compact(this.#engine.log.compacted.index);
     return hasWorked;
   }
 
   /** Like `step`, for a node that has a snapshot but is no member yet. Nobody needs its entries. */
   stepAlone(): void {
-    this.#store.step();
+    this.#engine.step();
   }
 
   #writeLog(write: Write): void {
@@ -285,7 +289,7 @@ export class RaftStore {
     if (!hasState && truncateFrom === null && entries.length === 0) return;
     if (hasState) this.#rowState = this.#rowStateAfter(write);
     const state = encodeRowState(this.#rowState, this.#extras);
-    this.#store.write({ entries, state, ...(truncateFrom !== null && { truncateFrom }) });
+    this.#engine.write({ entries, state, ...(truncateFrom !== null && { truncateFrom }) });
   }
 
   #rowStateAfter({ hardState, sleep, hints }: Write): RowState {
@@ -304,7 +308,7 @@ export class RaftStore {
     const kept = configurations.filter(({ index }) => index < (truncateFrom ?? Infinity));
     const added = append.filter(({ kind }) => kind === "configuration");
     if (added.length === 0 && kept.length === configurations.length) return null;
-    const oldestNeeded = this.#configuration(this.#store.log.compacted.index)?.index ?? 0;
+    const oldestNeeded = this.#configuration(this.#engine.log.compacted.index)?.index ?? 0;
     return [...kept.filter(({ index }) => index >= oldestNeeded), ...added];
   }
 
@@ -314,14 +318,14 @@ export class RaftStore {
 
   #writeSnapshot(write: SnapshotWrite): void {
     if (write.data !== null)
-      this.#store.snapshotTarget.append(itemsOfChunk(write.data), this.#options.pageBytes);
+      this.#engine.snapshotTarget.append(itemsOfChunk(write.data), this.#options.pageBytes);
     if (write.kind === "progress") {
       this.#writeMetadata({ incomingSnapshot: write.incoming });
       return;
     }
     const { index, term, configuration } = write.base;
     const configurations = configuration === null ? [] : [configuration];
-    this.#store.restartAt({ index, term });
+    this.#engine.restartAt({ index, term });
     this.#writeMetadata({ configurations, incomingSnapshot: null, consistentIndex: write.consistentIndex });
   }
 
@@ -333,7 +337,7 @@ export class RaftStore {
 
   /** The log as the core reads it. */
   get logReader(): LogReader {
-    const { log } = this.#store;
+    const { log } = this.#engine;
     return {
       term: (index) => log.term(index),
       entries: (from, to, bytesMax) => firstEntries(log.entries(from, to), bytesMax),
@@ -343,10 +347,10 @@ export class RaftStore {
 
   #mapReader(): MapReader {
     return {
-      appliedIndex: () => this.#store.appliedIndex,
-      baseIndex: () => toIndex(Math.min(this.#store.appliedIndex, this.pins.held)),
-      isEmpty: () => this.#store.snapshotTarget.isEmpty(),
-      chunkAt: (start) => scanChunk(this.#store, start, this.#options.chunkBytes),
+      appliedIndex: () => this.#engine.appliedIndex,
+      baseIndex: () => toIndex(Math.min(this.#engine.appliedIndex, this.pins.held)),
+      isEmpty: () => this.#engine.snapshotTarget.isEmpty(),
+      chunkAt: (start) => scanChunk(this.#engine, start, this.#options.chunkBytes),
     };
   }
 }

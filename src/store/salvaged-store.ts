@@ -8,6 +8,7 @@ import { type Entry, type Index, type Term, toIndex } from "../raft/types.ts";
 import { Blobs } from "./blobs.ts";
 import { firstValue, type Sql } from "./database.ts";
 import { DeferredRanges } from "./deferred-ranges.ts";
+import type { StateMachine } from "./engine.ts";
 import { ifIntact } from "./errors.ts";
 import type { CompactionPoint } from "./log-directory.ts";
 import { LogRows, type RowHeader } from "./log-rows.ts";
@@ -17,7 +18,6 @@ import { readCheckpoint } from "./ordered-map.ts";
 import { PageTable } from "./page-table.ts";
 import { readRaftMetadata } from "./raft-state.ts";
 import { decodeRow, LargeEntries, type RowData } from "./row-data.ts";
-import type { StateMachine } from "./store.ts";
 
 export class SalvagedStore {
   /** The map as the pages have it. Its reads throw `StorageError`. */

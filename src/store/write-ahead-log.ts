@@ -11,7 +11,7 @@ import { type Entry, type Index, invariant, type Term, toIndex } from "../raft/t
 import { BlobScrubber } from "./blob-scrubber.ts";
 import { damage } from "./checksums.ts";
 import type { Database, Sql } from "./database.ts";
-import type { CompactionPoint, Erasure } from "./log-directory.ts";
+import type { CompactionPoint, Vacuum } from "./log-directory.ts";
 import { EXTENT_ROWS, KEPT_BYTES_MAX, LogRows, type RowHeader } from "./log-rows.ts";
 import type { StoreMemory } from "./memory.ts";
 import type { RowCounter } from "./row-counter.ts";
@@ -182,20 +182,20 @@ export class WriteAheadLog {
 
   /**
    * Takes one step towards dropping the entries up to `index`, and returns whether it wrote anything. A few
-   * small rows are not worth a write, so they stay unless they must be erased.
+   * small rows are not worth a write, so they stay unless they must be vacuumed.
    */
   compact(index: Index, pages: PageState): boolean {
     // This comes first, so that the directory never lists all extents of a long log as spares.
     if (this.#dropSpares(this.#options.spareRows)) return true;
-    const { erasureEnd } = this;
-    if (erasureEnd !== null && erasureEnd <= index && !pages.isSweeping) {
-      this.#erase(erasureEnd, pages);
+    const { vacuumEnd } = this;
+    if (vacuumEnd !== null && vacuumEnd <= index && !pages.isSweeping) {
+      this.#vacuum(vacuumEnd, pages);
       return true;
     }
     const { rows, bytes } = sizeBetween(this.#rows.first, this.#firstNeeded(index));
-    // An erasure will delete the unused rows anyway. On a full disk, its checkpoint can use their room.
+    // A vacuum will delete the unused rows anyway. On a full disk, its checkpoint can use their room.
     if (rows < Math.min(EXTENT_ROWS, this.#options.replayMax.rows) && bytes < EXTENT_ROWS * KEPT_BYTES_MAX)
-      return erasureEnd !== null && this.#dropSpares(0);
+      return vacuumEnd !== null && this.#dropSpares(0);
     this.#shift(index, pages);
     return true;
   }
@@ -207,36 +207,36 @@ export class WriteAheadLog {
   }
 
   /** Makes `compact` remove the bytes of the committed entries up to `index`, from unused rows too. */
-  requestErasure(index: Index): void {
-    // If each request moved the running erasure, it might never end. So later ones share the next erasure.
-    const { erasures, erasureDueAt } = this.#rows;
-    const isNew = erasures.every((other) => other.index < index);
-    const next = { index, deadline: erasures[1]?.deadline ?? null };
-    if (isNew) this.#rows.setErasures([...erasures.slice(0, 1), next], null);
-    else if (erasureDueAt !== null) this.#rows.setErasures(erasures, null);
+  requestVacuum(index: Index): void {
+    // If each request moved the running vacuum, it might never end. So later ones share the next vacuum.
+    const { vacuums, vacuumDueAt } = this.#rows;
+    const isNew = vacuums.every((other) => other.index < index);
+    const next = { index, deadline: vacuums[1]?.deadline ?? null };
+    if (isNew) this.#rows.setVacuums([...vacuums.slice(0, 1), next], null);
+    else if (vacuumDueAt !== null) this.#rows.setVacuums(vacuums, null);
   }
 
-  /** The running erasure, and the next. */
-  get erasures(): readonly Erasure[] {
-    return this.#rows.erasures;
+  /** The running vacuum, and the next. */
+  get vacuums(): readonly Vacuum[] {
+    return this.#rows.vacuums;
   }
 
-  /** Stores a deadline for each erasure that has no earlier one. */
-  limitErasures(at: number): void {
-    const isLimited = ({ deadline }: Erasure): boolean => deadline !== null && deadline <= at;
-    if (this.erasures.every(isLimited)) return;
+  /** Stores a deadline for each vacuum that has no earlier one. */
+  limitVacuums(at: number): void {
+    const isLimited = ({ deadline }: Vacuum): boolean => deadline !== null && deadline <= at;
+    if (this.vacuums.every(isLimited)) return;
     const deadline = Math.floor(at);
-    this.#rows.setErasures(this.erasures.map((one) => (isLimited(one) ? one : { ...one, deadline })));
+    this.#rows.setVacuums(this.vacuums.map((one) => (isLimited(one) ? one : { ...one, deadline })));
   }
 
-  /** The time of `scheduleErasure`, until the next `requestErasure`. */
-  get erasureDueAt(): number | null {
-    return this.#rows.erasureDueAt;
+  /** The time of `scheduleVacuum`, until the next `requestVacuum`. */
+  get vacuumDueAt(): number | null {
+    return this.#rows.vacuumDueAt;
   }
 
-  /** Stores when the node wants to request an erasure, unless it has stored an earlier time. */
-  scheduleErasure(at: number): void {
-    if (at < (this.erasureDueAt ?? Infinity)) this.#rows.setErasures(this.#rows.erasures, Math.floor(at));
+  /** Stores when the node wants to request a vacuum, unless it has stored an earlier time. */
+  scheduleVacuum(at: number): void {
+    if (at < (this.vacuumDueAt ?? Infinity)) this.#rows.setVacuums(this.#rows.vacuums, Math.floor(at));
   }
 
   /** Verifies the next row or some of its blobs, and returns their size. See `LogRows.scrub`. */
@@ -245,18 +245,18 @@ export class WriteAheadLog {
   }
 
   /**
-   * The last entry that the running erasure drops, or null if there is none. A row is freed as a whole, so
+   * The last entry that the running vacuum drops, or null if there is none. A row is freed as a whole, so
    * this can be a later entry than was requested.
    */
-  get erasureEnd(): Index | null {
-    const index = this.erasures[0]?.index;
+  get vacuumEnd(): Index | null {
+    const index = this.vacuums[0]?.index;
     if (index === undefined) return null;
     if (index < this.#firstNeeded(this.compacted.index).from) return index;
     const { row, until } = this.#rows.find(index);
     return toIndex(Math.min(until, row.from + row.count) - 1);
   }
 
-  #erase(end: Index, pages: PageState): void {
+  #vacuum(end: Index, pages: PageState): void {
     // The last row must stay, because it has the state. So it must not be one with entries.
     if (end === this.lastIndex && this.#rows.last.count > 0) this.write({ entries: [] });
     if (this.#rows.first.number < this.#firstNeeded(end).number) {
@@ -266,7 +266,7 @@ export class WriteAheadLog {
     if (this.#dropSpares(0)) return;
     this.#database.transactionSync(() => {
       this.#rows.clearEnds();
-      this.#rows.setErasures(this.#rows.erasures.slice(1));
+      this.#rows.setVacuums(this.#rows.vacuums.slice(1));
     });
   }
 

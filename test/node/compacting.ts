@@ -1,4 +1,4 @@
-/** What the tests of compaction, erasure and back pressure share. */
+/** What the tests of compaction, vacuum and back pressure share. */
 
 import { expect } from "vitest";
 import { createCommand } from "../../src/log/state.ts";

@@ -20,7 +20,7 @@ describe("an erased log leaves all rows", () => {
   );
 
   it("of the leader before it sleeps, and of its followers a moment later", () => {
-    // The shard wants to sleep sooner than the erasure can end.
+    // The shard wants to sleep sooner than the vacuum can end.
     const cluster = planted(1);
     erase(cluster);
     cluster.untilAsleep();
@@ -42,7 +42,7 @@ describe("an erased log leaves all rows", () => {
 
   it.each([0, 1, 3, 5, 100])("although all nodes are evicted after %i ms, and no request follows", (ms) => {
     const cluster = planted(200);
-    // No alarm of Raft must be left, since it would continue the erasure by chance.
+    // No alarm of Raft must be left, since it would continue the vacuum by chance.
     cluster.pass(5_000);
     erase(cluster);
     cluster.pass(ms);

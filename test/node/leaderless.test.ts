@@ -38,7 +38,7 @@ describe.each([1, 3])("node %i, once the others are", (survivor) => {
   });
 });
 
-test("a survivor also backs off while its daily erasure is due", () => {
+test("a survivor also backs off while its daily vacuum is due", () => {
   const cluster = new ScriptedCluster({ options: optionsFrom({}) });
   for (const command of [create.command, appendTo("a"), { kind: "delete", name: "a" } as const])
     run(cluster, command);

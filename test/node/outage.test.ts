@@ -44,7 +44,7 @@ describe("a follower catches up from the log", () => {
     expectToCatchUp(cluster);
   });
 
-  it("if the daily erasure falls into its outage", () => {
+  it("if the daily vacuum falls into its outage", () => {
     const cluster = planted(200);
     run(cluster, { kind: "delete", name: "a" });
     cluster.pass(dayMs - 5_000);

@@ -137,7 +137,7 @@ test("what it does is counted", () => {
   expect(follower.node.status()?.counters).toEqual({ alarms: 1, calls: 3, rows: 1 });
 });
 
-test("a leader without peers erases a large log that was deleted, without another request", () => {
+test("a leader without peers vacuums a large log that was deleted, without another request", () => {
   const cluster = new ScriptedCluster({ regions: ["weur"], options: { sleepAfterMs: 1 } });
   const { database } = cluster.machine(1);
   const append = appendTo("a", { bytes: 10_000, fill: "x".charCodeAt(0) });

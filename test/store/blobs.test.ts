@@ -2,21 +2,21 @@
 import { describe, expect, test } from "vitest";
 import { defaultStoreOptions } from "../../src/base/store-options.ts";
 import { toIndex } from "../../src/raft/types.ts";
+import type { StorageEngine } from "../../src/store/engine.ts";
 import { SalvagedStore } from "../../src/store/salvaged-store.ts";
-import type { Store } from "../../src/store/store.ts";
 import { range } from "../handlers/rules/records.ts";
 import {
   change,
   checkpoint,
   contents,
   entryOf,
-  erase,
   machine,
   put,
   remove,
   removePrefix,
   settle,
   tiny,
+  vacuum,
 } from "./changes.ts";
 import { StoreDisk } from "./disk.ts";
 
@@ -30,11 +30,13 @@ function filled(options = defaultStoreOptions) {
   return { disk, store };
 }
 
-const entriesOf = ({ log }: Store) => [...log.entries(toIndex(log.compacted.index + 1), log.lastIndex)];
+const entriesOf = ({ log }: StorageEngine) => [
+  ...log.entries(toIndex(log.compacted.index + 1), log.lastIndex),
+];
 
 test("a large value is written once, and not read on its way into a page", () => {
   const { disk, store } = filled();
-  erase(store);
+  vacuum(store);
   expect(disk.traffic).toBeLessThan(1.1 * keys.length * large("").length);
   expect(contents(disk.open().map)).toEqual(keys.map((key) => [key, large(key)]));
 });
@@ -45,14 +47,14 @@ test("a blob goes with its page or with its row of the log, whichever is last", 
   change(store, removePrefix("log/1"));
   checkpoint(store);
   expect(entriesOf(disk.open())).toHaveLength(21);
-  erase(store);
+  vacuum(store);
   expect(disk.rows("blobs")).toHaveLength(10);
   change(store, removePrefix("log/2"));
   checkpoint(store);
   expect(disk.rows("blobs")).toHaveLength(0);
 });
 
-test("an erasure leaves no replaced entry, and no other part of an entry whose blob stays", () => {
+test("a vacuum leaves no replaced entry, and no other part of an entry whose blob stays", () => {
   const disk = new StoreDisk();
   const store = disk.open();
   store.write({ entries: [entryOf(1, [put("a", large("replaced"))])] });
@@ -61,13 +63,13 @@ test("an erasure leaves no replaced entry, and no other part of an entry whose b
     entries: [entryOf(1, [put("a", large("kept")), put("erika", "")], 2)],
   });
   change(store, remove("erika"));
-  erase(store);
+  vacuum(store);
   expect(["replaced", "erika", "kept"].filter((text) => disk.has(text))).toEqual(["kept"]);
 });
 
 test("blobs go in bounded steps", () => {
   const { disk, store } = filled({ ...tiny, pageBytes: 400 });
-  erase(store);
+  vacuum(store);
   change(store, removePrefix("log/"));
   store.requestCheckpoint();
   for (let before = keys.length; store.step(); before = disk.rows("blobs").length)
@@ -86,7 +88,7 @@ test("a deletion counts its own blobs, and not those of its neighbors", () => {
 
 test("a snapshot frees the blobs of the old map, and those of the old log once it has ended", () => {
   const { disk, store } = filled(tiny);
-  erase(store);
+  vacuum(store);
   change(store, put("recent", large("")));
   while (!store.snapshotTarget.isEmpty()) store.snapshotTarget.dropSome(tiny.stepBytes);
   expect([disk.rows("blobs").length, entriesOf(disk.open()).length]).toEqual([1, 1]);
@@ -104,7 +106,7 @@ describe.each([
 ])("%s is damage", (statement) => {
   const damaged = expect.objectContaining({ fault: "damaged" });
 
-  function withDamage(prepare: (store: Store) => void) {
+  function withDamage(prepare: (store: StorageEngine) => void) {
     const { disk, store } = filled();
     prepare(store);
     disk.sql.exec(`${statement} WHERE id = ?`, 5 * large("").length);
@@ -120,7 +122,7 @@ describe.each([
   });
 
   test("in the map, and costs a salvage one key", () => {
-    const { disk, store, salvaged } = withDamage(erase);
+    const { disk, store, salvaged } = withDamage(vacuum);
     expect(() => store.map.get("log/15")).toThrow(damaged);
     expect(() => store.scrub(10, 0, 0)).toThrow(damaged);
     expect(() => range(0, 20).map((wake) => disk.open().scrub(1, 0, 1_000 * wake))).toThrow(damaged);
@@ -131,11 +133,11 @@ describe.each([
 
 test("the scrubber does not miss a blob that was deleted during its pass", () => {
   const { store } = filled();
-  erase(store);
+  vacuum(store);
   const first = store.log.lastIndex + 1;
   store.write({ entries: keys.map((key, at) => entryOf(first + at, [put(key, large(key))])) });
   store.scrub(1, 2, 0);
   change(store, removePrefix("log/"));
-  erase(store);
+  vacuum(store);
   expect(() => store.scrub(10, 10, 0)).not.toThrow();
 });

@@ -5,8 +5,8 @@ import { pack, unpack } from "../../src/base/packed.ts";
 import { defaultStoreOptions, type StoreOptions } from "../../src/base/store-options.ts";
 import { createEntry } from "../../src/raft/messages.ts";
 import { type Entry, toIndex } from "../../src/raft/types.ts";
+import type { LogPins, StateMachine, StorageEngine } from "../../src/store/engine.ts";
 import { AFTER_KEYS, type MapView } from "../../src/store/map/keys.ts";
-import type { LogPins, StateMachine, Store } from "../../src/store/store.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -47,18 +47,18 @@ export const contents = (map: MapView, from = "", until = AFTER_KEYS) =>
   Array.from(map.scan(from, until), ([key, value]) => [key, textOf(value)]);
 
 /** Writes one entry, and commits it. */
-export function change(store: Store, ...changes: readonly MapChange[]): void {
+export function change(store: StorageEngine, ...changes: readonly MapChange[]): void {
   store.write({ entries: [entryOf(store.log.lastIndex + 1, changes)] });
   store.commit(store.log.lastIndex);
 }
 
 /** Takes steps until there is nothing to do. */
-export function settle(store: Store, pins: LogPins = {}): void {
+export function settle(store: StorageEngine, pins: LogPins = {}): void {
   for (let steps = 0; store.step(pins); steps += 1)
     if (steps === 10_000) throw new Error("The background work does not end.");
 }
 
-export function checkpoint(store: Store, pins: LogPins = {}): void {
+export function checkpoint(store: StorageEngine, pins: LogPins = {}): void {
   store.requestCheckpoint();
   settle(store, pins);
 }
@@ -79,7 +79,7 @@ export const shortLog: StoreOptions = { ...tiny, catchUpMax: { rows: 0, bytes: 0
 export const noBlobs = { blobBytesMin: Number.POSITIVE_INFINITY };
 
 /** Takes a checkpoint, and drops the whole log. */
-export function erase(store: Store): void {
-  store.requestErasure();
+export function vacuum(store: StorageEngine): void {
+  store.requestVacuum();
   settle(store);
 }

@@ -11,13 +11,13 @@ import {
   change,
   contents,
   entryOf,
-  erase,
   machine,
   noBlobs,
   put,
   removePrefix,
   settle,
   tiny,
+  vacuum,
 } from "./changes.ts";
 import { StoreDisk } from "./disk.ts";
 
@@ -29,7 +29,7 @@ function deleting(options = tiny, count = 200) {
     entries: range(0, count).map((at) => entryOf(at + 1, [put(`log/${1_000 + at}`, "erika".repeat(30))])),
   });
   first.commit(first.log.lastIndex);
-  erase(first);
+  vacuum(first);
   const store = disk.open(options, new StoreMemory({ cacheBytes: 1e6, changeBytes: 1 }));
   /** Returns how many steps the next request has to wait. */
   const write = (...keys: readonly string[]): number => {
@@ -73,13 +73,13 @@ describe.each([
     expect(disk.has("erika")).toBe(false);
   });
 
-  test("ends before an erasure does", () => {
+  test("ends before a vacuum does", () => {
     const { disk, store } = deleting(options);
-    store.requestErasure();
-    while (!store.arePagesErased) store.step();
+    store.requestVacuum();
+    while (!store.arePagesVacuumed) store.step();
     expect(disk.has("erika")).toBe(false);
     settle(store);
-    expect(store.isErasing).toBe(false);
+    expect(store.isVacuuming).toBe(false);
   });
 
   test("hides nothing of a snapshot that replaces the map", () => {

@@ -1,6 +1,6 @@
 import type { Binding } from "../../src/store/database.ts";
+import { StorageEngine } from "../../src/store/engine.ts";
 import { StoreMemory } from "../../src/store/memory.ts";
-import { Store } from "../../src/store/store.ts";
 import { isRead, NodeDatabase, type Rows } from "../node/database/node-database.ts";
 import { bytesOf, machine, tiny } from "./changes.ts";
 
@@ -17,11 +17,11 @@ export class StoreDisk extends NodeDatabase {
 
   constructor() {
     super();
-    Store.create(this, bytesOf("first"));
+    StorageEngine.create(this, bytesOf("first"));
   }
 
-  open(options = tiny, memory = new StoreMemory()): Store {
-    return new Store(this, machine, memory, options);
+  open(options = tiny, memory = new StoreMemory()): StorageEngine {
+    return new StorageEngine(this, machine, memory, options);
   }
 
   /** All rows of a table, each with its rowid first. */

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { defaultStoreOptions } from "../../src/base/store-options.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import type { LogPins, Store } from "../../src/store/store.ts";
+import type { LogPins, StorageEngine } from "../../src/store/engine.ts";
 import { range } from "../handlers/rules/records.ts";
 import { change, checkpoint, contents, noBlobs, put, removePrefix, settle } from "./changes.ts";
 import { StoreDisk } from "./disk.ts";
@@ -17,7 +17,7 @@ function leaveRoom({ sql }: StoreDisk, bytes: number): void {
   sql.exec(`PRAGMA max_page_count = ${Math.floor((sql.databaseSize + bytes) / SQLITE_PAGE_BYTES)}`);
 }
 
-function fill(store: Store, prefix: string, count: number, valueBytes: number): void {
+function fill(store: StorageEngine, prefix: string, count: number, valueBytes: number): void {
   for (const at of range(0, count)) change(store, put(`${prefix}${at}`, "x".repeat(valueBytes)));
 }
 
@@ -25,7 +25,7 @@ function fill(store: Store, prefix: string, count: number, valueBytes: number): 
 function deleteOld(disk: StoreDisk, pins: LogPins = {}): void {
   const store = disk.open(options);
   change(store, removePrefix("old/"));
-  store.requestErasure();
+  store.requestVacuum();
   settle(store, pins);
 }
 
@@ -40,7 +40,7 @@ describe.each([
       const disk = new StoreDisk();
       const store = disk.open(options);
       fill(store, "old/", 10, 100_000);
-      store.requestErasure();
+      store.requestVacuum();
       settle(store);
       fill(store, "new/", count, valueBytes);
       store.requestCheckpoint();

@@ -5,10 +5,10 @@ import type { MapChange } from "../../src/base/map-change.ts";
 import type { StoreOptions } from "../../src/base/store-options.ts";
 import { isFullError } from "../../src/node/database/ballast.ts";
 import { type Entry, toIndex } from "../../src/raft/types.ts";
+import { type LogPins, StorageEngine } from "../../src/store/engine.ts";
 import { AFTER_KEYS } from "../../src/store/map/keys.ts";
 import { StoreMemory } from "../../src/store/memory.ts";
 import { readCheckpoint } from "../../src/store/ordered-map.ts";
-import { type LogPins, Store } from "../../src/store/store.ts";
 import { range } from "../handlers/rules/records.ts";
 import { strayBlobs } from "../node/database/stored.ts";
 import { Random } from "../simulation/world/random.ts";
@@ -47,7 +47,7 @@ interface Durable {
 class History {
   readonly disk = new StoreDisk();
   readonly random: Random;
-  store: Store;
+  store: StorageEngine;
   readonly #options: StoreOptions;
   readonly #memory: StoreMemory;
   #durable: Durable = { entries: [], state: "first" };
@@ -89,7 +89,7 @@ class History {
 
   /** Checks what a node would find if it crashed now. Opening writes nothing, so the history can go on. */
   checkCrash(): void {
-    const recovered = new Store(this.disk, machine, new StoreMemory(), this.#options);
+    const recovered = new StorageEngine(this.disk, machine, new StoreMemory(), this.#options);
     this.check(recovered, (this.disk.hasOnlyGrown && this.#beforeWrite) || this.#durable);
     recovered.commit(this.#commitIndex);
     deepStrictEqual(recovered.appliedIndex, Math.max(...this.#models.keys()));
@@ -101,19 +101,19 @@ class History {
     if (random.chance(0.7)) this.#write();
     if (random.chance(0.4)) this.#commit(random.between(this.#commitIndex, store.log.lastIndex));
     if (random.chance(0.02)) this.#pins = random.pick([{}, {}, { copy: store.appliedIndex }]);
-    if (random.chance(0.004)) store.requestErasure();
+    if (random.chance(0.004)) store.requestVacuum();
     for (let steps = random.below(3); steps > 0; steps -= 1) store.step(this.#pins);
     if (random.chance(0.02)) this.restart();
     if (random.chance(0.2)) this.check(this.store);
   }
 
-  /** Erases all that is deleted. No row may then have an old value, and no bound a part of an old key. */
+  /** Vacuums all that is deleted. No row may then have an old value, and no bound a part of an old key. */
   finish(): void {
     this.#pins = {};
     this.#commit(this.store.log.lastIndex);
-    this.store.requestErasure();
+    this.store.requestVacuum();
     settle(this.store);
-    expect(this.store.isErasing).toBe(false);
+    expect(this.store.isVacuuming).toBe(false);
     this.restart();
     const model = this.#committed;
     const rows = ["wal", "pages", "blobs"].flatMap((table) => this.disk.rows(table).map((row) => row.at(-1)));
@@ -127,7 +127,7 @@ class History {
       ok(start === "" || model.some(([key]) => key.startsWith(`${start}`)), `the bound ${start} is left`);
   }
 
-  check(store: Store, { entries, state } = this.#durable): void {
+  check(store: StorageEngine, { entries, state } = this.#durable): void {
     const { compacted, lastIndex } = store.log;
     deepStrictEqual([lastIndex, textOf(store.log.state)], [entries.length, state]);
     ok(compacted.index <= (this.#pins.copy ?? this.#commitIndex), "a needed entry is compacted");
@@ -139,7 +139,7 @@ class History {
     this.#checkMap(store);
   }
 
-  #checkMap({ map, appliedIndex }: Store): void {
+  #checkMap({ map, appliedIndex }: StorageEngine): void {
     const model = this.#models.get(appliedIndex);
     ok(model !== undefined, `${appliedIndex} is not the end of a committed transaction`);
     deepStrictEqual(contents(map), model);

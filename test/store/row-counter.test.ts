@@ -14,7 +14,7 @@ test.each(range(0, 3))("a store counts all rows, although it is evicted whenever
     const store = disk.open({ ...tiny, catchUpMax: { rows: 1_000, bytes: 1e9 } });
     change(store, put(`key ${random.below(100)}`, `${at}`));
     if (random.chance(0.1)) store.requestCheckpoint();
-    if (random.chance(0.01)) store.requestErasure();
+    if (random.chance(0.01)) store.requestVacuum();
     // A restart in the middle of the work must not lower the count.
     for (const _ of range(0, random.below(4))) store.step();
     expect(disk.open().rowsWritten).toBe(store.rowsWritten);

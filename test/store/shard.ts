@@ -6,9 +6,9 @@ import { initialConfiguration } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import type { Raft } from "../../src/raft/raft.ts";
 import { type NodeId, toIndex } from "../../src/raft/types.ts";
+import type { StateMachine } from "../../src/store/engine.ts";
 import { StoreMemory } from "../../src/store/memory.ts";
 import { RaftStore } from "../../src/store/raft-store.ts";
-import type { StateMachine } from "../../src/store/store.ts";
 import { NodeDatabase } from "../node/database/node-database.ts";
 import { defaults } from "../raft/harness/cluster.ts";
 import { changesIn, contents, tiny } from "./changes.ts";
@@ -58,7 +58,7 @@ class StoreNode {
     return this.storage.map && contents(this.storage.map);
   }
 
-  /** One step of background work. An erasure waits for no member. */
+  /** One step of background work. A vacuum waits for no member. */
   step(): boolean {
     const hasWorked = this.storage.step(this.raft, this.#shard.now, "nobody");
     this.#takeEffects();
@@ -67,7 +67,7 @@ class StoreNode {
 
   /** Compacts all that no snapshot needs. */
   compact(): void {
-    this.storage.requestErasure();
+    this.storage.requestVacuum();
     while (this.step());
   }
 

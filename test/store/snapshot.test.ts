@@ -60,7 +60,7 @@ describe("a receiver", () => {
     expect(receiver.contents).toEqual(leader.contents);
   });
 
-  test("erases its old log, since the snapshot may have skipped an erasure", () => {
+  test("vacuums its old log, since the snapshot may have skipped a vacuum", () => {
     const { shard, receiver } = halfInstalled();
     const rowsWithName = () =>
       column(receiver.database.sql, "SELECT 1 FROM wal WHERE instr(data, ?)", Buffer.from("Lovelace"));
@@ -200,7 +200,7 @@ describe("a pin", () => {
     shard.pass(7_000);
     leader.compact();
     expect(leader.raft.state.sleepState?.absent).toEqual([3]);
-    expect(leader.storage.isErasing).toBe(false);
+    expect(leader.storage.isVacuuming).toBe(false);
   });
 
   test("is not brought back by a late message to a node that sleeps", () => {
@@ -218,9 +218,9 @@ describe("a pin", () => {
     shard.write(put("name", "new"));
     shard.isolate(other.id);
     other.compact();
-    expect(other.storage.isErasing).toBe(true);
+    expect(other.storage.isVacuuming).toBe(true);
     shard.pass(storeOptions.pinIdleMsMax);
-    expect(other.storage.isErasing).toBe(false);
+    expect(other.storage.isVacuuming).toBe(false);
   });
 
   test.each([true, false])("of a backup survives restarts while its reader comes back: %s", (isRead) => {

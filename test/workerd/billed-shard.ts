@@ -90,7 +90,7 @@ export class BilledShard {
   }
 
   /** Lets all work end, and makes each node write its changes to pages. */
-  async checkpoint(how: "requestCheckpoint" | "requestErasure" = "requestCheckpoint"): Promise<void> {
+  async checkpoint(how: "requestCheckpoint" | "requestVacuum" = "requestCheckpoint"): Promise<void> {
     await this.rest();
     for (const {
       node: { deps },

@@ -102,7 +102,7 @@ class Metered {
   checkpoint(): void {
     this.rest();
     const { storage, raft, now } = this.node.deps ?? expect.fail("no member");
-    storage.store.requestErasure();
+    storage.store.requestVacuum();
     while (storage.store.step(raft, now(), "nobody"));
   }
 

@@ -3,8 +3,8 @@ import { expect, it } from "vitest";
 import { defaultStoreOptions } from "../../src/base/store-options.ts";
 import { ENTRY_BYTES_MAX } from "../../src/log/limits.ts";
 import type { Binding, Database } from "../../src/store/database.ts";
+import { StorageEngine } from "../../src/store/engine.ts";
 import { StoreMemory } from "../../src/store/memory.ts";
-import { Store } from "../../src/store/store.ts";
 import {
   bytesOf,
   change,
@@ -38,10 +38,10 @@ function metered(storage: DurableObjectStorage) {
         read: 0,
         written: 0,
       });
-  Store.create(storage, bytesOf("first"));
+  StorageEngine.create(storage, bytesOf("first"));
   return {
     billed,
-    open: (options = defaultStoreOptions) => new Store(database, machine, new StoreMemory(), options),
+    open: (options = defaultStoreOptions) => new StorageEngine(database, machine, new StoreMemory(), options),
   };
 }
 

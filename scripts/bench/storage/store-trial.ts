@@ -6,9 +6,9 @@ import { defaultStoreOptions } from "../../../src/base/store-options.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
 import { createEntry } from "../../../src/raft/messages.ts";
 import { toIndex } from "../../../src/raft/types.ts";
+import { type StateMachine, StorageEngine } from "../../../src/store/engine.ts";
 import { AFTER_KEYS } from "../../../src/store/map/keys.ts";
 import { StoreMemory } from "../../../src/store/memory.ts";
-import { type StateMachine, Store } from "../../../src/store/store.ts";
 import { Random } from "../../../test/simulation/world/random.ts";
 import { Meter, type ObjectStorage } from "./meter.ts";
 
@@ -36,14 +36,14 @@ export class StoreTrial {
   readonly #meter: Meter;
   readonly #random = new Random(1);
   readonly #tails = new Map<number, number>();
-  #store: Store;
+  #store: StorageEngine;
   #stepsMs: number[] = [];
   #isProbing = false;
 
   constructor(storage: ObjectStorage) {
     this.#storage = storage;
     this.#meter = new Meter(storage);
-    Store.create(storage, new Uint8Array(8));
+    StorageEngine.create(storage, new Uint8Array(8));
     this.#store = this.#open();
   }
 
@@ -105,8 +105,8 @@ export class StoreTrial {
     this.#isProbing = isOn;
   }
 
-  #open(): Store {
-    return new Store(this.#meter.database, machine, new StoreMemory());
+  #open(): StorageEngine {
+    return new StorageEngine(this.#meter.database, machine, new StoreMemory());
   }
 
   *#past(): Generator<MapChange> {

@@ -1,6 +1,6 @@
 /**
- * The reads of the state machine. There are two views to read from: the committed one is `Store.map`, and
- * the leader's is a `LatestMap`. Nothing reads as of an older index.
+ * The reads of the state machine. There are two views to read from: the committed one is `StorageEngine.map`,
+ * and the leader's is a `LatestMap`. Nothing reads as of an older index.
  */
 
 import type { KeyRange } from "../../base/map-change.ts";

@@ -40,6 +40,6 @@ export function redaction(
   if (records === null) return [];
   const batches = schema.batches(log);
   const put = batches.at(start + count).put({ ...batch, records });
-  // This range has no keys. But only a deleted range makes a node erase its old rows within a day.
+  // This range has no keys. But only a deleted range makes a node vacuum its old rows within a day.
   return [deleteRange({ from: batches.after(start).from, until: put.key }), put];
 }

@@ -80,8 +80,8 @@ const singleRows = () => ({
     runs: [{ id: 3, count: 4 }],
     spares: [5],
     rewinds: [{ number: 6, from: index }],
-    erasures: [{ index, deadline: 7 }],
-    erasureDueAt: 8,
+    vacuums: [{ index, deadline: 7 }],
+    vacuumDueAt: 8,
     rowsWritten: 9,
   }),
   raftMetadata: checked(raftMetadataCodec, {

@@ -12,11 +12,11 @@ import type { TypedKey } from "../../log/state-machine/typed-keys.ts";
 import type { LogId } from "../../log/types.ts";
 import type { Incarnation } from "../../log/view.ts";
 import { type Entry, type Index, toIndex } from "../../raft/types.ts";
+import type { StorageEngine } from "../../store/engine.ts";
 import type { KeyValue, MapView } from "../../store/map/keys.ts";
 import { Memtable } from "../../store/map/memtable.ts";
-import type { Store } from "../../store/store.ts";
 
-type AppliedLog = Pick<Store, "log" | "appliedIndex">;
+type AppliedLog = Pick<StorageEngine, "log" | "appliedIndex">;
 
 interface AddedEntry {
   readonly index: Index;

@@ -269,8 +269,8 @@ export class Bootstrapping {
     storage.transaction(() => {
       storage.write(write);
       storage.store.commit(this.upTo);
-      // The pulled entries may have trimmed records, and no task was running to schedule their erasure.
-      storage.store.requestErasure();
+      // The pulled entries may have trimmed records, and no task was running to schedule a vacuum.
+      storage.store.requestVacuum();
       storage.start();
     });
     this.state = "initialized";

@@ -21,7 +21,7 @@ import { bootstrapIdentity, isJoint, votersIn } from "../../raft/configuration.t
 import { STALLED_AFTER_TIMEOUTS } from "../../raft/snapshot-sender.ts";
 import type { Leader } from "../../raft/state.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { ERASURE } from "../../store/deletions.ts";
+import { VACUUM_REQUEST } from "../../store/deletions.ts";
 import type { NodeDeps } from "../host.ts";
 import { mustProposeAgain } from "../propose.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
@@ -314,7 +314,7 @@ export class Splitter implements BackgroundTask {
     for (const head of storage.latest.heads(names)) {
       if (holds(slots, head.incarnation)) continue;
       // The other shard may have erased this log by now.
-      const entry = { ...deletion({ ...head, view, now: host.now() }), derived: [ERASURE] };
+      const entry = { ...deletion({ ...head, view, now: host.now() }), derived: [VACUUM_REQUEST] };
       if (mustProposeAgain(propose({ by: "splitter", name: head.incarnation.name, entry }))) return;
     }
     this.#clearedTo = names.at(-1) ?? this.#clearedTo;

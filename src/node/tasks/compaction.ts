@@ -1,20 +1,20 @@
-// Drives the store's background work: checkpoints, the compaction of the log (paper §7), and erasures. Each
+// Drives the store's background work: checkpoints, the compaction of the log (paper §7), and vacuums. Each
 // node does that on its own, one small step after each cycle.
 //
-// An erasure removes what is deleted from every row, and so frees all the space that can be freed. It costs
+// A vacuum removes what is deleted from every row, and so frees all the space that can be freed. It costs
 // a checkpoint, and two writes for each row of the log. A shard with retention trims all the time, and can't
-// pay that for each trim. So a node erases:
+// pay that for each trim. So a node vacuums:
 //
 // - at once, if an entry asks for it (`store/deletions.ts`), or if it is almost full;
 // - if much is deleted, as soon as no member is behind;
 // - otherwise a day after a trim or a deletion.
 //
-// An erasure clears the pages at once. The log's rows wait for a member that lacks them, which has the old
+// A vacuum clears the pages at once. The log's rows wait for a member that lacks them, which has the old
 // bytes anyway and would otherwise need a whole snapshot. They wait at most a day (decision 53).
 
 import type { Status } from "../../protocol/transport/status.ts";
 import type { Index } from "../../raft/types.ts";
-import type { ErasureWait } from "../../store/store.ts";
+import type { VacuumWait } from "../../store/engine.ts";
 import type { NodeDeps } from "../host.ts";
 import type { StorageLimit } from "./storage-limit.ts";
 import type { BackgroundTask } from "./task.ts";
@@ -24,27 +24,27 @@ type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "options" | "enter" | "
 /** The pause between two steps on an idle node, as a fraction of the heartbeat interval. */
 const STEP_PAUSE = 1 / 50;
 
-/** How long deleted bytes may stay, if nothing calls for an erasure sooner. */
-const ERASE_AFTER_MS = 86_400_000;
+/** How long deleted bytes may stay, if nothing calls for a vacuum sooner. */
+const VACUUM_AFTER_MS = 86_400_000;
 
 /** What a large deletion frees. On a busy shard it must also pay for the rows since the last checkpoint. */
 const LARGE_BYTES = 131_072;
 const LARGE_BYTES_PER_ROW = 4_096;
 
-/** How long an erasure keeps the log for members that lack some of it. */
-const ERASURE_WAIT_MS = 86_400_000;
+/** How long a vacuum keeps the log for members that lack some of it. */
+const VACUUM_WAIT_MS = 86_400_000;
 
 /** A healthy member lags less. A node that needs room waits no longer, and only a longer wait is reported. */
 const LAG_MS_MAX = 10_000;
 
-/** When an alarm continues an erasure that a restart has interrupted. */
+/** When an alarm continues a vacuum that a restart has interrupted. */
 const RESUME_AFTER_MS = 5_000;
 
 export class Compaction implements BackgroundTask {
   readonly #deps: Deps;
   readonly #limit: StorageLimit;
-  /** The running erasure, and when this instance first saw it. */
-  #erasure: { readonly end: Index; readonly since: number } | null = null;
+  /** The running vacuum, and when this instance first saw it. */
+  #vacuum: { readonly end: Index; readonly since: number } | null = null;
   #timer: { readonly at: number; readonly cancel: () => void } | null = null;
   /** Whether the leader would have let its shard sleep in this cycle. */
   #maySleep = false;
@@ -60,37 +60,37 @@ export class Compaction implements BackgroundTask {
   }
 
   get isBusy(): boolean {
-    return this.#deps.storage.store.isErasing && this.#waitsUntil === null;
+    return this.#deps.storage.store.isVacuuming && this.#waitsUntil === null;
   }
 
-  /** What a leader's erasure waits for, once that is worth a report. */
-  get waitingErasure(): Status["erasure"] | null {
+  /** What a leader's vacuum waits for, once that is worth a report. */
+  get waitingVacuum(): Status["erasure"] | null {
     const { host, raft, storage } = this.#deps;
     const until = this.#deadline;
-    if (until === null || host.now() < until - ERASURE_WAIT_MS + LAG_MS_MAX) return null;
-    const waitsFor = storage.store.lagging.behindErasure(raft.state).flatMap(({ id }) => id ?? []);
+    if (until === null || host.now() < until - VACUUM_WAIT_MS + LAG_MS_MAX) return null;
+    const waitsFor = storage.store.lagging.behindVacuum(raft.state).flatMap(({ id }) => id ?? []);
     return waitsFor.length === 0 ? null : { waitsFor, until };
   }
 
   get #deadline(): number | null {
-    return this.#deps.storage.store.log.erasures[0]?.deadline ?? null;
+    return this.#deps.storage.store.log.vacuums[0]?.deadline ?? null;
   }
 
-  /** The deadline of an erasure that has nothing to do but wait for a member. Otherwise null. */
+  /** The deadline of a vacuum that has nothing to do but wait for a member. Otherwise null. */
   get #waitsUntil(): number | null {
     const { raft, storage } = this.#deps;
-    const { arePagesErased, lagging } = storage.store;
-    const waits = arePagesErased && !this.#limit.needsErasure && lagging.behindErasure(raft.state).length > 0;
+    const { arePagesVacuumed, lagging } = storage.store;
+    const waits = arePagesVacuumed && !this.#limit.needsVacuum && lagging.behindVacuum(raft.state).length > 0;
     return waits ? this.#deadline : null;
   }
 
-  /** A follower may be told to sleep in the middle of an erasure. If it then restarts, its timer is gone. */
+  /** A follower may be told to sleep in the middle of a vacuum. If it then restarts, its timer is gone. */
   get alarmAt(): number | null {
     const { host, raft, storage } = this.#deps;
-    const continuesAt = storage.store.isErasing ? (this.#waitsUntil ?? 0) : Infinity;
-    const dueAt = Math.min(continuesAt, storage.store.log.erasureDueAt ?? Infinity);
+    const continuesAt = storage.store.isVacuuming ? (this.#waitsUntil ?? 0) : Infinity;
+    const dueAt = Math.min(continuesAt, storage.store.log.vacuumDueAt ?? Infinity);
     if (dueAt === Infinity || raft.state.isRemoved) return null;
-    // Suppose that the survivor of a lost majority restarts. It can't erase until a leader tells it what is
+    // Suppose that the survivor of a lost majority restarts. It can't vacuum until a leader tells it what is
     // committed. An alarm every few seconds would only keep it in memory, and make it campaign.
     if (raft.state.leader === null && storage.readableIndex === null) return null;
     return Math.max(dueAt, host.now() + RESUME_AFTER_MS);
@@ -104,22 +104,22 @@ export class Compaction implements BackgroundTask {
     this.#maySleep = false;
     if (raft.state.sleepState !== null) store.prepareSleep();
     if (this.#limit.needsCheckpoint) store.requestCheckpoint();
-    this.#planErasure(isIdle);
-    const hasWorked = store.step(raft, now(), this.#erasureWait());
-    if (store.lagging.behindErasure(raft.state).length > 0)
-      store.log.limitErasures(host.now() + ERASURE_WAIT_MS);
+    this.#planVacuum(isIdle);
+    const hasWorked = store.step(raft, now(), this.#vacuumWait());
+    if (store.lagging.behindVacuum(raft.state).length > 0)
+      store.log.limitVacuums(host.now() + VACUUM_WAIT_MS);
     if (hasWorked) this.#limit.stepped(now());
     const pauseMs = store.lacksMemory ? 0 : options.heartbeatMs * STEP_PAUSE;
     this.#continueAt(hasWorked ? now() + pauseMs : store.pins.expiresAt);
   }
 
-  #planErasure(isIdle: boolean): void {
+  #planVacuum(isIdle: boolean): void {
     const { host, raft, storage } = this.#deps;
     const { store } = storage;
     const { deletions } = store.space;
-    const { erasureDueAt } = store.log;
-    // A node that has just started is back at its last checkpoint. Its erasure would miss later deletions.
-    const isDue = erasureDueAt !== null && host.now() >= erasureDueAt && storage.readableIndex !== null;
+    const { vacuumDueAt } = store.log;
+    // A node that has just started is back at its last checkpoint. Its vacuum would miss later deletions.
+    const isDue = vacuumDueAt !== null && host.now() >= vacuumDueAt && storage.readableIndex !== null;
     const spareBytes = deletions.bytes - LARGE_BYTES;
     const isLarge =
       spareBytes >= 0 && (isIdle || spareBytes >= LARGE_BYTES_PER_ROW * store.space.replaySize.rows);
@@ -130,21 +130,21 @@ export class Compaction implements BackgroundTask {
     const freesSpace =
       this.#hasLargeDeletion && store.lagging.slowestIndex(raft.state) === raft.state.lastIndex;
     if (freesSpace) this.#hasLargeDeletion = false;
-    if (isDue || freesSpace || (this.#limit.needsErasure && !store.isErasing)) store.requestErasure();
+    if (isDue || freesSpace || (this.#limit.needsVacuum && !store.isVacuuming)) store.requestVacuum();
     // A time that is set already stays, unless it came from a clock that was ahead.
-    else if (deletions.hasRanges || erasureDueAt !== null)
-      store.log.scheduleErasure(host.now() + ERASE_AFTER_MS);
+    else if (deletions.hasRanges || vacuumDueAt !== null)
+      store.log.scheduleVacuum(host.now() + VACUUM_AFTER_MS);
   }
 
-  #erasureWait(): ErasureWait {
+  #vacuumWait(): VacuumWait {
     const { host, storage, now } = this.#deps;
-    const end = storage.store.log.erasureEnd;
-    if (end !== this.#erasure?.end) this.#erasure = end === null ? null : { end, since: now() };
+    const end = storage.store.log.vacuumEnd;
+    if (end !== this.#vacuum?.end) this.#vacuum = end === null ? null : { end, since: now() };
     if (host.now() >= (this.#deadline ?? Infinity)) return "nobody";
-    if (this.#erasure === null || !this.#limit.needsErasure) return "everybody";
+    if (this.#vacuum === null || !this.#limit.needsVacuum) return "everybody";
     // The slower follower is always a few entries behind. If a node that needs room did not even wait for
-    // that one, each erasure would cost it a snapshot.
-    return now() - this.#erasure.since < LAG_MS_MAX ? "members-up" : "nobody";
+    // that one, each vacuum would cost it a snapshot.
+    return now() - this.#vacuum.since < LAG_MS_MAX ? "members-up" : "nobody";
   }
 
   /** A timer keeps the object in memory, so it is cancelled once nothing is left to do. */

@@ -197,7 +197,7 @@ export class StorageLimit implements BackgroundTask {
   }
 
   /** Whether this node can't afford to keep its deleted data, or so long a log. */
-  get needsErasure(): boolean {
+  get needsVacuum(): boolean {
     if (!this.isShort) return false;
     const { log, space, appliedIndex } = this.#store;
     const { bytes } = log.sizeOf(log.compacted.index, appliedIndex);

@@ -169,7 +169,7 @@ export class HandlerApp {
     const isIdle = ({ hasAlarm, alarm, pendingTimers, disk }: ScriptedMachine): boolean => {
       const isDistant = (alarm.at ?? 0) > this.now + minuteMs;
       return (
-        pendingTimers === 0 && (!hasAlarm || (isDistant && alarm.at === disk.reopen().store.log.erasureDueAt))
+        pendingTimers === 0 && (!hasAlarm || (isDistant && alarm.at === disk.reopen().store.log.vacuumDueAt))
       );
     };
     await this.until(() => machines.every(isIdle), withinMs);

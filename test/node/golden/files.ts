@@ -29,11 +29,8 @@ export const bytesOf = (kind: Kind): Uint8Array => new Uint8Array(readFileSync(p
 
 /** What the source has renamed since the files were made. These labels are neither stored nor sent. */
 const renamed = {
-  "CopyChunk ": "InstallSnapshot ",
-  "CopyProgress ": "SnapshotProgress ",
-  '"incomingCopy":': '"incomingSnapshot":',
-  '"readableIndex":': '"consistentIndex":',
-  "key:unread ": "key:unprocessed ",
+  '"erasures":': '"vacuums":',
+  '"erasureDueAt":': '"vacuumDueAt":',
 };
 
 export function linesOf(name: string): string[] {

@@ -6,7 +6,7 @@ import type { Oracle } from "./oracle.ts";
 import { Replay } from "./replay.ts";
 import { endOfTime, retains } from "./time-limits.ts";
 
-/** Whether a cluster has done its background work: sweeps, erasures, and the cleanup of the archive. */
+/** Whether a cluster has done its background work: sweeps, vacuums, and the cleanup of the archive. */
 export class CleanupCheck {
   readonly #oracle: Oracle;
   readonly #bucket: Bucket;
@@ -22,7 +22,7 @@ export class CleanupCheck {
   holds(members: readonly Machine[], machines: readonly Machine[]): boolean {
     const { last } = this.#oracle.commits;
     const isClean = members.every(
-      ({ storage: { store } }) => store.appliedIndex === last && !store.isErasing,
+      ({ storage: { store } }) => store.appliedIndex === last && !store.isVacuuming,
     );
     const now = Math.min(...members.map((machine) => machine.now()));
     return isClean && this.#isSwept(last, now) && this.#isArchiveClean(last, machines);

@@ -68,7 +68,7 @@ export const blobMutants: readonly TestedMutant[] = [
   },
   {
     name: "sweep: a checkpoint defers nothing",
-    file: "src/store/store.ts",
+    file: "src/store/engine.ts",
     original: "continueCheckpoint(this.lacksMemory)",
     fault: "continueCheckpoint()",
     tests: "test/store/deferred-ranges.test.ts",
@@ -91,16 +91,16 @@ export const blobMutants: readonly TestedMutant[] = [
     named: "restart",
   },
   {
-    name: "sweep: an erasure ends before the sweep",
+    name: "sweep: a vacuum ends before the sweep",
     file: "src/store/write-ahead-log.ts",
     original: " && !pages.isSweeping",
     fault: "",
     tests: "test/store/deferred-ranges.test.ts",
-    named: "erasure",
+    named: "vacuum",
   },
   {
     name: "sweep: checkpoints starve a sweep",
-    file: "src/store/store.ts",
+    file: "src/store/engine.ts",
     original: " && this.#sweptBytes > SWEEP_RATIO * this.#map.recentBytes",
     fault: "",
     tests: "test/store/deferred-ranges.test.ts",

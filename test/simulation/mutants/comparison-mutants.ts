@@ -23,7 +23,7 @@ export const comparisonMutants: readonly TestedMutant[] = [
   },
   {
     name: "comparison: a node hashes before it has reached the index",
-    file: "src/store/store.ts",
+    file: "src/store/engine.ts",
     original: "if (index === this.#appliedIndex) run();",
     fault: "run();",
     tests: rules,
@@ -33,7 +33,7 @@ export const comparisonMutants: readonly TestedMutant[] = [
     name: "comparison: a snapshot is hashed while it replays",
     file: "src/store/raft-store.ts",
     original: "const exact = this.map;",
-    fault: "const exact = this.#store.map;",
+    fault: "const exact = this.#engine.map;",
     tests: rules,
     named: "before its replay",
   },

@@ -38,23 +38,23 @@ export const diskMutants: readonly TestedMutant[] = [
   },
   // Rule 8.
   {
-    name: "disk: an entry can't ask for an erasure",
+    name: "disk: an entry can't ask for a vacuum",
     file: "src/store/deletions.ts",
-    original: "change.key === ERASURE.key",
+    original: "change.key === VACUUM_REQUEST.key",
     fault: "false",
     tests: "test/node/erased-rows.test.ts",
     named: "and costs no snapshot",
   },
   {
-    name: "disk: a leader sleeps in the middle of an erasure",
+    name: "disk: a leader sleeps in the middle of a vacuum",
     file: "src/node/tasks/compaction.ts",
-    original: "return this.#deps.storage.store.isErasing && this.#waitsUntil === null;",
+    original: "return this.#deps.storage.store.isVacuuming && this.#waitsUntil === null;",
     fault: "return false;",
     tests: "test/node/erased-rows.test.ts",
     named: "before it sleeps",
   },
   {
-    name: "disk: no alarm continues an erasure",
+    name: "disk: no alarm continues a vacuum",
     file: "src/node/tasks/compaction.ts",
     original: "(this.#waitsUntil ?? 0)",
     fault: "(this.#waitsUntil ?? Infinity)",
@@ -62,7 +62,7 @@ export const diskMutants: readonly TestedMutant[] = [
     named: "are evicted",
   },
   {
-    name: "disk: a follower drops its log at once for an erasure",
+    name: "disk: a follower drops its log at once for a vacuum",
     file: "src/node/tasks/compaction.ts",
     original: 'return "everybody";',
     fault: 'return "members-up";',
@@ -70,7 +70,7 @@ export const diskMutants: readonly TestedMutant[] = [
     named: "if the leader fails",
   },
   {
-    name: "disk: an erasure is never overdue",
+    name: "disk: a vacuum is never overdue",
     file: "src/node/tasks/compaction.ts",
     original: "host.now() >= (this.#deadline ?? Infinity)",
     fault: "false",
@@ -78,7 +78,7 @@ export const diskMutants: readonly TestedMutant[] = [
     named: "member that was down",
   },
   {
-    name: "disk: a small deletion is never erased",
+    name: "disk: a small deletion is never vacuumed",
     file: "src/node/tasks/compaction.ts",
     original: "isDue || freesSpace",
     fault: "freesSpace",
@@ -88,7 +88,7 @@ export const diskMutants: readonly TestedMutant[] = [
   {
     name: "disk: the old shard keeps the bytes of a moved log",
     file: "src/node/splits/splitter.ts",
-    original: "derived: [ERASURE]",
+    original: "derived: [VACUUM_REQUEST]",
     fault: "derived: []",
     tests: "test/node/erased-rows.test.ts",
     named: "a split has moved",
@@ -112,7 +112,7 @@ export const diskMutants: readonly TestedMutant[] = [
   },
   // Rule 10.
   {
-    name: "disk: retention makes a busy shard erase",
+    name: "disk: retention makes a busy shard vacuum",
     file: "src/node/tasks/compaction.ts",
     original: "LARGE_BYTES_PER_ROW = 4_096",
     fault: "LARGE_BYTES_PER_ROW = 0",

@@ -30,7 +30,7 @@ export const gapMutants: readonly TestedMutant[] = [
     named: "a small batch",
   },
   {
-    name: "gaps: no erasure follows a redaction",
+    name: "gaps: no vacuum follows a redaction",
     file: "src/log/state-machine/redaction.ts",
     original: "deleteRange({ from: batches.after(start).from, until: put.key }), ",
     fault: "",

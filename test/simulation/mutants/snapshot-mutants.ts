@@ -100,7 +100,7 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     name: "snapshot, rule 4: a receiver is read before the consistent index",
     file: raftStore,
-    original: " && this.#store.appliedIndex >= consistentIndex",
+    original: " && this.#engine.appliedIndex >= consistentIndex",
     fault: "",
   },
   {
@@ -280,11 +280,11 @@ export const testedSnapshotMutants: readonly TestedMutant[] = [
     named: "outlasts the scan",
   },
   {
-    name: "snapshot, rule 8: the old log is not erased",
-    file: "src/store/store.ts",
-    original: "    this.requestErasure();\n",
+    name: "snapshot, rule 8: the old log is not vacuumed",
+    file: "src/store/engine.ts",
+    original: "    this.requestVacuum();\n",
     fault: "",
     tests,
-    named: "erases its old log",
+    named: "vacuums its old log",
   },
 ];

@@ -133,8 +133,8 @@ export const testedMutants: readonly TestedMutant[] = [
   {
     name: "split: a member's snapshot begins after the plan",
     file: "src/store/raft-store.ts",
-    original: "Math.min(this.#store.appliedIndex, this.pins.held)",
-    fault: "this.#store.appliedIndex",
+    original: "Math.min(this.#engine.appliedIndex, this.pins.held)",
+    fault: "this.#engine.appliedIndex",
     tests: "test/node/split-copy.test.ts",
     named: "ones that got a snapshot",
   },
@@ -157,7 +157,7 @@ export const testedMutants: readonly TestedMutant[] = [
   {
     name: "split: a new node keeps what was trimmed during its copy",
     file: "src/node/splits/bootstrapping.ts",
-    original: "storage.store.requestErasure();",
+    original: "storage.store.requestVacuum();",
     fault: "",
     tests: "test/node/split-copy.test.ts",
     named: "leaves no bytes",

@@ -117,7 +117,7 @@ export class ScriptedCluster {
       const { deps } = this.node(name);
       if (deps === null) throw new Error(`${name} is no member`);
       this.machine(name).step(() => {
-        deps.storage.store.requestErasure();
+        deps.storage.store.requestVacuum();
         while (deps.storage.store.step(deps.raft, deps.now(), "nobody"));
       });
     }

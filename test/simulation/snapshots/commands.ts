@@ -3,8 +3,8 @@
 import type { MapChange } from "../../../src/base/map-change.ts";
 import { pack, toBytes, toList, toText, unpack } from "../../../src/base/packed.ts";
 import type { Entry } from "../../../src/raft/types.ts";
+import type { StateMachine } from "../../../src/store/engine.ts";
 import type { KeyValue } from "../../../src/store/map/keys.ts";
-import type { StateMachine } from "../../../src/store/store.ts";
 import { payloadIn } from "../../store/changes.ts";
 import type { SnapshotWorld } from "./plan.ts";
 

@@ -216,7 +216,7 @@ export class SnapshotMachine {
         storage.commit(raft.state.commitIndex);
         hasMore = true;
         for (let left = random.between(1, 8); left > 0 && hasMore; left -= 1) {
-          hasMore = storage.step(raft, this.#now, plan.areErasuresOverdue ? "nobody" : "members-up");
+          hasMore = storage.step(raft, this.#now, plan.areVacuumsOverdue ? "nobody" : "members-up");
           this.#takeEffects(running);
         }
       });

@@ -19,9 +19,9 @@ export interface SnapshotPlan extends Plan {
   /** How many different keys there are. */
   readonly keys: number;
   readonly writeEveryMs: number;
-  readonly eraseEveryMs: number;
-  /** Such an erasure compacts the whole log, so a member that lags for a moment needs a snapshot. */
-  readonly areErasuresOverdue: boolean;
+  readonly vacuumEveryMs: number;
+  /** Such a vacuum compacts the whole log, so a member that lags for a moment needs a snapshot. */
+  readonly areVacuumsOverdue: boolean;
   readonly changeEveryMs: number;
   /** Whether backups run during the faults. Their pins spare lagging members many a snapshot. */
   readonly hasBackups: boolean;
@@ -71,8 +71,8 @@ export function drawSnapshotPlan(seed: number): SnapshotPlan {
     memory: { cacheBytes: random.pick([20_000, 1_000_000]), changeBytes: random.pick([8_000, 1_000_000]) },
     keys: random.pick([30, 100]),
     writeEveryMs: TIMEOUT_MS * random.pick([0.25, 0.6]),
-    eraseEveryMs: TIMEOUT_MS * random.pick([0, 0.5, 0.5, 1, 1, 3]),
-    areErasuresOverdue: random.chance(0.8),
+    vacuumEveryMs: TIMEOUT_MS * random.pick([0, 0.5, 0.5, 1, 1, 3]),
+    areVacuumsOverdue: random.chance(0.8),
     changeEveryMs: TIMEOUT_MS * random.pick([0, 4, 20]),
     hasBackups: random.chance(0.25),
     ambush: random.pick([0, 0.1, 0.25]),

@@ -105,9 +105,9 @@ function comeToRest(cluster: SnapshotCluster): void {
   });
   for (const member of cluster.members) {
     member.running?.watch.compare();
-    member.cycle(({ storage }) => storage.requestErasure());
+    member.cycle(({ storage }) => storage.requestVacuum());
   }
-  until(cluster, "no pin holds an erasure back", () =>
-    cluster.members.every(({ running }) => running?.storage.isErasing === false),
+  until(cluster, "no pin holds a vacuum back", () =>
+    cluster.members.every(({ running }) => running?.storage.isVacuuming === false),
   );
 }

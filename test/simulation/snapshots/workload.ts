@@ -1,4 +1,4 @@
-/** Those who use the shard: writers, an operator, erasures and backups. They go on when the faults end. */
+/** Those who use the shard: writers, an operator, vacuums and backups. They go on when the faults end. */
 
 import { copyStart, decodeChanges, isCopyStart } from "../../../src/backup/format/changes.ts";
 import { backupPart } from "../../../src/node/backup.ts";
@@ -22,7 +22,7 @@ export class SnapshotWorkload {
     const { world } = cluster;
     const backups = this.#backUpForEver();
     this.#every(world.plan.writeEveryMs, () => this.#write());
-    this.#every(world.plan.eraseEveryMs, () => this.#erase());
+    this.#every(world.plan.vacuumEveryMs, () => this.#vacuum());
     this.#every(TIMEOUT_MS / 2, () => backups.next());
     this.#every(3 * TIMEOUT_MS, () => this.#atLeaders((raft) => this.#replaceLost(raft)));
     repeat(world, world.plan.changeEveryMs, () => this.#atLeaders((raft) => this.#changeAtRandom(raft)));
@@ -51,10 +51,10 @@ export class SnapshotWorkload {
     for (const leader of leaders) leader.propose(drawTransaction(world));
   }
 
-  #erase(): void {
+  #vacuum(): void {
     const { world, members, leaders } = this.#cluster;
     if (this.#isQuiet) return;
-    world.random.pick([...members, ...leaders, ...leaders]).cycle(({ storage }) => storage.requestErasure());
+    world.random.pick([...members, ...leaders, ...leaders]).cycle(({ storage }) => storage.requestVacuum());
   }
 
   #atLeaders(act: (raft: Raft) => void): void {

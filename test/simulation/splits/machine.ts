@@ -106,12 +106,12 @@ export class Machine extends BaseMachine<Disk> {
     this.hasDecayed = true;
   }
 
-  /** Drops as much of its log as it may, as an overdue erasure would make it. */
+  /** Drops as much of its log as it may, as an overdue vacuum would make it. */
   compact(): void {
     this.step(({ deps }) =>
       deps?.enter(() => {
-        deps.storage.store.requestErasure();
-        deps.storage.store.log.limitErasures(0);
+        deps.storage.store.requestVacuum();
+        deps.storage.store.log.limitVacuums(0);
       }),
     );
   }

@@ -145,16 +145,16 @@ export class Machine extends BaseMachine<Disk> {
   override wakeAt(at: number): void {
     if (this.oldInstance.isActive) return;
     super.wakeAt(at);
-    if (this.#isErasureAlarm(at)) return;
+    if (this.#isVacuumAlarm(at)) return;
     if (this.#sleepsWithout.length === 0 && !this.#callsFormerMember) this.watch.deeds += 1;
     this.watch.hasAlarm = true;
   }
 
-  /** A node that has something to erase keeps that alarm even in its sleep. It is too late to drive Raft. */
-  #isErasureAlarm(at: number): boolean {
-    const { isErasing, log } = this.storage.store;
+  /** A node that has something to vacuum keeps that alarm even in its sleep. It is too late to drive Raft. */
+  #isVacuumAlarm(at: number): boolean {
+    const { isVacuuming, log } = this.storage.store;
     const tasks = this.node?.deps?.tasks ?? [];
-    return (isErasing || log.erasureDueAt !== null) && tasks.some(({ alarmAt }) => alarmAt === at);
+    return (isVacuuming || log.vacuumDueAt !== null) && tasks.some(({ alarmAt }) => alarmAt === at);
   }
 
   /** A leader keeps its alarm in its sleep until each former member has said that it is empty. */

@@ -49,7 +49,7 @@ export interface Past {
 export async function loadPast(shard: BilledShard, pasts: Iterable<Past>): Promise<void> {
   const { disk, now } = shard.world;
   // This drops the Raft log. A new member would otherwise replay that, and never get the past.
-  await shard.checkpoint("requestErasure");
+  await shard.checkpoint("requestVacuum");
   shard.evict();
   const { database } = shard.machine(1);
   const memory = new StoreMemory();

@@ -84,7 +84,7 @@ export class Shop {
     const { shard } = this;
     const steady = await steadyBill(shard, checkpoints, () => this.order());
     this.#checkLogs();
-    // After a day the nodes erase, and begin to clean up. A day later, that keeps them awake until it ends.
+    // After a day the nodes vacuum, and begin to clean up. A day later, that keeps them awake until it ends.
     const daily = await shard.billOf(async () => {
       for (const _ of [1, 2]) {
         await shard.pass(1.01 * DAY_MS);

@@ -233,7 +233,7 @@ export class Pipeline {
   #isIdle(ledger: Ledger): boolean {
     const running = this.#voters(ledger).filter(({ isUp, isStarted }) => isUp && isStarted);
     // A read wakes a node without an alarm. If it restarts just then, it does nothing until its next event.
-    // It may still have the alarm for its daily erasure.
+    // It may still have the alarm for its daily vacuum.
     const rests = (machine: Machine) =>
       machine.status?.asleep ||
       (!machine.isInMemory && (machine.alarm.at ?? Infinity) > machine.now() + 20 * 3_600_000);

@@ -41,11 +41,11 @@ export interface LogPins {
   readonly copy?: Index;
   /** The other members. One that is too far behind needs a snapshot instead. */
   readonly members?: readonly MemberPin[];
-  readonly erasureWaitsFor?: ErasureWait;
+  readonly vacuumWaitsFor?: VacuumWait;
 }
 
-/** For which members an erasure keeps the entries that they lack. It never keeps anything in the pages. */
-export type ErasureWait = "everybody" | "members-up" | "nobody";
+/** For which members a vacuum keeps the entries that they lack. It never keeps anything in the pages. */
+export type VacuumWait = "everybody" | "members-up" | "nobody";
 
 export interface MemberPin {
   /** The last entry that the member has. */
@@ -65,7 +65,7 @@ const SWEEP_RATIO = 2;
 
 const reaches = (size: LogSize, max: LogSize): boolean => size.rows >= max.rows || size.bytes >= max.bytes;
 
-export class Store {
+export class StorageEngine {
   readonly #log: WriteAheadLog;
   readonly #map: OrderedMap;
   readonly #large: LargeEntries;
@@ -80,7 +80,7 @@ export class Store {
   /** A checkpoint must reach this index, even if it is not due. */
   #wantedIndex: Index;
   #deletions = new Deletions();
-  /** The deleted bytes that the running checkpoint or erasure will free. */
+  /** The deleted bytes that the running checkpoint or vacuum will free. */
   #freeingBytes = 0;
   /** The steps that have compacted the log since the last checkpoint began. */
   #logSteps = 0;
@@ -122,7 +122,7 @@ export class Store {
     });
   }
 
-  get log(): Omit<WriteAheadLog, "write" | "compact" | "restartAt" | "requestErasure"> {
+  get log(): Omit<WriteAheadLog, "write" | "compact" | "restartAt" | "requestVacuum"> {
     return this.#log;
   }
 
@@ -141,18 +141,18 @@ export class Store {
     return this.#map.recentBytes > 0 && !this.#memory.hasRoom(this.#id);
   }
 
-  get isErasing(): boolean {
-    return this.#log.erasureEnd !== null || this.#deletions.isErasureAsked;
+  get isVacuuming(): boolean {
+    return this.#log.vacuumEnd !== null || this.#deletions.isVacuumRequested;
   }
 
-  /** Whether the pages are free of all that must be erased, so that at most the log has it. */
-  get arePagesErased(): boolean {
-    if (this.isErasing && this.#map.isSweeping) return false;
-    return !this.#deletions.isErasureAsked && this.#map.indexes.complete >= this.#lastErased;
+  /** Whether the pages are free of all that must be vacuumed, so that at most the log has it. */
+  get arePagesVacuumed(): boolean {
+    if (this.isVacuuming && this.#map.isSweeping) return false;
+    return !this.#deletions.isVacuumRequested && this.#map.indexes.complete >= this.#lastVacuumIndex;
   }
 
-  get #lastErased(): number {
-    return this.#log.erasures.at(-1)?.index ?? 0;
+  get #lastVacuumIndex(): number {
+    return this.#log.vacuums.at(-1)?.index ?? 0;
   }
 
   /** See `RowCounter.total`. */
@@ -168,7 +168,7 @@ export class Store {
     return !reaches(this.#log.sizeOf(index, this.#map.indexes.complete), this.#options.catchUpMax);
   }
 
-  /** Those that no checkpoint and no erasure has taken yet. */
+  /** Those that no checkpoint and no vacuum has taken yet. */
   get deletions(): Readonly<Pick<Deletions, "hasRanges" | "bytes">> {
     return this.#deletions;
   }
@@ -240,21 +240,21 @@ export class Store {
    * Makes the next steps remove all that is deleted or overwritten so far from every row. This is also how a
    * full node frees all the space that it can. The request costs a row, and survives a restart.
    */
-  requestErasure(): void {
-    this.#log.requestErasure(this.#commitIndex);
+  requestVacuum(): void {
+    this.#log.requestVacuum(this.#commitIndex);
     this.#takeDeletions();
   }
 
   /** Does a bounded part of the background work. Returns false if there was nothing that it could do. */
   step(pins: LogPins = {}): boolean {
     // A restart only applies the entry again until a checkpoint has passed it. So this must come first.
-    if (this.#deletions.isErasureAsked) this.requestErasure();
+    if (this.#deletions.isVacuumRequested) this.requestVacuum();
     if (this.#applySome()) return true;
     if (this.#map.isCheckpointing) {
       this.#map.continueCheckpoint(this.lacksMemory);
       return true;
     }
-    if (!this.isErasing && !this.#map.isSweeping) this.#freeingBytes = 0;
+    if (!this.isVacuuming && !this.#map.isSweeping) this.#freeingBytes = 0;
     // The log comes first. If checkpoints followed each other under load, it would never be compacted.
     // But a long log takes thousands of steps, and requests that wait for memory can't wait for those.
     const isLogsTurn = this.#logSteps < LOG_STEPS_MAX || !this.#isCheckpointDue;
@@ -303,7 +303,7 @@ export class Store {
     this.#appliedIndex = base.index;
     this.#memory.reserve(this.#id, 0);
     // The old log may have data that one of the skipped entries has erased.
-    this.requestErasure();
+    this.requestVacuum();
   }
 
   /** A sweep gives way to checkpoints. But it gets its share, or it would never end under load. */
@@ -356,23 +356,23 @@ export class Store {
   get #isCheckpointDue(): boolean {
     const { complete } = this.#map.indexes;
     if (complete === this.#appliedIndex) return false;
-    const erasureEnd = this.#log.erasureEnd ?? 0;
-    if (complete < erasureEnd && erasureEnd <= this.#appliedIndex) return true;
-    // The running erasure may wait for a day. The pages of the next one must not wait with it.
-    if (complete < this.#lastErased) return true;
+    const vacuumEnd = this.#log.vacuumEnd ?? 0;
+    if (complete < vacuumEnd && vacuumEnd <= this.#appliedIndex) return true;
+    // The running vacuum may wait for a day. The pages of the next one must not wait with it.
+    if (complete < this.#lastVacuumIndex) return true;
     return (
       complete < this.#wantedIndex || this.lacksMemory || reaches(this.replaySize, this.#options.replayMax)
     );
   }
 
   /** The last entry that the pages have, and that nobody waits for. */
-  #unneededIndex({ copy, members = [], erasureWaitsFor = "members-up" }: LogPins): Index {
+  #unneededIndex({ copy, members = [], vacuumWaitsFor = "members-up" }: LogPins): Index {
     const { complete } = this.#map.indexes;
-    const erasureEnd = this.#log.erasureEnd ?? 0;
+    const vacuumEnd = this.#log.vacuumEnd ?? 0;
     const isAwaited = ({ index, isUp }: MemberPin): boolean =>
-      index >= erasureEnd || erasureWaitsFor === "everybody" || (isUp && erasureWaitsFor !== "nobody");
+      index >= vacuumEnd || vacuumWaitsFor === "everybody" || (isUp && vacuumWaitsFor !== "nobody");
     const needed = members.filter((member) => this.canCatchUp(member.index) && isAwaited(member));
-    const indexes = [Math.max(erasureEnd, this.#trailingStart), ...needed.map(({ index }) => index)];
+    const indexes = [Math.max(vacuumEnd, this.#trailingStart), ...needed.map(({ index }) => index)];
     return toIndex(Math.min(complete, copy ?? complete, ...indexes));
   }
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { toIndex } from "../../src/raft/types.ts";
+import type { StorageEngine } from "../../src/store/engine.ts";
 import { StoreMemory } from "../../src/store/memory.ts";
-import type { Store } from "../../src/store/store.ts";
 import { range } from "../handlers/rules/records.ts";
 import {
   change,
@@ -23,12 +23,12 @@ const numbered = (prefix: string, count: number) =>
   range(10_000, 10_000 + count).map((at) => `${prefix}${at}`);
 const puts = (keys: readonly string[]) => keys.map((key) => put(key, "a value"));
 
-function cycles(store: Store, count: number): void {
+function cycles(store: StorageEngine, count: number): void {
   for (const at of range(0, count)) change(store, put("counter", `${at}`));
 }
 
 /** Takes all steps of the running checkpoint, and returns the most bytes that one of them moved. */
-function largestStep(disk: StoreDisk, store: Store): number {
+function largestStep(disk: StoreDisk, store: StorageEngine): number {
   let largest = 0;
   for (disk.traffic = 0; store.step({ copy: toIndex(0) }); disk.traffic = 0)
     largest = Math.max(largest, disk.traffic);
@@ -36,7 +36,7 @@ function largestStep(disk: StoreDisk, store: Store): number {
 }
 
 /** After this, only writes count as traffic. */
-function fillCache(store: Store): void {
+function fillCache(store: StorageEngine): void {
   contents(store.map);
 }
 
@@ -226,7 +226,7 @@ describe("the log", () => {
   });
 });
 
-describe("an erasure", () => {
+describe("a vacuum", () => {
   /** The customer's name is in keys, in bounds, and in rows of the log, both used and unused. */
   function withCustomer(options = tiny) {
     const disk = new StoreDisk();
@@ -241,29 +241,29 @@ describe("an erasure", () => {
     const { disk, store } = withCustomer();
     const pinned = store.appliedIndex;
     change(store, removePrefix("customer/erika/"));
-    store.requestErasure();
+    store.requestVacuum();
     settle(store, { copy: pinned });
-    expect([store.isErasing, store.log.compacted.index, disk.has("erika")]).toEqual([true, pinned, true]);
+    expect([store.isVacuuming, store.log.compacted.index, disk.has("erika")]).toEqual([true, pinned, true]);
     settle(store, { members: [{ index: pinned, isUp: false }] });
-    expect([store.isErasing, disk.has("erika"), disk.has("zoe")]).toEqual([false, false, true]);
+    expect([store.isVacuuming, disk.has("erika"), disk.has("zoe")]).toEqual([false, false, true]);
   });
 
   test.each([
     ["it has caught up", 1, false],
     ["time runs out", 0, true],
-  ])("waits for a member that is up, until %s", (_, progress, isErasureOverdue) => {
+  ])("waits for a member that is up, until %s", (_, progress, isVacuumOverdue) => {
     const { disk, store } = withCustomer();
     const index = store.appliedIndex;
     change(store, removePrefix("customer/erika/"));
-    store.requestErasure();
+    store.requestVacuum();
     cycles(store, 3);
     settle(store, { members: [{ index, isUp: true }] });
-    expect([store.isErasing, store.log.compacted.index]).toEqual([true, index]);
+    expect([store.isVacuuming, store.log.compacted.index]).toEqual([true, index]);
     settle(store, {
       members: [{ index: toIndex(index + progress), isUp: true }],
-      erasureWaitsFor: isErasureOverdue ? "nobody" : "members-up",
+      vacuumWaitsFor: isVacuumOverdue ? "nobody" : "members-up",
     });
-    expect([store.isErasing, disk.has("erika")]).toEqual([false, false]);
+    expect([store.isVacuuming, disk.has("erika")]).toEqual([false, false]);
     expect(store.log.compacted.index).toBe(index + 1);
   });
 
@@ -271,23 +271,23 @@ describe("an erasure", () => {
     const { store } = withCustomer();
     change(store, removePrefix("customer/erika/"));
     const index = store.appliedIndex;
-    store.requestErasure();
+    store.requestVacuum();
     cycles(store, 100);
     settle(store, { members: [{ index, isUp: false }] });
-    expect([store.isErasing, store.log.compacted.index]).toEqual([false, index]);
+    expect([store.isVacuuming, store.log.compacted.index]).toEqual([false, index]);
   });
 
   test("survives a restart after any step", () => {
     for (let steps = 0, hasEnded = false; !hasEnded; steps += 1) {
       const { disk, store: first } = withCustomer();
       change(first, removePrefix("customer/erika/"));
-      first.requestErasure();
+      first.requestVacuum();
       for (const _ of range(0, steps)) hasEnded = !first.step();
       const store = disk.open();
-      expect(store.isErasing).toBe(first.isErasing);
+      expect(store.isVacuuming).toBe(first.isVacuuming);
       store.commit(store.log.lastIndex);
       settle(store);
-      expect([store.isErasing, disk.has("erika")]).toEqual([false, false]);
+      expect([store.isVacuuming, disk.has("erika")]).toEqual([false, false]);
     }
   });
 
@@ -296,20 +296,20 @@ describe("an erasure", () => {
     const index = toIndex(store.appliedIndex + 1);
     store.write({ entries: [entryOf(index, [removePrefix("customer/erika/")]), entryOf(index + 1, [])] });
     store.commit(index);
-    store.requestErasure();
+    store.requestVacuum();
     settle(store);
-    expect(store.isErasing).toBe(true);
+    expect(store.isVacuuming).toBe(true);
     store.commit(store.log.lastIndex);
     settle(store);
-    expect([store.isErasing, disk.has("erika")]).toEqual([false, false]);
+    expect([store.isVacuuming, disk.has("erika")]).toEqual([false, false]);
   });
 
-  test("ends although new entries and erasures keep coming", () => {
+  test("ends although new entries and vacuums keep coming", () => {
     const { disk, store } = withCustomer(shortLog);
     change(store, removePrefix("customer/erika/"));
     for (const _ of range(0, 40)) {
       cycles(store, 1);
-      store.requestErasure();
+      store.requestVacuum();
       store.step();
     }
     expect(disk.has("erika")).toBe(false);
