@@ -2,6 +2,10 @@
  * A blob is a large value in a row of its own. The log and the pages both refer to it, so its bytes are
  * written only once (decision 59).
  *
+ * ```text
+ * a row of the log ──stub──▶ │ id │ checksum │ value │ ◀──reference── a page
+ * ```
+ *
  * Invariant: a blob exists exactly as long as its row of the log is in use, or a page refers to it. Whichever
  * lets go last deletes it, in the same transaction.
  */
@@ -18,7 +22,7 @@ export type StoredValue = Uint8Array | BlobReference;
 /** What V8 needs for a cached value besides its bytes. */
 const OVERHEAD_BYTES = 300;
 
-/** It covers the id, so that one blob can't pass for another. */
+/** A blob's checksum. It covers the id, so that one blob can't pass for another. */
 export const blobChecksum = (id: number, value: Uint8Array): number => crc32c(value, id >>> 0);
 
 /** Reads throw `StorageError` if a blob is damaged or missing. */
@@ -37,7 +41,9 @@ export class Blobs {
     sql.exec("CREATE TABLE IF NOT EXISTS blobs (id INTEGER PRIMARY KEY, checksum INTEGER, data BLOB)");
   }
 
-  /** It replaces, because blobs stay behind if the log's last row goes back to an older version. */
+  /**
+   * Stores a blob. Its id may be taken: blobs stay behind if the log's last row goes back to an old version.
+   */
   insert(id: number, value: Uint8Array): void {
     this.#sql.exec("REPLACE INTO blobs VALUES (?, ?, ?)", id, blobChecksum(id, value), value);
   }
@@ -46,12 +52,13 @@ export class Blobs {
   resolve(stored: StoredValue): Uint8Array {
     if (stored instanceof Uint8Array) return stored;
     if (!this.#usesCache) return this.read(stored.id);
+
     const value = this.#cached.get(stored.id) ?? this.#cache(stored.id);
     this.#memory.touch(value);
     return value;
   }
 
-  /** A view with plain values of whichever map `current` returns. A scan reads a blob when it gets there. */
+  /** A view of the map that `current` returns, with each reference replaced by its blob when it is read. */
   resolving(current: () => MapView<StoredValue>): MapView {
     const resolve = this.resolve.bind(this);
     return {
@@ -75,10 +82,11 @@ export class Blobs {
     }
   }
 
-  /** Reads past the cache. */
+  /** Reads a blob from the disk, and verifies it. */
   read(id: number): Uint8Array {
     const [row] = this.#sql.exec("SELECT checksum, data FROM blobs WHERE id = ?", id).toArray();
     if (typeof row?.data !== "object" || row.data === null) throw damage(`blob ${id} is missing`);
+
     const value = new Uint8Array(row.data);
     if (blobChecksum(id, value) !== row.checksum)
       throw damage(`blob ${id} is damaged`, { table: "blobs", rowid: id });

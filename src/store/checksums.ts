@@ -1,4 +1,10 @@
-/** Each value that the store gives to SQLite carries a checksum, which each read verifies. */
+/**
+ * Each value that the store gives to SQLite carries a checksum, which each read verifies.
+ *
+ * ```text
+ * │ CRC-32C of the body (4 bytes, big-endian) │ body: a MessagePack list │
+ * ```
+ */
 
 import { viewOf } from "../base/bytes.ts";
 import { type Codec, packShared, unpack } from "../base/packed.ts";
@@ -8,7 +14,7 @@ import { StorageError, type SuspectRow } from "./errors.ts";
 
 const CHECKSUM_BYTES = 4;
 
-/** A new buffer for each page would keep the garbage collector busy. */
+/** The buffer of `withChecksum`. A new one for each page would keep the garbage collector busy. */
 let shared = new Uint8Array(0);
 
 /** Encodes a value, after its CRC-32C. The next call overwrites the result, so pass it straight to SQLite. */
@@ -16,6 +22,7 @@ export function withChecksum<T>(codec: Codec<T, unknown[]>, value: T): Uint8Arra
   const body = packShared(codec.write(value));
   const length = CHECKSUM_BYTES + body.length;
   if (shared.length < length) shared = new Uint8Array(length);
+
   shared.set(body, CHECKSUM_BYTES);
   viewOf(shared).setUint32(0, crc32c(body));
   return shared.subarray(0, length);
@@ -36,9 +43,10 @@ export function readChecked<T>(
   return codec.read(unpack(checkedBody(column, what, row)));
 }
 
-/** What follows the checksum. Throws `StorageError`. */
+/** Verifies a column, and returns its body. `what` names it in the `StorageError` that this may throw. */
 export function checkedBody(column: SqlValue | undefined, what: string, row?: SuspectRow): Uint8Array {
   if (typeof column !== "object" || column === null) throw damage(`${what} is missing`);
+
   const bytes = new Uint8Array(column);
   const body = bytes.subarray(CHECKSUM_BYTES);
   if (body.length === 0 || viewOf(bytes).getUint32(0) !== crc32c(body))
@@ -56,6 +64,6 @@ export function readSingleRow<T>(
   return readChecked(codec, firstValue(sql, `SELECT data FROM ${table}`), what, { table, rowid: 1 });
 }
 
-/** The message must not quote a key. It is stored and logged, where no erasure would reach it. */
+/** The error for a damaged row. `message` must not quote a key, because no erasure would reach it there. */
 export const damage = (message: string, row?: SuspectRow): StorageError =>
   new StorageError("damaged", message, row);

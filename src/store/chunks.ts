@@ -13,8 +13,8 @@ interface AppliedMap {
 }
 
 /**
- * The keys from `start` on that fit into `bytesMax`, and at least one. Those that are not wanted count too,
- * so that a step stays short. Throws `StorageError`.
+ * Scans one chunk: the keys from `start` on that fit into `bytesMax`, and at least one. Keys that are not
+ * wanted count towards that size too, so that a step stays short. Throws `StorageError`.
  */
 export function scanChunk(
   { map, appliedIndex: asOf }: AppliedMap,

@@ -34,11 +34,11 @@ export interface Bookmark {
   readonly page: number | null;
 }
 
-/** It is stored along with the next row of the log, so it costs no write. */
+/** A node's part of the comparison. It is stored along with the next row of the log, so it costs no write. */
 export interface StoredComparison {
   readonly progress: PassProgress;
   readonly bookmark: Bookmark;
-  /** The consistent index of this node's last snapshot after which a fast pass has begun. */
+  /** The last snapshot that a fast pass has begun to check, by its consistent index. */
   readonly checkedSnapshot: Index;
 }
 

@@ -10,7 +10,7 @@ import type { StoredValue } from "./blobs.ts";
 import type { BlobReference, KeyValue, MapView } from "./map/keys.ts";
 import { Memtable } from "./map/memtable.ts";
 
-/** They share one row, and each may have two keys of 2 kB. */
+/** The most deferred ranges. They share one row, and each may have two keys of 2 kB. */
 export const DEFERRED_RANGES_MAX = 256;
 
 export class DeferredRanges implements MapView<StoredValue> {
@@ -24,7 +24,7 @@ export class DeferredRanges implements MapView<StoredValue> {
     this.#set(ranges);
   }
 
-  /** The oldest comes first, and no two overlap. Each change makes a new list. */
+  /** The deferred ranges, oldest first. No two overlap. Each change makes a new list. */
   get ranges(): readonly KeyRange[] {
     return this.#ranges;
   }
@@ -37,6 +37,7 @@ export class DeferredRanges implements MapView<StoredValue> {
     return this.#view.scan(from, until);
   }
 
+  /** Hides what the pages have in a range. */
   add(range: KeyRange): void {
     this.remove(range);
     this.#set([...this.#ranges, range]);
@@ -46,14 +47,13 @@ export class DeferredRanges implements MapView<StoredValue> {
   remove({ from, until }: KeyRange): void {
     const overlaps = (range: KeyRange): boolean => range.from < until && from < range.until;
     if (!this.#ranges.some(overlaps)) return;
-    const parts = this.#ranges.flatMap((range) =>
-      overlaps(range)
-        ? [
-            { ...range, until: from },
-            { ...range, from: until },
-          ]
-        : range,
-    );
+
+    const parts = this.#ranges.flatMap((range) => {
+      if (!overlaps(range)) return range;
+      const before = { ...range, until: from };
+      const after = { ...range, from: until };
+      return [before, after];
+    });
     this.#set(parts.filter((part) => part.from < part.until));
   }
 

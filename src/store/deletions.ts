@@ -1,11 +1,25 @@
 /**
- * What the map has deleted, and the rows still have. The node decides by this when a vacuum is worth its
- * price. Nothing here is stored: after a restart, the entries since the last checkpoint are applied again.
+ * Tracks what the map has deleted, and the rows still have. The node decides by this when a vacuum is worth
+ * its price (`node/tasks/compaction.ts`).
+ *
+ * A deleted value lingers in three places. A *vacuum* removes it from each in turn:
+ * 1. Its page, which a checkpoint rewrites.
+ * 2. The entry that put it, which compaction drops from the log.
+ * 3. That entry's row, which keeps its bytes until it is reused. The vacuum deletes or clears all such rows.
+ *
+ * Nothing here is stored: after a restart, the entries since the last checkpoint are applied again.
  */
 
 import type { KeyRange, MapChange } from "../base/map-change.ts";
+import { isSingleKey } from "./map/keys.ts";
 
-/** An entry with this change makes each node vacuum all that is deleted so far. The key never has a value. */
+/**
+ * An entry with this change makes each node vacuum. An erasure ends with one, for example.
+ *
+ * The store sees nothing of an entry but its changes to the map. So the request is a change without any
+ * effect: it deletes a reserved key that never has a value. Entries store that key, so it is part of their
+ * format.
+ */
 export const VACUUM_REQUEST = { kind: "delete", key: "!erasure" } as const satisfies MapChange;
 
 /** How many ranges one step measures. Each takes a query. */
@@ -14,20 +28,26 @@ const STEP_RANGES = 256;
 export class Deletions {
   /** Whether an entry has asked for a vacuum. */
   isVacuumRequested = false;
-  /** Whether any range was deleted. A single key does not count, since handlers delete those all the time. */
+  /**
+   * Whether any range was deleted. Single keys don't count, since routine work deletes those all the time.
+   */
   hasRanges = false;
-  /** About how much the ranges had. It only counts those that are measured. */
+  /** The estimated size of the deleted ranges. Their share of the pages only counts once it is measured. */
   bytes = 0;
-  /** Both are by the start of a range. A trim covers the one before, and must not count it again. */
+  /** The ranges that `measureSome` has yet to look up in the pages, by their start. */
   readonly #unmeasured = new Map<string, KeyRange>();
+  /**
+   * The size of each measured range, by its start. A log's second trim covers its first, which counts once.
+   */
   readonly #measured = new Map<string, number>();
 
-  /** `recentBytes` is what the change has removed of the changes that no page has yet. */
-  note(change: MapChange, recentBytes: number): void {
+  /** Records an applied change. `freedBytes` is what it has removed from the changes in memory. */
+  note(change: MapChange, freedBytes: number): void {
     if (change.kind === "delete" && change.key === VACUUM_REQUEST.key) this.isVacuumRequested = true;
-    if (change.kind !== "delete-range" || change.until === `${change.from} `) return;
+    if (change.kind !== "delete-range" || isSingleKey(change)) return;
+
     this.hasRanges = true;
-    this.bytes += Math.max(0, recentBytes);
+    this.bytes += Math.max(0, freedBytes);
     this.#unmeasured.set(change.from, change);
   }
 
@@ -37,11 +57,14 @@ export class Deletions {
     let room = STEP_RANGES;
     for (const [from, range] of this.#unmeasured) {
       if (room-- === 0) return true;
+
       const bytes = bytesIn(range);
-      this.bytes += bytes - (this.#measured.get(from) ?? 0);
+      const countedBefore = this.#measured.get(from) ?? 0;
+      this.bytes += bytes - countedBefore;
       this.#measured.set(from, bytes);
       this.#unmeasured.delete(from);
     }
+
     return this.bytes > before;
   }
 }

@@ -1,13 +1,23 @@
 /**
- * A Raft log and the state that its committed entries lead to (paper §5.3 and §7, decision 50). The store
- * knows nothing of records or handlers: a pure function says what each entry changes in an ordered map.
+ * The storage engine: a Raft log, and the state that its committed entries lead to (paper §5.3 and §7,
+ * decision 50). Start reading this folder here. The engine knows nothing of records: a pure function says
+ * what each entry changes in an ordered map.
  *
  * An entry passes three stages:
- * 1. `write` makes it durable in the write-ahead log.
- * 2. `commit` applies it to the map, in memory. After a crash, that happens again.
+ * 1. `write` makes it durable in the write-ahead log (`write-ahead-log.ts`).
+ * 2. `commit` applies it to the map, in memory (`ordered-map.ts`). After a crash, that happens again.
  * 3. `step` writes its changes to pages in a checkpoint, and then drops it from the log.
  *
- * If a write throws, as on a full disk, the rows are consistent but the memory is not. Open the store again.
+ * These indexes divide the log. Each is at most as large as the next:
+ *
+ * ```text
+ * log.compacted    complete         begun       appliedIndex   commitIndex   log.lastIndex
+ *       ├──────────────┼──────────────┼──────────────┼──────────────┼──────────────┤
+ *         in the pages,  in the running applied, only  committed,     durable, not
+ *         kept for pins  checkpoint     in memory      lacks memory   yet committed
+ * ```
+ *
+ * If a write throws, as on a full disk, the rows are consistent but the memory is not. Open the engine again.
  */
 
 import type { MapChange, Payload } from "../base/map-change.ts";
@@ -15,6 +25,7 @@ import { defaultStoreOptions, type LogSize, type StoreOptions } from "../base/st
 import { type Entry, type Index, invariant, toIndex } from "../raft/types.ts";
 import { Blobs } from "./blobs.ts";
 import { damage } from "./checksums.ts";
+import { CompactionLimit, type LogPins, reaches } from "./compaction-limit.ts";
 import { type Database, withFixedPlans } from "./database.ts";
 import { Deletions } from "./deletions.ts";
 import type { CompactionPoint } from "./log-directory.ts";
@@ -28,6 +39,7 @@ import { type LogWrite, WriteAheadLog } from "./write-ahead-log.ts";
 
 /** What entries mean. The functions must depend on nothing but the entry. */
 export interface StateMachine {
+  /** The changes that an entry makes to the map. */
   apply(entry: Entry): Iterable<MapChange>;
   /** Whether the next entry belongs to the same transaction (decision 42). */
   continues(entry: Entry): boolean;
@@ -35,49 +47,29 @@ export interface StateMachine {
   payloadOf(entry: Entry): Payload | null;
 }
 
-/** Who still needs the entries after an index. */
-export interface LogPins {
-  /** Where the oldest running copy began. The log always waits for it, so the copy must limit itself. */
-  readonly copy?: Index;
-  /** The other members. One that is too far behind needs a snapshot instead. */
-  readonly members?: readonly MemberPin[];
-  readonly vacuumWaitsFor?: VacuumWait;
-}
-
-/** For which members a vacuum keeps the entries that they lack. It never keeps anything in the pages. */
-export type VacuumWait = "everybody" | "members-up" | "nobody";
-
-export interface MemberPin {
-  /** The last entry that the member has. */
-  readonly index: Index;
-  readonly isUp: boolean;
-}
-
-/** The share of `catchUpMax` that is kept although no member is known to need it, and its limit. */
-const TRAILING_SHARE = 1 / 32;
-const TRAILING_MAX: LogSize = { rows: 512, bytes: 2_097_152 };
-
-/** How many steps the log may take ahead of a checkpoint that is due. They free more than one adds. */
+/** The most compaction steps that may delay a due checkpoint. They free more rows than a checkpoint adds. */
 const LOG_STEPS_MAX = 64;
 
-/** Ahead of a checkpoint that is due, a sweep frees this many times as much as that one will write. */
+/** A sweep may delay a due checkpoint until it has freed this many times what the checkpoint will write. */
 const SWEEP_RATIO = 2;
-
-const reaches = (size: LogSize, max: LogSize): boolean => size.rows >= max.rows || size.bytes >= max.bytes;
 
 export class StorageEngine {
   readonly #log: WriteAheadLog;
   readonly #map: OrderedMap;
+  readonly #limit: CompactionLimit;
   readonly #large: LargeEntries;
   readonly #machine: StateMachine;
   readonly #memory: StoreMemory;
   readonly #options: StoreOptions;
   readonly #counter: RowCounter;
+  /** Identifies this engine in the memory that it shares with others. */
   readonly #id = Symbol();
-  /** Both are at the end of a transaction. They differ only if memory has run out. */
+
+  /** The end of the last committed transaction. */
   #commitIndex: Index;
+  /** The end of the last applied transaction. It only lags behind `#commitIndex` if memory has run out. */
   #appliedIndex: Index;
-  /** A checkpoint must reach this index, even if it is not due. */
+  /** The index that a requested checkpoint must reach, however few changes there are. */
   #wantedIndex: Index;
   #deletions = new Deletions();
   /** The deleted bytes that the running checkpoint or vacuum will free. */
@@ -85,7 +77,7 @@ export class StorageEngine {
   /** The steps that have compacted the log since the last checkpoint began. */
   #logSteps = 0;
   #watcher: { readonly index: Index; readonly run: () => void } | null = null;
-  /** What has been swept since then. */
+  /** The bytes that sweeps have freed since the last checkpoint began. */
   #sweptBytes = 0;
 
   /** Opens a store without writing, so a node with a full disk can still read. Throws `StorageError`. */
@@ -94,20 +86,25 @@ export class StorageEngine {
       sql: withFixedPlans(database.sql),
       transactionSync: database.transactionSync.bind(database),
     };
+
     this.#counter = new RowCounter(database);
     const blobs = new Blobs(tables.sql, memory);
     this.#large = new LargeEntries(blobs, memory);
     this.#log = new WriteAheadLog(tables, memory, options, this.#counter, this.#large);
     this.#map = new OrderedMap(tables, memory, options, this.#counter, { blobs, log: this.#log });
+    this.#limit = new CompactionLimit(this.#log, this.#map, options);
     this.#machine = machine;
     this.#memory = memory;
     this.#options = options;
+
     const { complete, begun } = this.#map.indexes;
     if (complete < this.#log.compacted.index || begun > this.#log.lastIndex)
       throw damage("the checkpoint does not fit the log");
+
     this.#commitIndex = begun;
     this.#appliedIndex = complete;
     this.#wantedIndex = begun;
+
     // Suppose that a transfer changes two pages, and a crash comes between their writes. A read would show
     // half of it. A checkpoint only takes committed entries, so we can apply all of its entries now.
     for (const entry of this.#log.entries(toIndex(complete + 1), begun)) this.#apply(entry);
@@ -122,6 +119,7 @@ export class StorageEngine {
     });
   }
 
+  /** The log, without the methods that only the engine may call. */
   get log(): Omit<WriteAheadLog, "write" | "compact" | "restartAt" | "requestVacuum"> {
     return this.#log;
   }
@@ -131,24 +129,26 @@ export class StorageEngine {
     return this.#map;
   }
 
-  /** After a restart, this goes back to the last checkpoint. */
+  /** The last entry whose changes the map has. After a restart, it is back at the last checkpoint. */
   get appliedIndex(): Index {
     return this.#appliedIndex;
   }
 
-  /** Whether the changes wait for a checkpoint to make room. Until then, new entries must wait. */
+  /** Whether applied changes fill the memory. No more entries are applied until a checkpoint makes room. */
   get lacksMemory(): boolean {
     return this.#map.recentBytes > 0 && !this.#memory.hasRoom(this.#id);
   }
 
+  /** Whether a vacuum was requested and has not ended: see `deletions.ts`. */
   get isVacuuming(): boolean {
     return this.#log.vacuumEnd !== null || this.#deletions.isVacuumRequested;
   }
 
-  /** Whether the pages are free of all that must be vacuumed, so that at most the log has it. */
+  /** Whether all requested vacuums are done with the pages, so that only the log may have their bytes. */
   get arePagesVacuumed(): boolean {
     if (this.isVacuuming && this.#map.isSweeping) return false;
-    return !this.#deletions.isVacuumRequested && this.#map.indexes.complete >= this.#lastVacuumIndex;
+    if (this.#deletions.isVacuumRequested) return false;
+    return this.#map.indexes.complete >= this.#lastVacuumIndex;
   }
 
   get #lastVacuumIndex(): number {
@@ -164,16 +164,15 @@ export class StorageEngine {
    * Whether the log is kept for a member that has the entries up to `index`. Otherwise it needs a snapshot.
    */
   canCatchUp(index: Index): boolean {
-    if (index < this.#log.compacted.index) return false;
-    return !reaches(this.#log.sizeOf(index, this.#map.indexes.complete), this.#options.catchUpMax);
+    return this.#limit.canCatchUp(index);
   }
 
-  /** Those that no checkpoint and no vacuum has taken yet. */
+  /** The ranges that were deleted since the last checkpoint began, or the last vacuum was requested. */
   get deletions(): Readonly<Pick<Deletions, "hasRanges" | "bytes">> {
     return this.#deletions;
   }
 
-  /** About how much is deleted, and still takes space. */
+  /** The estimated size of the deleted keys that still take space. */
   get obsoleteBytes(): number {
     return this.#deletions.bytes + this.#freeingBytes;
   }
@@ -185,12 +184,15 @@ export class StorageEngine {
 
   /** The part of `trailingBytes` that is stored twice. The rest is in blobs. */
   get duplicateBytes(): number {
-    return this.trailingBytes - this.#log.blobBytesOf(this.#log.compacted.index, this.#map.indexes.complete);
+    const { complete } = this.#map.indexes;
+    const blobBytes = this.#log.blobBytesOf(this.#log.compacted.index, complete);
+    return this.trailingBytes - blobBytes;
   }
 
   /** Whether so many committed entries wait for memory that the node must take no new ones. */
   get isBacklogged(): boolean {
-    return reaches(this.#log.sizeOf(this.#appliedIndex, this.#commitIndex), this.#options.replayMax);
+    const backlog = this.#log.sizeOf(this.#appliedIndex, this.#commitIndex);
+    return reaches(backlog, this.#options.replayMax);
   }
 
   /**
@@ -203,14 +205,19 @@ export class StorageEngine {
     return 2 * (this.#map.unwrittenBytes + unapplied.bytes + this.#options.pageBytes);
   }
 
+  /** Stores a write in the log, all of it or none of it. Large payloads go into blobs. */
   write(write: LogWrite): void {
-    invariant((write.truncateFrom ?? Infinity) > this.#commitIndex, "a write replaces a committed entry");
+    const firstReplaced = write.truncateFrom ?? Infinity;
+    invariant(firstReplaced > this.#commitIndex, "a write replaces a committed entry");
+
     const { blobBytesMin } = this.#options;
     const payloads = new Map<Entry, Payload>();
     for (const entry of write.entries) {
-      const payload = entry.data.length >= blobBytesMin ? this.#machine.payloadOf(entry) : null;
+      if (entry.data.length < blobBytesMin) continue;
+      const payload = this.#machine.payloadOf(entry);
       if (payload !== null && payload.bytes.length >= blobBytesMin) payloads.set(entry, payload);
     }
+
     this.#log.write(write, payloads);
   }
 
@@ -222,6 +229,7 @@ export class StorageEngine {
     // A follower can learn of a commit index inside a transaction. No read or checkpoint may see that half.
     let end = index;
     while (end > this.#commitIndex && this.#continuesAt(end)) end = toIndex(end - 1);
+
     if (end > this.#commitIndex) this.#commitIndex = end;
     this.#applySome();
   }
@@ -247,29 +255,32 @@ export class StorageEngine {
 
   /** Does a bounded part of the background work. Returns false if there was nothing that it could do. */
   step(pins: LogPins = {}): boolean {
-    // A restart only applies the entry again until a checkpoint has passed it. So this must come first.
+    // An entry's request for a vacuum is stored first. Suppose that a checkpoint passed that entry, and the
+    // node restarted. The entry would not be applied again, and the request would be lost.
     if (this.#deletions.isVacuumRequested) this.requestVacuum();
+
     if (this.#applySome()) return true;
+
     if (this.#map.isCheckpointing) {
       this.#map.continueCheckpoint(this.lacksMemory);
       return true;
     }
+
     if (!this.isVacuuming && !this.#map.isSweeping) this.#freeingBytes = 0;
+
     // The log comes first. If checkpoints followed each other under load, it would never be compacted.
     // But a long log takes thousands of steps, and requests that wait for memory can't wait for those.
     const isLogsTurn = this.#logSteps < LOG_STEPS_MAX || !this.#isCheckpointDue;
-    if (isLogsTurn && this.#log.compact(this.#unneededIndex(pins), this.#map)) {
+    if (isLogsTurn && this.#log.compact(this.#limit.lastUnneeded(pins), this.#map)) {
       this.#logSteps += 1;
       return true;
     }
+
     if (this.#deletions.measureSome((range) => this.#map.bytesIn(range))) return true;
     if (this.#sweepSome()) return true;
+
     if (!this.#isCheckpointDue) return false;
-    this.#takeDeletions();
-    this.#logSteps = 0;
-    this.#sweptBytes = 0;
-    this.#map.beginCheckpoint(this.#appliedIndex);
-    this.#memory.reserve(this.#id, 0);
+    this.#beginCheckpoint();
     return true;
   }
 
@@ -290,18 +301,22 @@ export class StorageEngine {
     return this.#map.pages;
   }
 
-  /** Whoever changes these pages must not read the map, commit or step until `restartAt`. */
+  /**
+   * The pages, for installing a snapshot. After changing them, don't read, commit or step until `restartAt`.
+   */
   get snapshotTarget(): SnapshotTarget {
     return this.#map.snapshotTarget;
   }
 
-  /** Begins an empty log after `base`, for the copy that the pages now hold. It needs a transaction. */
+  /** Begins an empty log after `base`, for the snapshot that the pages now hold. Needs a transaction. */
   restartAt(base: CompactionPoint): void {
     this.#log.restartAt(base);
     this.#map.restartAt(base.index);
+
     this.#commitIndex = base.index;
     this.#appliedIndex = base.index;
     this.#memory.reserve(this.#id, 0);
+
     // The old log may have data that one of the skipped entries has erased.
     this.requestVacuum();
   }
@@ -314,6 +329,16 @@ export class StorageEngine {
     return true;
   }
 
+  #beginCheckpoint(): void {
+    this.#takeDeletions();
+    this.#logSteps = 0;
+    this.#sweptBytes = 0;
+
+    this.#map.beginCheckpoint(this.#appliedIndex);
+    this.#memory.reserve(this.#id, 0);
+  }
+
+  /** Hands the deletions so far to the checkpoint or vacuum that is about to begin. */
   #takeDeletions(): void {
     this.#freeingBytes += this.#deletions.bytes;
     this.#deletions = new Deletions();
@@ -327,6 +352,7 @@ export class StorageEngine {
   /** Applies committed transactions while there is memory. Returns whether it applied any. */
   #applySome(): boolean {
     if (this.#appliedIndex === this.#commitIndex || this.lacksMemory) return false;
+
     for (const entry of this.#log.entries(toIndex(this.#appliedIndex + 1), this.#commitIndex)) {
       this.#apply(entry);
       if (this.lacksMemory && !this.#machine.continues(entry)) break;
@@ -335,20 +361,25 @@ export class StorageEngine {
   }
 
   #apply(entry: Entry): void {
+    // If the entry's payload is in a blob, the map gets a reference to that blob instead of the value.
     const stub = this.#large.stubOf(entry);
     const payload = stub && this.#machine.payloadOf(entry);
     if (stub !== null) this.#map.putReference(stub.key, stub);
-    for (const change of payload?.otherChanges() ?? this.#machine.apply(entry)) {
-      const before = this.#map.recentBytes;
+
+    const changes = payload?.otherChanges() ?? this.#machine.apply(entry);
+    for (const change of changes) {
+      const bytesBefore = this.#map.recentBytes;
       this.#map.apply(change);
-      this.#deletions.note(change, before - this.#map.recentBytes);
+      const freedBytes = bytesBefore - this.#map.recentBytes;
+      this.#deletions.note(change, freedBytes);
     }
+
     this.#appliedIndex = entry.index;
     this.#memory.reserve(this.#id, this.#map.recentBytes);
     if (entry.index === this.#watcher?.index) this.#watcher.run();
   }
 
-  /** What a restart would apply again, once a running checkpoint has ended. */
+  /** The size of the entries that a restart would apply again, once a running checkpoint has ended. */
   get replaySize(): LogSize {
     return this.#log.sizeOf(this.#map.indexes.begun, this.#appliedIndex);
   }
@@ -356,36 +387,14 @@ export class StorageEngine {
   get #isCheckpointDue(): boolean {
     const { complete } = this.#map.indexes;
     if (complete === this.#appliedIndex) return false;
+
+    // A vacuum can only drop entries whose changes are in the pages.
     const vacuumEnd = this.#log.vacuumEnd ?? 0;
     if (complete < vacuumEnd && vacuumEnd <= this.#appliedIndex) return true;
     // The running vacuum may wait for a day. The pages of the next one must not wait with it.
     if (complete < this.#lastVacuumIndex) return true;
-    return (
-      complete < this.#wantedIndex || this.lacksMemory || reaches(this.replaySize, this.#options.replayMax)
-    );
-  }
 
-  /** The last entry that the pages have, and that nobody waits for. */
-  #unneededIndex({ copy, members = [], vacuumWaitsFor = "members-up" }: LogPins): Index {
-    const { complete } = this.#map.indexes;
-    const vacuumEnd = this.#log.vacuumEnd ?? 0;
-    const isAwaited = ({ index, isUp }: MemberPin): boolean =>
-      index >= vacuumEnd || vacuumWaitsFor === "everybody" || (isUp && vacuumWaitsFor !== "nobody");
-    const needed = members.filter((member) => this.canCatchUp(member.index) && isAwaited(member));
-    const indexes = [Math.max(vacuumEnd, this.#trailingStart), ...needed.map(({ index }) => index)];
-    return toIndex(Math.min(complete, copy ?? complete, ...indexes));
-  }
-
-  /**
-   * Every node keeps a few entries that its pages have. Suppose that a follower kept none, and is elected
-   * while the third member lacks one entry. Nothing could commit until that member had a whole snapshot.
-   */
-  get #trailingStart(): Index {
-    const { rows, bytes } = this.#options.catchUpMax;
-    const size = {
-      rows: Math.min(TRAILING_MAX.rows, Math.floor(rows * TRAILING_SHARE)),
-      bytes: Math.min(TRAILING_MAX.bytes, bytes * TRAILING_SHARE),
-    };
-    return this.#log.indexBefore(this.#map.indexes.complete, size);
+    const isRequested = complete < this.#wantedIndex;
+    return isRequested || this.lacksMemory || reaches(this.replaySize, this.#options.replayMax);
   }
 }

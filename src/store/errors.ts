@@ -16,7 +16,7 @@ export interface SuspectRow {
 /** Thrown when the stored data is invalid, or when the caller asks for something impossible. */
 export class StorageError extends Error {
   readonly fault: StorageFault;
-  /** Null if the damage is final: see `recheck.ts`. */
+  /** The row to verify again at the next start, or null if the damage is final: see `recheck.ts`. */
   readonly suspect: SuspectRow | null;
 
   constructor(fault: StorageFault, message: string, suspect: SuspectRow | null = null) {

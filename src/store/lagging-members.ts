@@ -10,11 +10,12 @@
 
 import type { State } from "../raft/state.ts";
 import { type Index, type NodeId, toIndex } from "../raft/types.ts";
-import type { MemberPin, StorageEngine } from "./engine.ts";
+import type { MemberPin } from "./compaction-limit.ts";
+import type { StorageEngine } from "./engine.ts";
 import type { RowExtras } from "./raft-state.ts";
 
 interface Member extends MemberPin {
-  /** Null on a follower, which only knows that there is such a member. */
+  /** The member's id. Null on a follower, which only knows that there is such a member. */
   readonly id: NodeId | null;
 }
 
@@ -32,20 +33,20 @@ export class LaggingMembers {
     return this.#allMembers(state).filter(({ index }) => this.#engine.canCatchUp(index));
   }
 
-  /** Those of them that lack entries which the running vacuum drops. */
+  /** The members that lack entries which the running vacuum wants to drop. */
   behindVacuum(state: State): readonly Member[] {
     const { vacuumEnd } = this.#engine.log;
     return vacuumEnd === null ? [] : this.members(state).filter(({ index }) => index < vacuumEnd);
   }
 
-  /** The last committed entry that all of them have, as far as this node knows. */
+  /** The last committed entry that all `members` have, as far as this node knows. */
   slowestIndex(state: State): Index {
     // After a restart, the commit index is back at the start of the log.
     const committed = Math.max(state.commitIndex, this.#stored.slowestIndex);
     return toIndex(Math.min(committed, ...this.members(state).map(({ index }) => index)));
   }
 
-  /** The index for a leader's AppendEntries. */
+  /** Remembers `slowestIndex`, and returns it for a leader's AppendEntries. */
   announce(state: State): Index {
     this.#stored.slowestIndex = this.slowestIndex(state);
     return this.#stored.slowestIndex;
@@ -63,6 +64,7 @@ export class LaggingMembers {
     // The index is only a lower bound, and may stand for several members. One may need all that we have.
     const slowest = toIndex(Math.max(this.#stored.slowestIndex, this.#engine.log.compacted.index));
     if (role.name !== "leader") return [{ id: null, index: slowest, isUp: false }];
+
     const intact = [...role.peers].filter(([, { fault }]) => fault === null);
     // A leader that was just elected or restarted has no `matchIndex` for a member that is down.
     return intact.map(([id, { matchIndex, lastBase, isAbsent }]) => ({

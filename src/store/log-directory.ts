@@ -12,7 +12,7 @@ export interface CompactionPoint {
   readonly term: Term;
 }
 
-/** The extents with `count` consecutive ids, from `id` on. */
+/** A stretch of `count` extents with consecutive ids. The order 7, 8, 9, 2 takes two runs. */
 interface Run {
   readonly id: number;
   readonly count: number;
@@ -34,7 +34,7 @@ export interface Vacuum {
 interface Extents {
   /** The extents in use, in the order of their rows. */
   readonly runs: readonly Run[];
-  /** The ids of the unused ones. */
+  /** The ids of the unused extents. */
   readonly spares: readonly number[];
 }
 
@@ -42,11 +42,11 @@ export interface Directory extends Extents {
   readonly compacted: CompactionPoint;
   /** The number of the first row in use, which is in the first extent. */
   readonly first: number;
-  /** In order. The stored list may lack those in the last extent, whose headers a start reads anyway. */
+  /** The rewinds, in order. The stored list may lack those in the last extent, which a start reads anyway. */
   readonly rewinds: readonly Rewind[];
   /** The running vacuum, and the next. */
   readonly vacuums: readonly Vacuum[];
-  /** When the node wants to begin another, in ms since the epoch. */
+  /** When the node wants to request another vacuum, in ms since the epoch. */
   readonly vacuumDueAt: number | null;
   /** See `RowCounter`. */
   readonly rowsWritten: number;
@@ -86,7 +86,9 @@ export function extentAt({ runs }: Extents, position: number): number | null {
 export function nextExtent({ runs, spares }: Extents): number {
   const [spare] = spares;
   if (spare !== undefined && runs.length < RUNS_MAX) return spare;
-  return 1 + Math.max(...spares, ...runs.map(({ id, count }) => id + count - 1));
+
+  const lastIds = runs.map(({ id, count }) => id + count - 1);
+  return 1 + Math.max(...spares, ...lastIds);
 }
 
 /** Adds an extent to the end of the log. */

@@ -1,7 +1,17 @@
 /**
- * The rows of the write-ahead log: a queue in which each row has a number. Overwriting a row is billed once,
- * and inserting and deleting it twice. So rows are allocated in extents of 64, which are used again. The
- * directory (`log-directory.ts`) has their order, and changes when one is filled or freed.
+ * The rows of the write-ahead log, as a queue. A row's *number* is its position in that queue, and only
+ * grows. Its *slot* is its key in the table.
+ *
+ * Overwriting a row is billed once, and inserting and deleting it twice. So slots are allocated in *extents*
+ * of 64, which are used again. The directory (`log-directory.ts`) has their order, and changes when one is
+ * filled or freed. Here the log has the rows 200 to 260, in extent 2 and then extent 0:
+ *
+ * ```text
+ *            extent 0                extent 1       extent 2
+ * slots    │ 0 … 4     │ 5 … 63    │ 64 … 127     │ 128 … 135 │ 136 … 191 │
+ * numbers  │ 256 … 260 │ unused    │ a spare      │ unused    │ 200 … 255 │
+ *                   ▲ last                                       ▲ first
+ * ```
  *
  * Invariants, which make a lost or stale row show:
  * - The row after the last one exists, and so do all before it. An unused one is blank, or has a number from
@@ -9,12 +19,10 @@
  * - The last extent is never full, because its last row is written together with the next directory.
  */
 
-import { toNatural, toRaftIndex, tuple } from "../base/packed.ts";
 import { crc32c } from "../raft/crc32c.ts";
-import { type Entry, type Index, type Term, toIndex } from "../raft/types.ts";
+import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import { damage, readChecked, readSingleRow, withChecksum } from "./checksums.ts";
-import { firstValue, type Sql, type SqlValue } from "./database.ts";
-import type { SuspectRow } from "./errors.ts";
+import { firstValue, type Sql } from "./database.ts";
 import {
   type CompactionPoint,
   type Directory,
@@ -27,6 +35,7 @@ import {
   withoutFirst,
 } from "./log-directory.ts";
 import { RowCounter } from "./row-counter.ts";
+import { blankHeader, dataIfIntact, headerCodec, type RowHeader, rowAt, verifyLogRow } from "./row-header.ts";
 
 export const EXTENT_ROWS = 64;
 
@@ -35,52 +44,6 @@ export const KEPT_BYTES_MAX = 4_096;
 
 /** All headers of a log of the usual length fit into the cache. They take about a megabyte. */
 const CACHED_HEADERS_MAX = 8_192;
-
-/** Has a column of its own, so that finding an entry reads no other row's data. */
-export interface RowHeader {
-  /** Counts all rows that the log has had. It is 0 in a blank row. */
-  readonly number: number;
-  /** The row replaces all entries from this index on, with its own `count` entries. */
-  readonly from: Index;
-  readonly count: number;
-  /** The term of all those entries, or 0 if they have several. Raft often needs only that. */
-  readonly term: Term;
-  /** The size of the data in all earlier rows, and in this one. */
-  readonly offset: number;
-  readonly bytes: number;
-  readonly dataChecksum: number;
-  /** See `RowCounter`. */
-  readonly rowsWritten: number;
-  /** Like `offset` and `bytes`, for blobs. So `blobOffset` is the id of the row's first blob. */
-  readonly blobOffset: number;
-  readonly blobBytes: number;
-}
-
-export const headerCodec = tuple<RowHeader>({
-  number: toNatural,
-  from: toRaftIndex,
-  count: toNatural,
-  term: toNatural,
-  offset: toNatural,
-  bytes: toNatural,
-  dataChecksum: toNatural,
-  rowsWritten: toNatural,
-  blobOffset: toNatural,
-  blobBytes: toNatural,
-});
-
-const blank = {
-  number: 0,
-  from: toIndex(0),
-  count: 0,
-  term: 0,
-  offset: 0,
-  bytes: 0,
-  dataChecksum: 0,
-  rowsWritten: 0,
-  blobOffset: 0,
-  blobBytes: 0,
-};
 
 /** The number of the first row in the same extent. */
 const extentStart = (number: number): number => number - (number % EXTENT_ROWS);
@@ -92,9 +55,11 @@ export class LogRows {
   #directory: Directory;
   /** The headers that were needed lately, by the number that each should have. */
   readonly #headers = new Map<number, RowHeader>();
+  /** The number that the next `push` uses. */
   #next: number;
-  /** The rows before this number exist. */
+  /** The number of the first row whose slot is not in the table yet. */
   #allocated: number;
+  /** The number of the row that `scrub` verified last. */
   #scrubbed: number | null = null;
 
   constructor(sql: Sql, counter = new RowCounter()) {
@@ -102,15 +67,19 @@ export class LogRows {
     this.#counter = counter;
     this.#directory = readSingleRow(sql, "wal_directory", directoryCodec, "the log's directory");
     const { first, rowsWritten } = this.#directory;
+
+    // The end of the log is in the last extent. The rows after it are blank, or have older numbers.
     const start = extentStart(first) + (extentCount(this.#directory) - 1) * EXTENT_ROWS;
     const headers = this.#readExtent(start);
     const used = headers.findLastIndex(({ number }) => number >= start) + 1;
     if (used === headers.length) throw damage("the end of the log is missing");
     this.#allocated = start + headers.length;
     this.#next = start + used;
+
     for (const [at, header] of headers.slice(0, used).entries()) this.#headers.set(start + at, header);
     for (let number = Math.max(first, start); number < this.#next; number += 1)
       this.#noteRewind(this.header(number));
+
     counter.load(Math.max(rowsWritten, headers[used - 1]?.rowsWritten ?? 0));
   }
 
@@ -127,6 +96,7 @@ export class LogRows {
       vacuumDueAt: null,
       rowsWritten: 0,
     };
+
     sql.exec("CREATE TABLE IF NOT EXISTS wal (slot INTEGER PRIMARY KEY, header BLOB, data BLOB)");
     sql.exec("CREATE TABLE IF NOT EXISTS wal_directory (data BLOB)");
     sql.exec("INSERT INTO wal_directory VALUES (?)", withChecksum(directoryCodec, directory));
@@ -158,8 +128,10 @@ export class LogRows {
 
   data(header: RowHeader): Uint8Array {
     const slot = this.#slotOf(header.number);
-    const data = dataIfIntact(header, firstValue(this.#sql, "SELECT data FROM wal WHERE slot = ?", slot));
+    const stored = firstValue(this.#sql, "SELECT data FROM wal WHERE slot = ?", slot);
+    const data = dataIfIntact(header, stored);
     if (data !== null) return data;
+
     // The header may come from the cache. If the whole row has gone back to an earlier use, it is valid by
     // itself, and a later start must not take that for a misreading.
     const what = `row ${header.number} of the log`;
@@ -177,7 +149,9 @@ export class LogRows {
   ): { readonly row: RowHeader; readonly until: number } {
     const { first, rewinds } = this.#directory;
     let [start, end, until] = [first, this.#next, Infinity];
-    // Between two rewinds, the rows are sorted by `from`.
+
+    // Between two rewinds, the rows are sorted by `from`. Find the newest such stretch that reaches back to
+    // `index`. Each later stretch has replaced the entries from its own start on.
     for (const { number, from } of rewinds.toReversed()) {
       if (from <= index) {
         start = number;
@@ -185,15 +159,21 @@ export class LogRows {
       }
       [end, until] = [number, Math.min(until, from)];
     }
-    const row = this.header(lastWhere(start, end, (number) => probe(number).from <= index));
+
+    const found = lastWhere(start, end, (number) => probe(number).from <= index);
+    const row = this.header(found);
     if (row.from > index) throw damage(`the log has no row for entry ${index}`);
-    return { row, until: row.number + 1 < end ? Math.min(until, this.header(row.number + 1).from) : until };
+
+    const nextFrom = found + 1 < end ? this.header(found + 1).from : Infinity;
+    return { row, until: Math.min(until, nextFrom) };
   }
 
+  /** Adds a row to the end of the queue. `data` is the encoded row, which has `entries`. */
   push(from: Index, entries: readonly Entry[], data: Uint8Array, blobBytes = 0): RowHeader {
     const number = this.#next;
-    const before = number === this.#directory.first ? blank : this.last;
+    const before = number === this.#directory.first ? blankHeader : this.last;
     if (this.hasRoom) this.#ensureExists(number + 1);
+
     const term = entries[0]?.term ?? 0;
     const header = {
       number,
@@ -207,10 +187,12 @@ export class LogRows {
       blobOffset: before.blobOffset + before.blobBytes,
       blobBytes,
     };
+
     const update = "UPDATE wal SET header = ?, data = ? WHERE slot = ?";
     const cursor = this.#sql.exec(update, withChecksum(headerCodec, header), data, this.#slotOf(number));
     // An update of a row that has vanished succeeds. The node would acknowledge entries that it never stored.
     if (cursor.rowsWritten === 0) throw damage(`row ${number} of the log is missing`);
+
     this.#noteRewind(header);
     this.#cache(number, header);
     this.#next += 1;
@@ -218,7 +200,10 @@ export class LogRows {
     return header;
   }
 
-  /** It costs no write. The directory is stored at the latest when the row's extent is full. */
+  /**
+   * Adds a row to the directory's rewinds, if it is one. That costs no write: the directory is stored at the
+   * latest when the row's extent is full.
+   */
   #noteRewind({ number, from }: RowHeader): void {
     const { first, rewinds } = this.#directory;
     const isNew = number > (rewinds.at(-1)?.number ?? first);
@@ -230,6 +215,7 @@ export class LogRows {
     const id = nextExtent(this.#directory);
     const isSpare = this.#directory.spares.includes(id);
     if (!isSpare) allocate(this.#sql, id * EXTENT_ROWS);
+
     this.#allocated += isSpare ? EXTENT_ROWS : 1;
     this.#write(withExtent(this.#directory, id));
   }
@@ -247,8 +233,10 @@ export class LogRows {
       if (this.header(number).bytes > KEPT_BYTES_MAX) this.#clear(number, 1);
       this.#headers.delete(number);
     }
+
     const extents = withoutFirst(this.#directory, this.#extentOf(first));
-    this.#write({ ...extents, first, compacted, rewinds: rewinds.filter(({ number }) => number > first) });
+    const keptRewinds = rewinds.filter(({ number }) => number > first);
+    this.#write({ ...extents, first, compacted, rewinds: keptRewinds });
   }
 
   get spareRows(): number {
@@ -258,12 +246,10 @@ export class LogRows {
   /** Deletes up to `count` unused extents. */
   dropSpares(count: number): void {
     const { spares } = this.#directory;
-    for (const id of spares.slice(0, count))
-      this.#sql.exec(
-        "DELETE FROM wal WHERE slot >= ? AND slot < ?",
-        id * EXTENT_ROWS,
-        (id + 1) * EXTENT_ROWS,
-      );
+    for (const id of spares.slice(0, count)) {
+      const slot = id * EXTENT_ROWS;
+      this.#sql.exec("DELETE FROM wal WHERE slot >= ? AND slot < ?", slot, slot + EXTENT_ROWS);
+    }
     this.#write({ spares: spares.slice(count) });
   }
 
@@ -275,7 +261,7 @@ export class LogRows {
     return this.#directory.vacuumDueAt;
   }
 
-  /** Needs no transaction. */
+  /** Stores the requested vacuums, and when the next is due. Needs no transaction. */
   setVacuums(vacuums: readonly Vacuum[], vacuumDueAt = this.vacuumDueAt): void {
     this.#write({ vacuums, vacuumDueAt });
   }
@@ -285,6 +271,7 @@ export class LogRows {
     const { first } = this.#directory;
     const wanted = this.#scrubbed === null ? first + (seed % (this.#next - first)) : this.#scrubbed + 1;
     const number = wanted >= first && wanted < this.#next ? wanted : first;
+
     const { header, data } = verifyLogRow(this.#sql, this.#slotOf(number), `row ${number} of the log`);
     if (header.number !== number) throw damage(`row ${number} of the log is stale`);
     this.#scrubbed = number;
@@ -298,10 +285,11 @@ export class LogRows {
     this.#clear(this.#next, EXTENT_ROWS - (this.#next % EXTENT_ROWS));
   }
 
+  /** Blanks `count` rows of one extent. It skips those that are blank already, since each write is billed. */
   #clear(number: number, count: number): void {
     const slot = this.#slotOf(number);
     const update = "UPDATE wal SET header = ?, data = x'' WHERE slot >= ? AND slot < ? AND length(data) > 0";
-    this.#sql.exec(update, withChecksum(headerCodec, blank), slot, slot + count);
+    this.#sql.exec(update, withChecksum(headerCodec, blankHeader), slot, slot + count);
   }
 
   #write(change: Partial<Directory>): void {
@@ -309,7 +297,7 @@ export class LogRows {
     this.#sql.exec("UPDATE wal_directory SET data = ?", withChecksum(directoryCodec, this.#directory));
   }
 
-  /** Which of the directory's extents has a row. */
+  /** The position in the log of the extent that has a row. The first extent in use is 0. */
   #extentOf(number: number): number {
     return (extentStart(number) - extentStart(this.#directory.first)) / EXTENT_ROWS;
   }
@@ -339,6 +327,7 @@ export class LogRows {
     const query = "SELECT slot, header FROM wal WHERE slot >= ? AND slot < ? ORDER BY slot";
     const stored = this.#sql.exec(query, slot, slot + EXTENT_ROWS).toArray();
     if (stored.some((row, at) => row.slot !== slot + at)) throw damage("a row of the log is missing");
+
     return stored.map(({ header }, at) =>
       readChecked(headerCodec, header, "a header in the log", rowAt(slot + at)),
     );
@@ -349,7 +338,8 @@ export class LogRows {
  * A binary search for the last number before `end` that passes `test`. It is `start` if no later one does.
  *
  * It only cuts at multiples of powers of two. If it cut in the middle, each new row would move all cuts, and
- * the same search would miss the cache in each cycle. It first gallops back, since most end near the end.
+ * the same search would miss the cache in each cycle. It first gallops back from `end`, since most searches
+ * are for recent rows.
  */
 function lastWhere(start: number, end: number, test: (number: number) => boolean): number {
   let [low, high, step] = [start, end, 1];
@@ -359,27 +349,12 @@ function lastWhere(start: number, end: number, test: (number: number) => boolean
     if (test(number)) low = number;
     else high = number;
   };
+
   for (; high - low > step; step *= 2) cut();
   for (; high - low > 1; step = Math.max(1, step / 2)) cut();
   return low;
 }
 
-const rowAt = (slot: number): SuspectRow => ({ table: "wal", rowid: slot });
-
-/** Reads a slot past the cache, and verifies both of its checksums. Throws `StorageError`. */
-export function verifyLogRow(sql: Sql, slot: number, what: string) {
-  const [row] = sql.exec("SELECT header, data FROM wal WHERE slot = ?", slot).toArray();
-  const header = readChecked(headerCodec, row?.header, what, rowAt(slot));
-  const data = dataIfIntact(header, row?.data);
-  if (data === null) throw damage(`${what} is damaged`, rowAt(slot));
-  return { header, data };
-}
-
-function dataIfIntact({ dataChecksum }: RowHeader, stored: SqlValue | undefined): Uint8Array | null {
-  const data = typeof stored === "object" && stored !== null ? new Uint8Array(stored) : null;
-  return data !== null && crc32c(data) === dataChecksum ? data : null;
-}
-
 function allocate(sql: Sql, slot: number): void {
-  sql.exec("INSERT INTO wal VALUES (?, ?, x'')", slot, withChecksum(headerCodec, blank));
+  sql.exec("INSERT INTO wal VALUES (?, ?, x'')", slot, withChecksum(headerCodec, blankHeader));
 }

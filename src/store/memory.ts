@@ -6,13 +6,13 @@
 import { LRUCache } from "lru-cache";
 
 export interface MemoryLimits {
-  /** Decoded pages and rows. */
+  /** The limit for decoded pages and rows. */
   readonly cacheBytes: number;
-  /** Changes that no checkpoint has taken yet. Each running checkpoint can hold as much again. */
+  /** The limit for changes that wait for a checkpoint. Each running checkpoint can hold as much again. */
   readonly changeBytes: number;
 }
 
-/** These leave room below 24 MB: a commit can overshoot the limit, and encoding a large row takes buffers. */
+/** The limits leave room below 24 MB: a commit can overshoot them, and encoding a large row takes buffers. */
 export const defaultMemoryLimits: MemoryLimits = { cacheBytes: 4_000_000, changeBytes: 5_000_000 };
 
 export class StoreMemory {
@@ -30,6 +30,7 @@ export class StoreMemory {
     else this.#cache.set(item, forget, { size: bytes });
   }
 
+  /** Marks a cached item as recently used. */
   touch(item: object): void {
     this.#cache.get(item);
   }
@@ -44,7 +45,7 @@ export class StoreMemory {
     if (bytes > 0) this.#changes.set(store, true, { size: bytes });
   }
 
-  /** A store that has changes and no room must begin a checkpoint. */
+  /** Whether a store still has its reservation. One that has changes and no room must begin a checkpoint. */
   hasRoom(store: symbol): boolean {
     return this.#changes.has(store);
   }

@@ -3,7 +3,15 @@
  * What a crash loses, the caller applies again from its log: see `engine.ts`.
  *
  * A checkpoint takes the changes so far, and later ones collect on top of them. So it ends under any load,
- * and a range that it deletes can't take a later key with it.
+ * and a range that it deletes can't take a later key with it. A read goes down through these layers until one
+ * knows the key:
+ *
+ * ```text
+ * #recent              changes since the last checkpoint began     map/memtable.ts
+ * #checkpoint.changes  frozen changes, while a checkpoint runs     map/memtable.ts
+ * #deferred            deleted ranges that the pages still have    deferred-ranges.ts
+ * #pages               the rows in SQLite                          page-table.ts
+ * ```
  *
  * Invariant: a page's start is a prefix of its first key. Suppose that a customer's name is in a key, and is
  * erased. No bound may keep that name.
@@ -21,12 +29,14 @@ import { DEFERRED_RANGES_MAX, DeferredRanges } from "./deferred-ranges.ts";
 import { AFTER_KEYS, type BlobReference, type KeyValue, type MapView } from "./map/keys.ts";
 import { Memtable } from "./map/memtable.ts";
 import type { StoreMemory } from "./memory.ts";
-import { paginate, SMALL_SHARE } from "./page.ts";
+import { paginate, SMALL_SHARE } from "./page-cuts.ts";
 import { PageMerge, type PageUpdate } from "./page-merge.ts";
 import { PageTable, type SnapshotTarget } from "./page-table.ts";
 import type { RowCounter } from "./row-counter.ts";
 
-/** The pages have all changes up to `complete`, some up to `begun`, and no later one. */
+/**
+ * How far the pages have come. They have all changes up to `complete`, some up to `begun`, and none after.
+ */
 export interface CheckpointIndexes {
   readonly complete: Index;
   readonly begun: Index;
@@ -51,11 +61,16 @@ export const readCheckpoint = (sql: Sql): CheckpointRow =>
   readSingleRow(sql, "checkpoint", indexesCodec, "the checkpoint");
 
 /**
- * The most places that one step rewrites. Scattered pages take the longest for their bytes, and a step can
- * end between them for free. A smaller `stepBytes` would also cut runs of new pages, at a row for each cut.
+ * The most separate stretches of pages that one step rewrites. Scattered pages take the longest for their
+ * size, and a step can end between them for free. A smaller `stepBytes` would shorten steps too. But it would
+ * also interrupt a series of new pages, and each interruption writes one page twice.
  */
 const STEP_REWRITES = 6;
 
+/** A range that overlaps at most this many pages' worth of bytes may be tiny: the rest are its neighbors. */
+const FEW_PAGES = 3;
+
+/** A running checkpoint: the frozen changes, and the first one that it has not written yet. */
 interface Checkpoint extends PageUpdate {
   readonly changes: Memtable<BlobReference>;
   next: string;
@@ -80,6 +95,7 @@ export class OrderedMap implements MapView {
   readonly #counter: RowCounter;
   readonly #deferred: DeferredRanges;
   readonly #blobs: Blobs;
+  /** `#recent`, with values in place of references to blobs. */
   readonly #resolved: MapView;
   readonly #log: SharedBlobs["log"];
   readonly #scrubber: BlobScrubber<KeyValue<BlobReference>>;
@@ -87,7 +103,7 @@ export class OrderedMap implements MapView {
   #checkpoint: Checkpoint | null = null;
   #indexes: CheckpointIndexes;
 
-  /** The caller must apply the changes after `indexes.complete` up to `indexes.begun` before any read. */
+  /** Opens the map. Before any read, apply the changes after `indexes.complete` up to `indexes.begun`. */
   constructor(
     database: Pick<Database, "sql" | "transactionSync">,
     memory: StoreMemory,
@@ -105,6 +121,7 @@ export class OrderedMap implements MapView {
     this.#database = database;
     this.#options = options;
     this.#pages = new PageTable(database.sql, memory);
+
     const { rowsWritten, deferred, ...indexes } = readCheckpoint(database.sql);
     this.#deferred = new DeferredRanges(this.#pages, deferred);
     this.#recent = new Memtable(this.#deferred);
@@ -124,12 +141,12 @@ export class OrderedMap implements MapView {
     return this.#indexes;
   }
 
-  /** The memory of the changes that no checkpoint has taken yet. */
+  /** The memory that the changes since the start of the last checkpoint take. */
   get recentBytes(): number {
     return this.#recent.bytes;
   }
 
-  /** The same, with those of a running checkpoint. A change takes more in memory than in a page. */
+  /** `recentBytes`, plus the changes of a running checkpoint. They will take less than this in the pages. */
   get unwrittenBytes(): number {
     return this.#recent.bytes + (this.#checkpoint?.changes.bytes ?? 0);
   }
@@ -156,43 +173,51 @@ export class OrderedMap implements MapView {
     return this.#blobIdAt(key) === id;
   }
 
-  /** The log must keep the blob until a complete checkpoint has this change. */
+  /** Sets a key to a blob. The log must keep that blob until a complete checkpoint has this change. */
   putReference(key: string, reference: BlobReference): void {
     this.#recent.putReference(key, reference);
   }
 
-  /** Reads nothing and writes nothing. */
+  /** Makes a change in memory. It neither reads nor writes a row. */
   apply(change: MapChange): void {
     this.#recent.apply(change);
   }
 
-  /** Takes all changes so far, which must be those up to `index`. */
+  /** Freezes all changes so far, which must be those up to `index`, for `continueCheckpoint` to write. */
   beginCheckpoint(index: Index): void {
     invariant(this.#checkpoint === null && index >= this.#indexes.begun, "a checkpoint can't begin");
     this.#writeIndexes({ ...this.#indexes, begun: index });
+
     this.#checkpoint = { changes: this.#recent, next: this.#recent.nextChange("") };
     this.#recent = new Memtable(this.#recent);
   }
 
   /**
-   * Writes the next pages, in one transaction. The last step moves `indexes.complete`. If it `isAwaited`, it
-   * leaves large deleted ranges to `sweep`.
+   * Writes the next pages, in one transaction. The last step moves `indexes.complete`. `isAwaited` says that
+   * requests are waiting for this checkpoint. It then leaves large deleted ranges to `sweep`.
    */
   continueCheckpoint(isAwaited = false): void {
     const checkpoint = this.#checkpoint;
     invariant(checkpoint !== null, "no checkpoint is running");
+
     const { ranges } = this.#deferred;
     // Each put into a deferred range can cut it in two.
     if (ranges.length >= DEFERRED_RANGES_MAX) {
       this.sweep();
       return;
     }
+
+    const { stepBytes } = this.#options;
+    const rewriteBytesMin = Math.ceil(stepBytes / STEP_REWRITES);
     this.#database.transactionSync(() => {
-      for (let room = this.#options.stepBytes; room > 0 && checkpoint.next < AFTER_KEYS; ) {
-        const { reached, bytes } = (isAwaited && this.#defer(checkpoint)) || this.#rewrite(checkpoint, room);
+      let room = stepBytes;
+      while (room > 0 && checkpoint.next < AFTER_KEYS) {
+        const skipped = isAwaited ? this.#defer(checkpoint) : null;
+        const { reached, bytes } = skipped ?? this.#rewrite(checkpoint, room);
         checkpoint.next = checkpoint.changes.nextChange(reached);
-        room -= Math.max(bytes, Math.ceil(this.#options.stepBytes / STEP_REWRITES));
+        room -= Math.max(bytes, rewriteBytesMin);
       }
+
       // The deferred ranges are only stored at the end. Until then, a restart makes all changes again.
       if (checkpoint.next < AFTER_KEYS) return;
       this.#writeIndexes({ ...this.#indexes, complete: this.#indexes.begun });
@@ -205,17 +230,20 @@ export class OrderedMap implements MapView {
   sweep(): number {
     const [range] = this.#deferred.ranges;
     invariant(range !== undefined, "no range is deferred");
+
     return this.#database.transactionSync(() => {
-      const { bytes } = this.#rewrite({ changes: this.#deferred, next: range.from }, this.#options.stepBytes);
+      const update = { changes: this.#deferred, next: range.from };
+      const { bytes } = this.#rewrite(update, this.#options.stepBytes);
       this.#writeIndexes(this.#indexes);
       return bytes;
     });
   }
 
-  /** About how much the pages have of a range. A few pages count as nothing: they may have other keys. */
+  /** The estimated size of a range on the disk, with its blobs. */
   bytesIn(range: KeyRange): number {
     const { pages, blobs } = this.#pages.bytesAround(range);
-    return blobs + (pages > 3 * this.#options.pageBytes ? pages : 0);
+    const spansManyPages = pages > FEW_PAGES * this.#options.pageBytes;
+    return spansManyPages ? blobs + pages : blobs;
   }
 
   /** Verifies a page or some of its blobs, and returns their size. See `PageTable.scrub`. */
@@ -228,6 +256,7 @@ export class OrderedMap implements MapView {
     return value === null || value instanceof Uint8Array ? null : value.id;
   }
 
+  /** The access to the pages that the comparison of replicas needs. */
   get pages(): Pick<PageTable, "pastCache" | "rowAfter" | "startOfRow"> {
     const pages = this.#pages;
     return {
@@ -248,9 +277,7 @@ export class OrderedMap implements MapView {
     };
   }
 
-  /**
-   * Forgets all changes in memory, because a snapshot has replaced the pages. They have all up to `index`.
-   */
+  /** Forgets all changes in memory, because a snapshot with the base `index` has replaced the pages. */
   restartAt(index: Index): void {
     this.#checkpoint = null;
     this.#recent = new Memtable(this.#deferred);
@@ -264,11 +291,12 @@ export class OrderedMap implements MapView {
     this.#indexes = indexes;
   }
 
-  /** Passes over the next change if that deletes a large range. Otherwise it returns null. */
+  /** Leaves the next change to `sweep` if it deletes a large range. Otherwise returns null. */
   #defer({ changes, next }: Checkpoint): Progress | null {
     const range = changes.deletedFrom(next);
     const hasRoom = this.#deferred.ranges.length < DEFERRED_RANGES_MAX / 2;
     if (range === null || !hasRoom || this.bytesIn(range) <= this.#options.stepBytes) return null;
+
     this.#deferred.add(range);
     return { reached: range.until, bytes: 0 };
   }
@@ -277,13 +305,23 @@ export class OrderedMap implements MapView {
   #rewrite(update: PageUpdate, room: number): Progress {
     const { pageBytes, stepBytes } = this.#options;
     const merge = new PageMerge(update, this.#pages.pageAt(update.next), stepBytes);
-    // This is also how a large range goes: its pages come out empty, and each joins the next.
+
+    // A page that has become small joins the next. This is also how a large range goes: each of its pages
+    // comes out empty.
     while (merge.hasShrunkBelow(SMALL_SHARE * pageBytes) && merge.oldBytes + merge.releasedBytes < room)
       merge.append(this.#pages.pageAfter(merge.last));
     this.#deferred.remove({ from: merge.first.from, until: merge.reached });
+
+    // If the first bound came from a key that is gone, the page before takes over: see the invariant.
     if (merge.hasLostStart) merge.prepend(this.#pages.pageBefore(merge.first));
-    this.#pages.replace(merge.old, paginate(merge.first.from, merge.last.until, merge.items, pageBytes));
+
+    const pages = paginate(merge.first.from, merge.last.until, merge.items, pageBytes);
+    this.#pages.replace(merge.old, pages);
+
+    // A blob that the log still needs goes later, with its row of the log.
     for (const id of merge.released) if (id < this.#log.firstBlobId) this.#blobs.delete(id);
-    return { reached: merge.reached, bytes: Math.max(merge.oldBytes + merge.releasedBytes, merge.bytes) };
+
+    const replacedBytes = merge.oldBytes + merge.releasedBytes;
+    return { reached: merge.reached, bytes: Math.max(replacedBytes, merge.bytes) };
   }
 }

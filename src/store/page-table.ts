@@ -1,6 +1,13 @@
 /**
  * The pages in SQLite, which finds each by the start of its range.
  *
+ * ```text
+ * start    blob_bytes   data (see page.ts)
+ * ""       0            the keys from "" until "l/14"
+ * "l/14"   65536        the keys from "l/14" until "n"
+ * "n"      0            the keys from "n" until AFTER_KEYS
+ * ```
+ *
  * Invariant: the ranges cover all possible keys, without a gap. So a key that no page covers means that a row
  * is lost. It never means that the key is absent.
  */
@@ -13,7 +20,8 @@ import { firstValue, type Sql, type SqlValue } from "./database.ts";
 import { keyTree } from "./map/key-tree.ts";
 import { AFTER_KEYS, type KeyValue, type MapView } from "./map/keys.ts";
 import type { StoreMemory } from "./memory.ts";
-import { MapPage, type PageItem, pageCodec, paginate } from "./page.ts";
+import { MapPage, type PageItem, pageCodec } from "./page.ts";
+import { paginate } from "./page-cuts.ts";
 
 /** What the receiver of a snapshot does with its pages. */
 export type SnapshotTarget = Pick<PageTable, "isEmpty" | "dropSome" | "append">;
@@ -24,7 +32,9 @@ const MEASURED_PAGES_MAX = 4_096;
 export class PageTable implements MapView<StoredValue> {
   readonly #sql: Sql;
   readonly #memory: StoreMemory;
+  /** Decoded pages, by their start. */
   readonly #cached = keyTree<MapPage>();
+  /** The start of the page that `scrub` verified last. */
   #scrubbedFrom: string | null = null;
   #usesCache = true;
 
@@ -56,6 +66,7 @@ export class PageTable implements MapView<StoredValue> {
     const cached = this.#usesCache ? this.#cached.getPairOrNextLower(key)?.[1] : undefined;
     const page = cached !== undefined && key < cached.until ? cached : this.#read("<=", key);
     if (key >= page.until) throw damage("a page is missing");
+
     if (this.#usesCache) this.#memory.touch(page);
     return page;
   }
@@ -80,11 +91,13 @@ export class PageTable implements MapView<StoredValue> {
       this.#sql.exec("DELETE FROM pages WHERE start = ?", from);
       this.#evict(from);
     }
+
     for (const page of pages) {
       const before = old.find(({ from }) => from === page.from);
       if (before?.equals(page)) continue;
       if (before === undefined) insert(this.#sql, page);
       else update(this.#sql, page);
+
       // Suppose that a busy log adds megabytes of pages. They would push the newest rows of the Raft log out
       // of the cache, before those are sent and applied. Only the last page is likely to change again.
       if (page === pages.at(-1)) this.#cache(page);
@@ -103,6 +116,7 @@ export class PageTable implements MapView<StoredValue> {
    */
   dropSome(bytesMax: number): boolean {
     if (this.isEmpty()) return false;
+
     const query = `DELETE FROM pages WHERE start = (SELECT max(start) FROM pages WHERE start > '')
       RETURNING start, length(data) AS bytes`;
     for (let room = bytesMax; room > 0; ) {
@@ -121,10 +135,14 @@ export class PageTable implements MapView<StoredValue> {
   append(items: readonly KeyValue[], pageBytes: number): void {
     const [first] = items;
     if (first === undefined) return;
+
     const last = this.pageAt(first[0]);
     const kept = [...last.scan(last.from, last.until)];
-    invariant(last.until === AFTER_KEYS && (kept.at(-1)?.[0] ?? "") < first[0], "a chunk overlaps the map");
-    this.replace([last], paginate(last.from, last.until, [...kept, ...items], pageBytes));
+    const lastKey = kept.at(-1)?.[0] ?? "";
+    invariant(last.until === AFTER_KEYS && lastKey < first[0], "a chunk overlaps the map");
+
+    const pages = paginate(last.from, last.until, [...kept, ...items], pageBytes);
+    this.replace([last], pages);
   }
 
   /** The size of the pages that overlap a range, and of the blobs inside it. It reads at most two pages. */
@@ -135,6 +153,7 @@ export class PageTable implements MapView<StoredValue> {
       LIMIT ${MEASURED_PAGES_MAX})`;
     const { pages, blobs } = this.#sql.exec<{ pages: number; blobs: number }>(query, from, until).one();
     if (blobs === 0) return { pages, blobs };
+
     // Suppose that a few small records are trimmed, next to another log's blobs. That is no large deletion.
     const before = this.pageAt(from).blobBytes("", from);
     const last = until < AFTER_KEYS ? this.pageAt(until) : null;
@@ -149,10 +168,14 @@ export class PageTable implements MapView<StoredValue> {
   scrub(seed: number): MapPage {
     const query =
       "SELECT start FROM pages WHERE rowid > ? % (SELECT max(rowid) FROM pages) ORDER BY rowid LIMIT 1";
-    const end = (this.#scrubbedFrom ?? firstValue<string>(this.#sql, query, seed)) || AFTER_KEYS;
+    const previousStart = this.#scrubbedFrom ?? firstValue<string>(this.#sql, query, seed);
+    // The first page starts at "". From there, the scrubber wraps around to the last page.
+    const end = previousStart || AFTER_KEYS;
+
     const page = this.#readUncached("<", end);
     const { from, until } = page;
     if (until < end) throw damage("a page is missing");
+
     this.#scrubbedFrom = from;
     return page;
   }
@@ -185,10 +208,12 @@ export class PageTable implements MapView<StoredValue> {
     return page;
   }
 
+  /** Reads the last page that starts before a key (`<`), or at the latest with it (`<=`). */
   #readUncached(comparison: "<" | "<=", key: string): MapPage {
     const query = `SELECT rowid, start, data FROM pages
       WHERE start ${comparison} ? ORDER BY start DESC LIMIT 1`;
     const [row] = this.#sql.exec<{ rowid: number; start: SqlValue; data: SqlValue }>(query, key).toArray();
+
     const suspect = row && ({ table: "pages", rowid: row.rowid } as const);
     const page = new MapPage(readChecked(pageCodec, row?.data, "a page", suspect));
     if (page.from !== row?.start) throw damage("a page is in the wrong row");

@@ -1,4 +1,16 @@
-/** A page has all keys of one range, and is one row. This file has its format, and says where pages end. */
+/**
+ * A page of the map has all keys of one range, and is one row. A read decodes only its keys, and finds a
+ * value by its offset. This page has `ant` = "xy", `bee` = a blob, and `cat` = "z":
+ *
+ * ```text
+ * from    "a"
+ * until   "d"
+ * keys    ant \n bee \n cat
+ * ends    │ 2 │ 2 │ 3 │            four bytes each, big-endian
+ * values  x y z
+ * blobs   [[at 1, id, length]]
+ * ```
+ */
 
 import { ByteWriter, concat, viewOf } from "../base/bytes.ts";
 import { listOf, toBytes, toNatural, toText, tuple } from "../base/packed.ts";
@@ -56,7 +68,7 @@ const referenceBytes = ({ length }: BlobReference): number =>
 export const itemBytes = ([key, value]: PageItem): number =>
   key.length + 1 + END_BYTES + (value instanceof Uint8Array ? value.length : referenceBytes(value));
 
-/** Immutable. Its reads only answer for the keys between its bounds. */
+/** A decoded page, which never changes. Its reads only answer for the keys between its bounds. */
 export class MapPage implements MapView<StoredValue> {
   readonly stored: StoredPage;
   readonly from: string;
@@ -74,6 +86,7 @@ export class MapPage implements MapView<StoredValue> {
     this.#blobs = new Map(stored.blobs.map((blob) => [blob.at, blob]));
   }
 
+  /** Builds a page from sorted items. */
   static of(from: string, until: string, items: readonly PageItem[]): MapPage {
     const ends = new ByteWriter(END_BYTES * items.length);
     const inline: Uint8Array[] = [];
@@ -86,6 +99,7 @@ export class MapPage implements MapView<StoredValue> {
       } else blobs.push({ at: inline.length + blobs.length, id: value.id, length: value.length });
       ends.number(end, END_BYTES);
     }
+
     const keys = encoder.encode(items.map(([key]) => key).join("\n"));
     return new MapPage({
       from: detached(from),
@@ -111,16 +125,13 @@ export class MapPage implements MapView<StoredValue> {
 
   /** The size of the blobs of the keys in a range. */
   blobBytes(from = this.from, until = this.until): number {
-    return this.references.reduce(
-      (sum, [key, { length }]) => (from <= key && key < until ? sum + length : sum),
-      0,
-    );
+    const inRange = this.references.filter(([key]) => from <= key && key < until);
+    return inRange.reduce((sum, [, blob]) => sum + blob.length, 0);
   }
 
   get memoryBytes(): number {
-    return (
-      PAGE_OVERHEAD_BYTES + this.bytes + this.stored.keys.length + KEY_OVERHEAD_BYTES * this.#keys.length
-    );
+    const decodedKeyBytes = this.stored.keys.length + KEY_OVERHEAD_BYTES * this.#keys.length;
+    return PAGE_OVERHEAD_BYTES + this.bytes + decodedKeyBytes;
   }
 
   equals({ stored: other }: MapPage): boolean {
@@ -143,10 +154,13 @@ export class MapPage implements MapView<StoredValue> {
   #value(at: number): StoredValue {
     const blob = this.#blobs.get(at);
     if (blob !== undefined) return blob;
+
     const start = at === 0 ? 0 : this.#ends.getUint32(END_BYTES * (at - 1));
-    return this.stored.values.subarray(start, this.#ends.getUint32(END_BYTES * at));
+    const end = this.#ends.getUint32(END_BYTES * at);
+    return this.stored.values.subarray(start, end);
   }
 
+  /** The position of the first key at or after `key`, by binary search. */
   #firstFrom(key: string): number {
     let low = 0;
     let high = this.#keys.length;
@@ -159,7 +173,7 @@ export class MapPage implements MapView<StoredValue> {
   }
 }
 
-/** A large value is alone in its page. It needs no copy, unless it would keep a larger buffer alive. */
+/** Concatenates values. A lone value, which may be large, is only copied if it is part of a larger buffer. */
 function joined(values: readonly Uint8Array[]): Uint8Array {
   const [first] = values;
   return values.length === 1 && first !== undefined && first.length === first.buffer.byteLength
@@ -167,70 +181,11 @@ function joined(values: readonly Uint8Array[]): Uint8Array {
     : concat(values);
 }
 
-/** A copy. In V8, a part of a string keeps the whole alive, which here is all keys of an older page. */
+/** Copies a string. In V8, a substring keeps the whole alive, which here is all keys of an older page. */
 const detached = (text: string): string => decoder.decode(encoder.encode(text));
 
 function areEqual(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false;
   for (let at = 0; at < a.length; at += 1) if (a[at] !== b[at]) return false;
   return true;
-}
-
-/** A page that shrinks below this share of the largest size joins its neighbor. */
-export const SMALL_SHARE = 0.25;
-
-/** Cuts the items of a range into pages of at most `bytesMax`. A larger value gets a page of its own. */
-export function paginate(
-  from: string,
-  until: string,
-  items: readonly PageItem[],
-  bytesMax: number,
-): MapPage[] {
-  const pages: MapPage[] = [];
-  let restBytes = items.reduce((sum, item) => sum + itemBytes(item), 0);
-  let first = 0;
-  while (restBytes > bytesMax && first < items.length - 1) {
-    const next = bestCut(items, first, restBytes, bytesMax);
-    const page = MapPage.of(pages.at(-1)?.until ?? from, separatorAt(items, next), items.slice(first, next));
-    pages.push(page);
-    restBytes -= page.bytes;
-    first = next;
-  }
-  return [...pages, MapPage.of(pages.at(-1)?.until ?? from, until, items.slice(first))];
-}
-
-/** Where the page that begins at `first` should end: at the best separator that leaves neither side small. */
-function bestCut(items: readonly PageItem[], first: number, restBytes: number, bytesMax: number): number {
-  let best = { at: first + 1, cost: Infinity };
-  let bytes = 0;
-  for (let at = first + 1; at < items.length; at += 1) {
-    const item = items[at - 1];
-    bytes += item ? itemBytes(item) : 0;
-    if (bytes > bytesMax) break;
-    const isBalanced = Math.min(bytes, restBytes - bytes) >= SMALL_SHARE * bytesMax;
-    const cost = isBalanced ? costOfCut(separatorAt(items, at)) : Infinity;
-    if (cost <= best.cost) best = { at, cost };
-  }
-  return best.at;
-}
-
-/**
- * Keys are paths, and those under the same two names change together, such as a log's under `l/13/`. So a cut
- * between two such groups is best, at a short separator (Bayer and Unterauer, "Prefix B-trees", 1977).
- *
- * Inside a group it is the other way round. The shortest separators there lie between its families, such as
- * a log's newest batch and its tail. With a cut there, each append would change two pages from then on.
- */
-function costOfCut(separator: string): number {
-  const isInsideGroup = separator.indexOf("/") !== separator.lastIndexOf("/");
-  return isInsideGroup ? Number.MAX_SAFE_INTEGER - separator.length : separator.length;
-}
-
-/** The shortest prefix of a key that sorts after the key before it. */
-function separatorAt(items: readonly PageItem[], at: number): string {
-  const before = items[at - 1]?.[0] ?? "";
-  const key = items[at]?.[0] ?? "";
-  let shared = 0;
-  while (shared < before.length && before.charCodeAt(shared) === key.charCodeAt(shared)) shared += 1;
-  return key.slice(0, shared + 1);
 }

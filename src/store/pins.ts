@@ -1,5 +1,6 @@
 /**
- * Keeps the log for the copies that are running (decision 54). Each kind of pin survives a restart:
+ * A *pin* keeps the entries after an index in the log, because a copy of the map will need them (decision
+ * 54). There are three kinds of copies, and the pin of each survives a restart:
  *
  * - A member's snapshot. The leader announces its base, and every member stores that.
  * - A split. Its pin follows from the replicated state.
@@ -40,6 +41,7 @@ export class Pins {
     this.#idleMsMax = idleMsMax;
   }
 
+  /** Restores the stored pin of backups, when the node starts. */
   start({ backup }: StoredPins, now: number): void {
     this.#ledAt = now;
     if (backup === null) return;
@@ -52,14 +54,17 @@ export class Pins {
   }
 
   /**
-   * Adds the pin of splits. Copies to members begin there too. Otherwise the held entries could be lost, as
+   * Adds the pin of splits. Members' snapshots begin there too. Otherwise the held entries could be lost, as
    * each member in turn got a snapshot.
    */
   holdFrom(index: () => Index | null): void {
     this.#heldIndex = index;
   }
 
-  /** Infinity if none. A restart can go back to before a hold's end, when the log is compacted already. */
+  /**
+   * The pin of splits, or Infinity if there is none. A restart can bring back a pin that had ended, when the
+   * log is already compacted past it. Such a pin does not count.
+   */
   get held(): number {
     const index = this.#heldIndex();
     return index === null || index < this.#log.compacted.index ? Infinity : index;
@@ -70,6 +75,7 @@ export class Pins {
     const isFresh = ({ expiresAt, isRestored }: BackupPin): boolean =>
       !isRestored && expiresAt > now + FRESH_SHARE * this.#idleMsMax;
     if (this.#backups.some((pin) => pin.index <= index && isFresh(pin))) return;
+
     this.#backups = [...this.#backups, { index, expiresAt: now + this.#idleMsMax, isRestored: false }];
   }
 
@@ -84,10 +90,12 @@ export class Pins {
     const isTooFarBehind = (index: Index): boolean =>
       index < this.#log.compacted.index || this.#isFull(index);
     this.#backups = this.#backups.filter(({ index, expiresAt }) => now < expiresAt && !isTooFarBehind(index));
-    // Suppose that this node is cut off during a copy. It never hears of the end, and yet it has to vacuum.
+
+    // Suppose that this node is cut off during a snapshot. It never hears of the end, yet it must vacuum.
     this.#ledAt = role.name === "leader" ? now : Math.max(this.#ledAt, leaderHeardAt);
     const isCurrent = pinnedIndex !== null && now - this.#ledAt < this.#idleMsMax;
     const snapshot = isCurrent ? this.#inLog(pinnedIndex) : Infinity;
+
     return Math.min(snapshot, this.held, ...this.#backups.map(({ index }) => index));
   }
 
@@ -104,12 +112,15 @@ export class Pins {
     );
     const oldest = toIndex(Math.min(stored.backup ?? Infinity, ...needed.map(({ index }) => index)));
     const backup = needed.length === 0 ? null : oldest;
-    return snapshot === stored.snapshot && backup === stored.backup ? null : { snapshot, backup };
+
+    const isStored = snapshot === stored.snapshot && backup === stored.backup;
+    return isStored ? null : { snapshot, backup };
   }
 
   /** How much the log has grown since the oldest snapshot or split began. 0 if there is none. */
   copyBytes({ pinnedIndex }: State): number {
-    return this.#bytesAfter(toIndex(Math.min(pinnedIndex ?? Infinity, this.held)));
+    const oldest = Math.min(pinnedIndex ?? Infinity, this.held);
+    return this.#bytesAfter(toIndex(oldest));
   }
 
   /**

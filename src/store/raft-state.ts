@@ -1,4 +1,11 @@
-/** The formats of what Raft stores besides its entries. */
+/**
+ * The formats of what Raft stores besides its entries. Where a value goes depends on how often it changes.
+ *
+ * ```text
+ * in each row of the log   [hardState, sleepState, hints, extras]
+ * in `raft_metadata`       [configurations, incomingSnapshot, consistentIndex, pins, differences]
+ * ```
+ */
 
 import {
   type Codec,
@@ -25,7 +32,7 @@ import {
 } from "./comparison-state.ts";
 import type { Sql } from "./database.ts";
 
-/** What changes often. Each row of the log repeats it, so it costs no row of its own. */
+/** The state that changes often. Each row of the log repeats it, so it costs no row of its own. */
 export interface RowState {
   readonly hardState: HardState;
   readonly sleepState: SleepState | null;
@@ -33,14 +40,14 @@ export interface RowState {
   readonly hints: string | null;
 }
 
-/** What is not worth a write. It is stored along with the next row of the log. */
+/** Values that are not worth a write. They go into the next row of the log, so a crash may set them back. */
 export interface RowExtras {
-  /** The members that the log is kept for have all entries up to here, and those are committed. */
+  /** The last committed entry that all members have for which the log is kept: see `lagging-members.ts`. */
   slowestIndex: Index;
   /** The records that this node has appended for requests as a leader, and their encoded size. */
   records: number;
   recordBytes: number;
-  /** Null until this node has taken part in one. */
+  /** The progress of the comparison of replicas. Null until this node has taken part in one. */
   comparison: StoredComparison | null;
 }
 
@@ -89,10 +96,10 @@ export function decodeRowState(bytes: Uint8Array): RowState {
   };
 }
 
-/** What changes only with the members, during a snapshot, or if replicas differ. It has a row of its own. */
+/** The state that changes rarely: with the members, during a snapshot, or if replicas differ. */
 export interface RaftMetadata {
   /**
-   * The configurations in the log, after the newest compacted one. Raft needs that one for ever, and a wake
+   * The newest compacted configuration, followed by those in the log. Raft still needs the first, and a wake
    * must not search the log for the others.
    */
   readonly configurations: readonly Entry[];

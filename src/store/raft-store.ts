@@ -13,9 +13,10 @@ import { type MapReader, SCAN_START, type SnapshotWrite } from "../raft/snapshot
 import { type Entry, type Index, type LogReader, toIndex } from "../raft/types.ts";
 import { withChecksum } from "./checksums.ts";
 import { firstEntries, itemsOfChunk, scanChunk } from "./chunks.ts";
+import type { VacuumWait } from "./compaction-limit.ts";
 import { type Difference, firstComparison, type StoredComparison } from "./comparison-state.ts";
 import { column, type Database, type Sql } from "./database.ts";
-import { type StateMachine, StorageEngine, type VacuumWait } from "./engine.ts";
+import { type StateMachine, StorageEngine } from "./engine.ts";
 import { LaggingMembers } from "./lagging-members.ts";
 import type { MapView } from "./map/keys.ts";
 import type { StoreMemory } from "./memory.ts";
@@ -63,7 +64,7 @@ export class RaftStore {
   #rowState: RowState;
   readonly #extras: RowExtras;
 
-  /** Writes nothing. Throws `StorageError`. */
+  /** Opens the store without writing. Throws `StorageError`. */
   constructor(database: Database, machine: StateMachine, memory: StoreMemory, options = defaultStoreOptions) {
     this.#database = database;
     this.#options = options;
@@ -86,6 +87,7 @@ export class RaftStore {
     };
     const state = { hardState: { currentTerm: 0, votedFor: null }, sleepState: null, hints: null };
     const extras = { slowestIndex: toIndex(0), records: 0, recordBytes: 0, comparison: null };
+
     database.transactionSync(() => {
       StorageEngine.create(database, encodeRowState(state, extras));
       database.sql.exec("CREATE TABLE IF NOT EXISTS raft_metadata (data BLOB)");
@@ -95,11 +97,11 @@ export class RaftStore {
 
   /** Deletes some rows without reading them. Returns false once none are left, and `create` may follow. */
   static deleteSome(sql: Sql): boolean {
-    return ["wal", "pages", "blobs", "wal_directory", "checkpoint", "raft_metadata"].some((table) => {
+    const tables = ["wal", "pages", "blobs", "wal_directory", "checkpoint", "raft_metadata"];
+    return tables.some((table) => {
       const some = `SELECT rowid FROM ${table} LIMIT ${DELETED_ROWS_MAX}`;
-      return (
-        column(sql, `DELETE FROM ${table} WHERE rowid IN (${some}) RETURNING 1`).length === DELETED_ROWS_MAX
-      );
+      const deleted = column(sql, `DELETE FROM ${table} WHERE rowid IN (${some}) RETURNING 1`);
+      return deleted.length === DELETED_ROWS_MAX;
     });
   }
 
@@ -135,8 +137,8 @@ export class RaftStore {
   }
 
   /**
-   * Null from the first chunk of a snapshot until the consistent index is applied. No read and no task may
-   * run meanwhile.
+   * The committed state. It is null from a snapshot's first chunk until its consistent index is applied. No
+   * read and no task may run meanwhile.
    */
   get map(): MapView | null {
     const { incomingSnapshot, consistentIndex } = this.#metadata;
@@ -145,7 +147,9 @@ export class RaftStore {
       : null;
   }
 
-  /** Whether new entries must wait for a checkpoint. A scan has none, and its chunks need no memory. */
+  /**
+   * Whether new entries must wait for a checkpoint. A snapshot's chunks never do: they go straight to pages.
+   */
   get lacksMemory(): boolean {
     return this.#metadata.incomingSnapshot === null && this.#engine.lacksMemory;
   }
@@ -154,7 +158,7 @@ export class RaftStore {
     return this.#metadata.incomingSnapshot === null && this.#engine.isBacklogged;
   }
 
-  /** A map that is half dropped has gaps. */
+  /** Verifies some rows, unless a snapshot is coming in. The gaps in the old map would look like damage. */
   scrub(pages: number, rows: number, seed: number): void {
     if (this.#metadata.incomingSnapshot === null) this.#engine.scrub(pages, rows, seed);
   }
@@ -230,13 +234,13 @@ export class RaftStore {
     return { records, recordBytes, rowsWritten: this.#engine.rowsWritten };
   }
 
-  /** Call it before their entry is written, so that the same row stores the totals. */
+  /** Adds records to `totals`. Call it before their entry is written, so that the same row stores both. */
   countRecords(records: number, bytes: number): void {
     this.#extras.records += records;
     this.#extras.recordBytes += bytes;
   }
 
-  /** Stores all of it or none of it. */
+  /** Stores what Raft asks for, all of it or none of it. */
   write(persist: Write): void {
     const { snapshot } = persist;
     const configurations = this.#configurationsAfter(persist);
@@ -244,6 +248,7 @@ export class RaftStore {
       this.#writeLog(persist);
       return;
     }
+
     this.#database.transactionSync(() => {
       this.#writeLog(persist);
       if (configurations !== null) this.#writeMetadata({ configurations });
@@ -251,9 +256,7 @@ export class RaftStore {
     });
   }
 
-  /**
-   * Applies the entries up to `index`. Those of the old log have no map to go to while a snapshot comes in.
-   */
+  /** Applies the entries up to `index`, unless a snapshot is replacing the map that they belong to. */
   commit(index: Index): void {
     if (this.#metadata.incomingSnapshot === null) this.#engine.commit(index);
   }
@@ -266,11 +269,15 @@ export class RaftStore {
     const pinned = this.pins.review(raft.state, now);
     const pins = this.pins.changeOf(this.#metadata.pins, raft.state);
     if (pins !== null) this.#writeMetadata({ pins });
+
     const { incomingSnapshot } = this.#metadata;
     const { stepBytes } = this.#options;
     // No checkpoint may run during a scan. It would write changes of the old map into the new one.
-    if (incomingSnapshot !== null)
-      return incomingSnapshot.next === SCAN_START && this.#engine.snapshotTarget.dropSome(stepBytes);
+    if (incomingSnapshot !== null) {
+      const isDroppingOldMap = incomingSnapshot.next === SCAN_START;
+      return isDroppingOldMap && this.#engine.snapshotTarget.dropSome(stepBytes);
+    }
+
     const members = this.lagging.members(raft.state);
     const copy = toIndex(Math.min(this.#engine.appliedIndex, pinned));
     const hasWorked = this.#engine.step({ copy, members, vacuumWaitsFor });
@@ -287,6 +294,7 @@ export class RaftStore {
     const { hardState, sleep, truncateFrom, append: entries } = write;
     const hasState = hardState !== null || sleep !== null;
     if (!hasState && truncateFrom === null && entries.length === 0) return;
+
     if (hasState) this.#rowState = this.#rowStateAfter(write);
     const state = encodeRowState(this.#rowState, this.#extras);
     this.#engine.write({ entries, state, ...(truncateFrom !== null && { truncateFrom }) });
@@ -302,12 +310,13 @@ export class RaftStore {
     };
   }
 
-  /** Null if the write neither adds a configuration nor removes one. */
+  /** The configurations to store with a write, or null if it neither adds one nor removes one. */
   #configurationsAfter({ truncateFrom, append }: Persist): readonly Entry[] | null {
     const { configurations } = this.#metadata;
     const kept = configurations.filter(({ index }) => index < (truncateFrom ?? Infinity));
     const added = append.filter(({ kind }) => kind === "configuration");
     if (added.length === 0 && kept.length === configurations.length) return null;
+
     const oldestNeeded = this.#configuration(this.#engine.log.compacted.index)?.index ?? 0;
     return [...kept.filter(({ index }) => index >= oldestNeeded), ...added];
   }
@@ -323,6 +332,7 @@ export class RaftStore {
       this.#writeMetadata({ incomingSnapshot: write.incoming });
       return;
     }
+
     const { index, term, configuration } = write.base;
     const configurations = configuration === null ? [] : [configuration];
     this.#engine.restartAt({ index, term });

@@ -11,8 +11,8 @@ import { Blobs } from "./blobs.ts";
 import { checkedBody } from "./checksums.ts";
 import { firstValue, type Sql } from "./database.ts";
 import { ifIntact, type SuspectRow } from "./errors.ts";
-import { verifyLogRow } from "./log-rows.ts";
 import { StoreMemory } from "./memory.ts";
+import { verifyLogRow } from "./row-header.ts";
 
 export const passesRecheck = (sql: Sql, row: SuspectRow): boolean =>
   ifIntact(() => verify(sql, row)) !== null;

@@ -1,8 +1,9 @@
 import type { Database } from "./database.ts";
 
 /**
- * Counts the rows that a node has ever written, without a row of its own. The count rides on those with which
- * work ends: the log's rows, its directory, and the checkpoint's indexes. The largest count is the newest.
+ * Counts the rows that a node has ever written. The count has no row of its own. It is stored in the rows
+ * that end each kind of work: the log's rows, its directory, and the checkpoint's indexes. The largest count
+ * is the newest.
  */
 export class RowCounter {
   readonly #database: Pick<Database, "rowsWritten">;

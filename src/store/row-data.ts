@@ -1,4 +1,15 @@
-/** What a row of the write-ahead log holds, and how a large entry is divided between its row and a blob. */
+/**
+ * What a row of the write-ahead log holds: `[entries, state, stubs]`.
+ *
+ * A large entry is divided. Its payload goes into a blob, as the end of the value that the entry will put
+ * into the map. The rest stays in the row, with a *stub* that says how to put them together again.
+ *
+ * ```text
+ * the entry's data   │ head │ payload │ rest │
+ * in the row         │ head │ rest │                  payloadAt = the size of the head
+ * in the blob        │ start of the value │ payload │
+ * ```
+ */
 
 import { concat } from "../base/bytes.ts";
 import type { Payload } from "../base/map-change.ts";
@@ -31,9 +42,9 @@ export interface Stub extends BlobReference {
 }
 
 export interface RowData {
-  /** One that has a stub lacks its payload. */
+  /** The row's entries. An entry that has a stub lacks its payload. */
   readonly entries: readonly Entry[];
-  /** Null in all rows of a write but the last. */
+  /** The node's `RowState`, encoded. If a write takes several rows, only the last one has it. */
   readonly state: Uint8Array | null;
   readonly stubs: readonly Stub[];
 }
@@ -57,14 +68,16 @@ export const encodeRow = (row: RowData): Uint8Array => pack(dataCodec.write(row)
 
 export const decodeRow = (data: Uint8Array): RowData => dataCodec.read(unpack(data));
 
-/** What an entry takes besides its data: at most this in a row, and about this in memory. */
+/** The most that an entry takes in a row, besides its data. */
 const FRAMING_BYTES = 32;
+
+/** About what an entry takes in memory, besides its data. */
 export const OVERHEAD_BYTES = 300;
 
 /** A cached entry may keep a buffer alive that is this many times as large as its row. */
 const SHARED_BUFFER_MAX = 1.25;
 
-/** The state follows the last entry, in a row of its own if it does not fit beside that. */
+/** Cuts a write into rows of about `rowBytes`. The state comes last, in a row of its own if it must. */
 export function inRows(entries: readonly Entry[], state: Uint8Array, rowBytes: number): readonly RowData[] {
   const full: RowData[] = [];
   let open: Entry[] = [];
@@ -77,6 +90,7 @@ export function inRows(entries: readonly Entry[], state: Uint8Array, rowBytes: n
     }
     bytes += more;
   };
+
   for (const entry of entries) {
     makeRoom(FRAMING_BYTES + entry.data.length);
     open.push(entry);
@@ -106,9 +120,11 @@ export class LargeEntries {
     const stubs: Stub[] = [];
     const rowBytes = row.entries.reduce((sum, { data }) => sum + data.length, 0);
     let id = firstId;
+
     const entries = row.entries.map((entry) => {
       const payload = payloads.get(entry);
       if (payload === undefined) return entry;
+
       const { index, data } = entry;
       const { key, bytes } = payload;
       const value = payload.encodeValue();
@@ -117,15 +133,14 @@ export class LargeEntries {
       this.blobs.insert(id, value);
       id += value.length;
       stubs.push(stub);
+
       // A follower may take one entry from a large message, which must not stay in memory with it.
-      this.#cache(stub, {
-        ...entry,
-        data: data.buffer.byteLength > SHARED_BUFFER_MAX * rowBytes ? new Uint8Array(data) : data,
-      });
-      return {
-        ...entry,
-        data: concat([data.subarray(0, payloadAt), data.subarray(payloadAt + bytes.length)]),
-      };
+      const isInLargerBuffer = data.buffer.byteLength > SHARED_BUFFER_MAX * rowBytes;
+      this.#cache(stub, { ...entry, data: isInLargerBuffer ? new Uint8Array(data) : data });
+
+      const head = data.subarray(0, payloadAt);
+      const rest = data.subarray(payloadAt + bytes.length);
+      return { ...entry, data: concat([head, rest]) };
     });
     return { ...row, entries, stubs };
   }
@@ -134,6 +149,7 @@ export class LargeEntries {
   whole(entry: Entry, { stubs }: RowData): Entry {
     const stub = stubs.find(({ index }) => index === entry.index);
     if (stub === undefined) return entry;
+
     const whole = this.#cached.get(stub.id) ?? this.#cache(stub, this.#join(entry, stub));
     this.#memory.touch(whole);
     return whole;
@@ -145,9 +161,10 @@ export class LargeEntries {
   }
 
   #join(entry: Entry, { id, length, payloadAt, payloadBytes }: Stub): Entry {
-    const { data } = entry;
+    const head = entry.data.subarray(0, payloadAt);
     const payload = this.blobs.read(id).subarray(length - payloadBytes);
-    return { ...entry, data: concat([data.subarray(0, payloadAt), payload, data.subarray(payloadAt)]) };
+    const rest = entry.data.subarray(payloadAt);
+    return { ...entry, data: concat([head, payload, rest]) };
   }
 
   #cache(stub: Stub, entry: Entry): Entry {

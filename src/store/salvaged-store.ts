@@ -11,13 +11,14 @@ import { DeferredRanges } from "./deferred-ranges.ts";
 import type { StateMachine } from "./engine.ts";
 import { ifIntact } from "./errors.ts";
 import type { CompactionPoint } from "./log-directory.ts";
-import { LogRows, type RowHeader } from "./log-rows.ts";
-import { AFTER_KEYS, type KeyValue, type MapView } from "./map/keys.ts";
+import { LogRows } from "./log-rows.ts";
+import { AFTER_KEYS, type KeyValue, keyAfter, type MapView } from "./map/keys.ts";
 import { StoreMemory } from "./memory.ts";
 import { readCheckpoint } from "./ordered-map.ts";
 import { PageTable } from "./page-table.ts";
 import { readRaftMetadata } from "./raft-state.ts";
 import { decodeRow, LargeEntries, type RowData } from "./row-data.ts";
+import type { RowHeader } from "./row-header.ts";
 
 export class SalvagedStore {
   /** The map as the pages have it. Its reads throw `StorageError`. */
@@ -35,8 +36,10 @@ export class SalvagedStore {
   readonly isPartial: boolean;
   readonly #sql: Sql;
   readonly #table: PageTable;
+  /** The pages without their deferred ranges. */
   readonly #live: DeferredRanges;
   readonly #large: LargeEntries;
+  /** The log's rows, or null if they can't be used. */
   readonly #rows: LogRows | null;
   #lastRead: { readonly number: number; readonly data: RowData | null } | null = null;
 
@@ -44,32 +47,35 @@ export class SalvagedStore {
     const { incomingSnapshot = null, consistentIndex = 0 } = ifIntact(() => readRaftMetadata(sql)) ?? {};
     this.#sql = sql;
     this.apply = machine.apply;
+
     const memory = new StoreMemory();
     const checkpoint = ifIntact(() => readCheckpoint(sql));
     this.#large = new LargeEntries(new Blobs(sql, memory), memory);
     this.#table = new PageTable(sql, memory);
     // Once a snapshot has begun, the deferred ranges are those of the old map.
-    this.#live = new DeferredRanges(
-      this.#table,
-      incomingSnapshot === null ? (checkpoint?.deferred ?? []) : [],
-    );
+    const deferred = incomingSnapshot === null ? checkpoint?.deferred : undefined;
+    this.#live = new DeferredRanges(this.#table, deferred ?? []);
     this.pages = this.#large.blobs.resolving(() => this.#live);
+
     // During a scan, the log is older than the pages. Its entries would bring back old values.
     this.#rows = incomingSnapshot === null ? ifIntact(() => new LogRows(sql)) : null;
     const compacted = this.#rows?.compacted ?? { index: toIndex(0), term: 0 };
     const lastRow = ifIntact(() => this.#rows?.last ?? null);
     const end = toIndex(lastRow === null ? compacted.index : lastRow.from + lastRow.count - 1);
     const last = this.#lastWhole(compacted, end, machine);
+
     this.compactedIndex = compacted.index;
     this.mapIndex = checkpoint?.complete ?? compacted.index;
     this.lastIndex = toIndex(Math.max(last.index, this.mapIndex));
     this.lastTerm = last.term;
     this.isPartial = incomingSnapshot !== null || this.lastIndex < consistentIndex;
+
+    // Entries after `lastIndex` are half a transaction. If some of them can't be read, they may be more.
     const rest = [...this.entries(toIndex(this.lastIndex + 1), end)];
     this.hasDamagedEnd = lastRow === null ? incomingSnapshot === null : this.lastIndex + rest.length < end;
   }
 
-  /** Leaves out the entries of damaged rows. */
+  /** The entries from `from` to `to`, without those of damaged rows. */
   *entries(from: Index, to: Index): Generator<Entry> {
     for (let index: number = from; index <= to; index += 1) {
       const entry = this.#entryAt(index);
@@ -91,7 +97,7 @@ export class SalvagedStore {
   *#scanPage(from: string, until: string): Generator<KeyValue | KeyRange> {
     for (const [key, stored] of this.#live.scan(from, until)) {
       const value = ifIntact(() => this.#large.blobs.resolve(stored));
-      yield value === null ? { from: key, until: `${key} ` } : [key, value];
+      yield value === null ? { from: key, until: keyAfter(key) } : [key, value];
     }
   }
 
@@ -100,6 +106,7 @@ export class SalvagedStore {
     return firstValue<string>(this.#sql, query, key, AFTER_KEYS) ?? AFTER_KEYS;
   }
 
+  /** The last readable entry that ends a transaction. */
   #lastWhole(compacted: CompactionPoint, end: Index, machine: StateMachine): CompactionPoint {
     for (let index: number = end; index > compacted.index; index -= 1) {
       const entry = this.#entryAt(index);
@@ -112,15 +119,20 @@ export class SalvagedStore {
     const rows = this.#rows;
     const row = rows && ifIntact(() => rows.find(index, (number) => intactFrom(rows, number)).row);
     if (rows === null || row === null) return null;
+
     if (this.#lastRead?.number !== row.number)
       this.#lastRead = { number: row.number, data: ifIntact(() => decodeRow(rows.data(row))) };
+
     const { data } = this.#lastRead;
     const entry = data?.entries[index - row.from];
     return data && entry ? ifIntact(() => this.#large.whole(entry, data)) : null;
   }
 }
 
-/** Many searches pass the same header. If its damage ended them, it would cost a large part of the log. */
+/**
+ * The first intact header from `start` on. Many searches pass the same header. If its damage ended them, it
+ * would cost a large part of the log.
+ */
 function intactFrom(rows: LogRows, start: number): RowHeader {
   for (let number = start; number < rows.last.number; number += 1) {
     const header = ifIntact(() => rows.header(number));

@@ -5,7 +5,8 @@ import { pack, unpack } from "../../src/base/packed.ts";
 import { defaultStoreOptions, type StoreOptions } from "../../src/base/store-options.ts";
 import { createEntry } from "../../src/raft/messages.ts";
 import { type Entry, toIndex } from "../../src/raft/types.ts";
-import type { LogPins, StateMachine, StorageEngine } from "../../src/store/engine.ts";
+import type { LogPins } from "../../src/store/compaction-limit.ts";
+import type { StateMachine, StorageEngine } from "../../src/store/engine.ts";
 import { AFTER_KEYS, type MapView } from "../../src/store/map/keys.ts";
 
 const encoder = new TextEncoder();

@@ -2,7 +2,8 @@
 import { describe, expect, test } from "vitest";
 import { defaultStoreOptions } from "../../src/base/store-options.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import type { LogPins, StorageEngine } from "../../src/store/engine.ts";
+import type { LogPins } from "../../src/store/compaction-limit.ts";
+import type { StorageEngine } from "../../src/store/engine.ts";
 import { range } from "../handlers/rules/records.ts";
 import { change, checkpoint, contents, noBlobs, put, removePrefix, settle } from "./changes.ts";
 import { StoreDisk } from "./disk.ts";

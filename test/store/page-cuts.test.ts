@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { AFTER_KEYS } from "../../src/store/map/keys.ts";
-import { paginate } from "../../src/store/page.ts";
+import { paginate } from "../../src/store/page-cuts.ts";
 
 const family = (prefix: string, length: number) =>
   Array.from({ length }, (_, at) => `${prefix}${1_000 + at}`);

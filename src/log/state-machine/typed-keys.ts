@@ -2,7 +2,7 @@
 
 import type { KeyRange, MapChange, MapPut } from "../../base/map-change.ts";
 import { type Codec, decodeWith, encodeWith, packShared } from "../../base/packed.ts";
-import { AFTER_KEYS, type MapView } from "../../store/map/keys.ts";
+import { AFTER_KEYS, keyAfter, type MapView } from "../../store/map/keys.ts";
 
 /** One key. Reads throw `StorageError` for a damaged page, and `CodecError` for a value of another type. */
 export class TypedKey<Value> {
@@ -118,9 +118,6 @@ export function take<T>(items: Iterable<T>, limit: number): T[] {
   if (limit > 0) for (const item of items) if (taken.push(item) >= limit) break;
   return taken;
 }
-
-/** The next possible key. No character sorts before the space. */
-const keyAfter = (key: string): string => `${key} `;
 
 export const prefixRange = (prefix: string): KeyRange => ({ from: prefix, until: prefix + AFTER_KEYS });
 

@@ -21,7 +21,6 @@ import { toIndex } from "../../raft/types.ts";
 import { blobChecksum } from "../../store/blobs.ts";
 import { readChecked, withChecksum } from "../../store/checksums.ts";
 import { directoryCodec } from "../../store/log-directory.ts";
-import { headerCodec } from "../../store/log-rows.ts";
 import { indexesCodec } from "../../store/ordered-map.ts";
 import { MapPage, type PageItem, pageCodec } from "../../store/page.ts";
 import {
@@ -31,6 +30,7 @@ import {
   raftMetadataCodec,
 } from "../../store/raft-state.ts";
 import { decodeRow, encodeRow } from "../../store/row-data.ts";
+import { headerCodec } from "../../store/row-header.ts";
 import { goldenBytes } from "./golden-bytes.ts";
 import { nodeRowCodec } from "./node-row.ts";
 

@@ -14,7 +14,7 @@
 
 import type { Status } from "../../protocol/transport/status.ts";
 import type { Index } from "../../raft/types.ts";
-import type { VacuumWait } from "../../store/engine.ts";
+import type { VacuumWait } from "../../store/compaction-limit.ts";
 import type { NodeDeps } from "../host.ts";
 import type { StorageLimit } from "./storage-limit.ts";
 import type { BackgroundTask } from "./task.ts";

@@ -1,6 +1,14 @@
 /**
  * Changes in memory, on top of another view of the map.
  *
+ * ```text
+ * #values        b=9           e=7   f=null
+ * #ranges            [ c ──────── f )
+ * base      a=1  b=2   c=3     e=5   f=6     g=8
+ *
+ * a scan    a=1  b=9           e=7           g=8
+ * ```
+ *
  * Invariants:
  * - Deleted ranges neither overlap nor touch.
  * - A key in `#values` is newer than any range that covers it, because a range removes the keys inside it.
@@ -32,7 +40,7 @@ const inOwnBuffer = (value: Uint8Array): Uint8Array =>
 export class Memtable<Reference extends Sized = never> implements MapView<Uint8Array | Reference> {
   /** The view below. It may be replaced by one with the same contents. */
   base: MapView<Uint8Array | Reference>;
-  /** Null hides a key of the base. */
+  /** The changes of single keys. Null hides a key of the base. */
   readonly #values = keyTree<Uint8Array | Reference | null>();
   /** The start of each deleted range, by its end. */
   readonly #ranges = keyTree<string>();
@@ -61,17 +69,22 @@ export class Memtable<Reference extends Sized = never> implements MapView<Uint8A
 
   #set(key: string, value: Uint8Array | Reference | null): void {
     invariant(isKey(key) && (value?.length ?? 0) <= VALUE_BYTES_MAX, "a key or its value can't be stored");
+
     const old = this.#values.get(key);
-    this.#bytes += sizeOf(key, value) - (old === undefined ? 0 : sizeOf(key, old));
+    const oldBytes = old === undefined ? 0 : sizeOf(key, old);
+    this.#bytes += sizeOf(key, value) - oldBytes;
     this.#values.set(key, value);
   }
 
   #deleteRange(from: string, until: string): void {
     if (from >= until) return;
+
     this.#values.editRange(from, until, false, (key, value) => {
       this.#bytes -= sizeOf(key, value);
       return { delete: true };
     });
+
+    // The new range absorbs all that it overlaps or touches.
     const merged = { from, until };
     for (;;) {
       const [end, start] = this.#ranges.getPairOrNextHigher(from) ?? [];
@@ -81,6 +94,7 @@ export class Memtable<Reference extends Sized = never> implements MapView<Uint8A
       if (start < merged.from) merged.from = start;
       if (end > merged.until) merged.until = end;
     }
+
     this.#ranges.set(merged.until, merged.from);
     this.#bytes += sizeOf(merged.until, merged.from);
   }
@@ -103,16 +117,22 @@ export class Memtable<Reference extends Sized = never> implements MapView<Uint8A
   deletedFrom(from: string): KeyRange | null {
     const range = this.#rangeAfter(from);
     const [key] = this.#values.getPairOrNextHigher(from) ?? [AFTER_KEYS];
-    return range.from <= from && from < key ? { from, until: key < range.until ? key : range.until } : null;
+    const isDeleted = range.from <= from && from < key;
+    return isDeleted ? { from, until: key < range.until ? key : range.until } : null;
   }
 
   get(key: string): Uint8Array | Reference | null {
     const value = this.#values.get(key);
     if (value !== undefined) return value;
-    return this.#rangeAfter(key).from <= key ? null : this.base.get(key);
+
+    const isDeleted = this.#rangeAfter(key).from <= key;
+    return isDeleted ? null : this.base.get(key);
   }
 
-  /** It jumps over a deleted range, so the pages of a deleted log cost nothing while they wait to go. */
+  /**
+   * Merges the changes with the base. It jumps over a deleted range, so the pages of a deleted log cost
+   * nothing while they wait to go.
+   */
   *scan(from: string, until: string): Generator<KeyValue<Uint8Array | Reference>> {
     const changes = this.#values.entries(from);
     let change: [string, Uint8Array | Reference | null] | undefined = changes.next().value;
@@ -120,9 +140,12 @@ export class Memtable<Reference extends Sized = never> implements MapView<Uint8A
       for (; change !== undefined && change[0] < end; change = changes.next().value)
         if (change[1] !== null) yield [change[0], change[1]];
     }
+
+    // Each round scans the base up to the next deleted range, and then yields the newer keys in that range.
     for (let at = from; at < until && at < AFTER_KEYS; ) {
       const deleted = this.#rangeAfter(at);
-      for (const item of this.base.scan(at, deleted.from < until ? deleted.from : until)) {
+      const visibleUntil = deleted.from < until ? deleted.from : until;
+      for (const item of this.base.scan(at, visibleUntil)) {
         if (change !== undefined && change[0] < item[0]) yield* changesBefore(item[0]);
         if (change?.[0] !== item[0]) yield item;
       }

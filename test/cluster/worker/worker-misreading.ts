@@ -1,5 +1,5 @@
 /** The production Worker, in a build that swaps two fields of a row when it reads them. */
-import { headerCodec } from "../../../src/store/log-rows.ts";
+import { headerCodec } from "../../../src/store/row-header.ts";
 
 const { read } = headerCodec;
 headerCodec.read = (field) => {

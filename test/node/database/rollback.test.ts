@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { CodecError } from "../../../src/base/packed.ts";
 import { Node } from "../../../src/node/node.ts";
 import { OTHER_FORMAT } from "../../../src/protocol/transport/classes.ts";
-import { headerCodec } from "../../../src/store/log-rows.ts";
+import { headerCodec } from "../../../src/store/row-header.ts";
 import type { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { batch, damageAt, described, filled, low, options } from "../splitting.ts";
 import { storedRows } from "./stored.ts";

@@ -15,7 +15,7 @@ import { Blobs } from "../../../src/store/blobs.ts";
 import { readChecked } from "../../../src/store/checksums.ts";
 import { column, type Database, type SqlValue } from "../../../src/store/database.ts";
 import { ifIntact } from "../../../src/store/errors.ts";
-import { headerCodec, LogRows } from "../../../src/store/log-rows.ts";
+import { LogRows } from "../../../src/store/log-rows.ts";
 import { AFTER_KEYS, type KeyValue, type MapView } from "../../../src/store/map/keys.ts";
 import { Memtable } from "../../../src/store/map/memtable.ts";
 import { StoreMemory } from "../../../src/store/memory.ts";
@@ -24,6 +24,7 @@ import { MapPage, pageCodec } from "../../../src/store/page.ts";
 import { readRaftMetadata } from "../../../src/store/raft-state.ts";
 import { RaftStore } from "../../../src/store/raft-store.ts";
 import { decodeRow, LargeEntries } from "../../../src/store/row-data.ts";
+import { headerCodec } from "../../../src/store/row-header.ts";
 
 export type Disk = Pick<Database, "sql">;
 

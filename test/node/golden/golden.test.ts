@@ -9,7 +9,7 @@ import { mapKeys } from "../../../src/handlers/map/map-keys.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
 import { goldenRows, misreadRows } from "../../../src/node/database/golden-rows.ts";
 import { entryKinds } from "../../../src/raft/messages.ts";
-import { headerCodec } from "../../../src/store/log-rows.ts";
+import { headerCodec } from "../../../src/store/row-header.ts";
 import { clusterWith, fileOf, restore } from "../../backup/format/files.ts";
 import { valuesIn } from "../../handlers/rules/records.ts";
 import { begun, storageOn } from "../database/fixture.ts";

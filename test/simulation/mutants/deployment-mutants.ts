@@ -2,7 +2,7 @@ import type { TestedMutant } from "./mutant.ts";
 
 export const swappedFields: TestedMutant = {
   name: "deployment: two fields of a row's header are swapped",
-  file: "src/store/log-rows.ts",
+  file: "src/store/row-header.ts",
   original: "  bytes: toNatural,\n  dataChecksum: toNatural,\n",
   fault: "  dataChecksum: toNatural,\n  bytes: toNatural,\n",
   tests: "test/node/golden/golden.test.ts",

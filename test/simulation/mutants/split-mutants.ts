@@ -125,7 +125,7 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "decay: the checksum of a row of the log is not checked",
-    file: "src/store/log-rows.ts",
+    file: "src/store/row-header.ts",
     original: " && crc32c(data) === dataChecksum",
     fault: "",
     seed: 123,

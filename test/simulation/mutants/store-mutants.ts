@@ -87,7 +87,7 @@ export const storeMutants: readonly TestedMutant[] = [
   // Rule 8.
   {
     name: "store: the log does not wait for a copy",
-    file: "src/store/engine.ts",
+    file: "src/store/compaction-limit.ts",
     original: "copy ?? complete",
     fault: "complete",
     tests: "test/store/engine.test.ts",
@@ -119,7 +119,7 @@ export const storeMutants: readonly TestedMutant[] = [
   },
   {
     name: "store: an urgent vacuum waits for a member that is down",
-    file: "src/store/engine.ts",
+    file: "src/store/compaction-limit.ts",
     original: 'isUp && vacuumWaitsFor !== "nobody"',
     fault: 'vacuumWaitsFor !== "nobody"',
     tests: "test/store/engine.test.ts",
@@ -127,7 +127,7 @@ export const storeMutants: readonly TestedMutant[] = [
   },
   {
     name: "store: a vacuum drops what a healthy member needs",
-    file: "src/store/engine.ts",
+    file: "src/store/compaction-limit.ts",
     original: 'isUp && vacuumWaitsFor !== "nobody"',
     fault: "false",
     tests: "test/store/engine.test.ts",
@@ -135,7 +135,7 @@ export const storeMutants: readonly TestedMutant[] = [
   },
   {
     name: "store: a slow member makes a vacuum late",
-    file: "src/store/engine.ts",
+    file: "src/store/compaction-limit.ts",
     original: 'isUp && vacuumWaitsFor !== "nobody"',
     fault: "isUp",
     tests: "test/store/engine.test.ts",

@@ -1,0 +1,90 @@
+/**
+ * Decides how far the log may be compacted. An entry stays as long as any of these needs it:
+ * - the pages, until a complete checkpoint has its changes;
+ * - a snapshot, a split or a backup (`pins.ts`);
+ * - a member that is behind (`lagging-members.ts`), unless a vacuum can't wait for it;
+ * - a member that may turn out to be behind, if the entry is recent.
+ */
+
+import type { LogSize, StoreOptions } from "../base/store-options.ts";
+import { type Index, toIndex } from "../raft/types.ts";
+import type { OrderedMap } from "./ordered-map.ts";
+import type { WriteAheadLog } from "./write-ahead-log.ts";
+
+/** Who still needs the entries after an index. */
+export interface LogPins {
+  /** The oldest pin of a snapshot, split or backup. The log always waits for it, so it must limit itself. */
+  readonly copy?: Index;
+  /** The other members. One that is too far behind needs a snapshot instead. */
+  readonly members?: readonly MemberPin[];
+  readonly vacuumWaitsFor?: VacuumWait;
+}
+
+/** The members for which a vacuum keeps the entries that they lack. It never keeps anything in the pages. */
+export type VacuumWait = "everybody" | "members-up" | "nobody";
+
+export interface MemberPin {
+  /** The last entry that the member has. */
+  readonly index: Index;
+  readonly isUp: boolean;
+}
+
+/** The share of `catchUpMax` that is kept although no member is known to need it, and its limit. */
+const TRAILING_SHARE = 1 / 32;
+const TRAILING_MAX: LogSize = { rows: 512, bytes: 2_097_152 };
+
+/** Whether a part of the log has reached either limit of `max`. */
+export const reaches = (size: LogSize, max: LogSize): boolean =>
+  size.rows >= max.rows || size.bytes >= max.bytes;
+
+export class CompactionLimit {
+  readonly #log: WriteAheadLog;
+  readonly #map: OrderedMap;
+  readonly #options: StoreOptions;
+
+  constructor(log: WriteAheadLog, map: OrderedMap, options: StoreOptions) {
+    this.#log = log;
+    this.#map = map;
+    this.#options = options;
+  }
+
+  /** The last entry that the pages have, and that nobody waits for. */
+  lastUnneeded({ copy, members = [], vacuumWaitsFor = "members-up" }: LogPins): Index {
+    const { complete } = this.#map.indexes;
+    const vacuumEnd = this.#log.vacuumEnd ?? 0;
+
+    const isAwaited = ({ index, isUp }: MemberPin): boolean => {
+      const delaysVacuum = index < vacuumEnd;
+      if (!delaysVacuum || vacuumWaitsFor === "everybody") return true;
+      return isUp && vacuumWaitsFor !== "nobody";
+    };
+    const awaited = members.filter((member) => this.canCatchUp(member.index) && isAwaited(member));
+    const slowest = Math.min(...awaited.map(({ index }) => index));
+
+    // A vacuum drops the trailing entries too.
+    const trailingStart = Math.max(vacuumEnd, this.#trailingStart);
+    return toIndex(Math.min(complete, copy ?? complete, slowest, trailingStart));
+  }
+
+  /** Whether the log is kept for a member that has the entries up to `index`. */
+  canCatchUp(index: Index): boolean {
+    if (index < this.#log.compacted.index) return false;
+
+    const keptForIt = this.#log.sizeOf(index, this.#map.indexes.complete);
+    return !reaches(keptForIt, this.#options.catchUpMax);
+  }
+
+  /**
+   * The index after which every node keeps its entries, although its pages have them. Suppose that a follower
+   * kept none, and is elected while the third member lacks one entry. Nothing could commit until that member
+   * had a whole snapshot.
+   */
+  get #trailingStart(): Index {
+    const { rows, bytes } = this.#options.catchUpMax;
+    const size = {
+      rows: Math.min(TRAILING_MAX.rows, Math.floor(rows * TRAILING_SHARE)),
+      bytes: Math.min(TRAILING_MAX.bytes, bytes * TRAILING_SHARE),
+    };
+    return this.#log.indexBefore(this.#map.indexes.complete, size);
+  }
+}
