@@ -90,8 +90,8 @@ export function decideAppSnapshot(command: AppSnapshotCommand, subject: Subject)
 }
 
 /**
- * When the log's snapshot was deleted, in ms since the epoch, so that a late command can't bring it back.
- * Returns 0 if the log has a snapshot.
+ * When the log's application snapshot was deleted, in ms since the epoch, so that a late command can't bring
+ * it back. Returns 0 if the log has a snapshot.
  */
 export function appSnapshotDeletedAt({ id }: Incarnation, view: LogView): number {
   return view.metadata(id, APP_SNAPSHOT_KEY) === null ? keyChangedAt(id, APP_SNAPSHOT_KEY, view) : 0;

@@ -2,8 +2,8 @@
  * What remains of tombstones once they are gone (decision 46): a digest and an end for each name, and
  * one time for late commands. All of it is metadata of `FORGOTTEN_LOG`.
  *
- * The digests form a trie of pages. A digest goes into the first page on its path that has room, and stays
- * there. So adding one changes a single page, and a lookup ends at the first page that isn't full.
+ * The digests form a trie of bins. A digest goes into the first bin on its path that has room, and stays
+ * there. So adding one changes a single bin, and a lookup ends at the first bin that isn't full.
  */
 
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -29,8 +29,8 @@ export type KeyWrite = readonly [key: string, value: Uint8Array];
 const HASH_BYTES = 8;
 const DIGEST_BYTES = HASH_BYTES + 2;
 
-/** How many names a full page has. This is part of the format. */
-export const PAGE_NAMES = 256;
+/** How many names a full bin has. This is part of the format. */
+export const BIN_NAMES = 256;
 
 /** The key of the trie's root. Each level adds a digit. */
 export const NAMES_PREFIX = "n#";
@@ -50,7 +50,7 @@ export function digestOf(name: string, from?: string): Uint8Array {
 
 export const slotOfDigest = (digest: Uint8Array): number => viewOf(digest).getUint16(HASH_BYTES);
 
-/** The next page on a digest's path. A page has only four children, because each starts almost empty. */
+/** The next bin on a digest's path. A bin has only four children, because each starts almost empty. */
 function childOf(key: string, digest: Uint8Array): string {
   const bit = 2 * (key.length - NAMES_PREFIX.length);
   return `${key}${((digest[bit >> 3] ?? 0) >> (6 - (bit % 8))) & 3}`;
@@ -76,23 +76,23 @@ export function forgottenValue(key: string, view: LogView): Uint8Array | undefin
   return log === null ? undefined : view.metadata(log.id, key)?.value;
 }
 
-function pageAt(key: string, view: LogView): ForgottenName[] {
+function binAt(key: string, view: LogView): ForgottenName[] {
   const value = forgottenValue(key, view);
   return value === undefined ? [] : decodeNames(value);
 }
 
-const indexIn = (page: readonly ForgottenName[], wanted: Uint8Array): number =>
-  page.findIndex(({ digest }) => digest.every((byte, at) => byte === wanted[at]));
+const indexIn = (bin: readonly ForgottenName[], wanted: Uint8Array): number =>
+  bin.findIndex(({ digest }) => digest.every((byte, at) => byte === wanted[at]));
 
 /** Where a name ended when it was last forgotten, or null if it never was. For `from`, see `digestOf`. */
 export function forgottenEnd(name: string, view: LogView, from?: string): Seq | null {
   if (view.incarnation(FORGOTTEN_LOG) === null) return null;
   const digest = digestOf(name, from);
   for (let key = NAMES_PREFIX; ; key = childOf(key, digest)) {
-    const page = pageAt(key, view);
-    const found = page[indexIn(page, digest)];
+    const bin = binAt(key, view);
+    const found = bin[indexIn(bin, digest)];
     if (found !== undefined) return found.end;
-    if (page.length < PAGE_NAMES) return null;
+    if (bin.length < BIN_NAMES) return null;
   }
 }
 
@@ -107,25 +107,25 @@ export function endOfName(name: string, view: LogView): Seq {
   return toSeq(Math.max(view.tail(newest.id).seq, newest.state.beyond));
 }
 
-/** The writes that add names to the trie. A page comes before its children, so the caller may stop early. */
+/** The writes that add names to the trie. A bin comes before its children, so the caller may stop early. */
 export function* nameWrites(
   names: readonly ForgottenName[],
   view: LogView,
   key = NAMES_PREFIX,
 ): Generator<KeyWrite, undefined> {
-  const page = pageAt(key, view);
+  const bin = binAt(key, view);
   const further: ForgottenName[] = [];
   let hasChanged = false;
   for (const name of names) {
-    const found = indexIn(page, name.digest);
-    const at = found === -1 ? page.length : found;
-    if (at === PAGE_NAMES) further.push(name);
-    else if (name.end > (page[at]?.end ?? -1)) {
-      page[at] = name;
+    const found = indexIn(bin, name.digest);
+    const at = found === -1 ? bin.length : found;
+    if (at === BIN_NAMES) further.push(name);
+    else if (name.end > (bin[at]?.end ?? -1)) {
+      bin[at] = name;
       hasChanged = true;
     }
   }
-  if (hasChanged) yield [key, encodeNames(page)];
+  if (hasChanged) yield [key, encodeNames(bin)];
   for (const [child, own] of Map.groupBy(further, ({ digest }) => childOf(key, digest)))
     yield* nameWrites(own, view, child);
 }

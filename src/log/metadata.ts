@@ -46,7 +46,9 @@ export function consumerIn({ value, version }: MetadataEntry): ConsumerOffset {
 /** The inverse of `encodeConsumer`. Throws `CodecError`. */
 export const decodeConsumer = (value: Uint8Array): StoredConsumer => consumerCodec.read(unpack(value));
 
-/** The key of a log's snapshot. Log names can't contain `#`, so it never collides with an alias. */
+/**
+ * The key of a log's application snapshot. Log names can't contain `#`, so it never collides with an alias.
+ */
 export const APP_SNAPSHOT_KEY = "#snapshot";
 
 const snapshotCodec = tuple<AppSnapshot>({ before: toPosition, value: toBytes });
@@ -56,12 +58,14 @@ export const encodeAppSnapshot = (snapshot: AppSnapshot): Uint8Array => pack(sna
 /** The inverse of `encodeAppSnapshot`. The value is a view on `bytes`. Throws `CodecError`. */
 export const decodeAppSnapshot = (bytes: Uint8Array): AppSnapshot => snapshotCodec.read(unpack(bytes));
 
-/** A snapshot with the time at which it was stored, in ms since the epoch. */
+/** An application snapshot with the time at which it was stored, in ms since the epoch. */
 export interface StoredAppSnapshot extends AppSnapshot {
   readonly timestamp: number;
 }
 
-/** The snapshot of an incarnation, if it has one. A fork doesn't inherit its source's snapshot. */
+/**
+ * The application snapshot of an incarnation, if it has one. A fork doesn't inherit its source's snapshot.
+ */
 export function appSnapshotOf(log: LogId, view: LogView): StoredAppSnapshot | null {
   const metadata = view.metadata(log, APP_SNAPSHOT_KEY);
   return metadata && { ...decodeAppSnapshot(metadata.value), timestamp: metadata.timestamp };
@@ -90,8 +94,8 @@ export interface Quota extends TenantLimits {
 export interface Usage {
   readonly logs: number;
   /**
-   * The size of all records that a log or a fork can still read, plus snapshots, what the layer stores for
-   * these logs, and the overhead of `ITEM_BYTES` and `producerBytes`.
+   * The size of all records that a log or a fork can still read, plus application snapshots, what the layer
+   * stores for these logs, and the overhead of `ITEM_BYTES` and `producerBytes`.
    */
   readonly bytes: number;
 }
@@ -103,8 +107,8 @@ export const ITEM_BYTES = 1_024;
 export const producerBytes = (id: string): number => 128 + 3 * id.length;
 
 /**
- * How many bytes of quota a metadata write adds. Only snapshots are charged by size, so the result is only
- * negative when a snapshot is removed, or replaces a larger one.
+ * How many bytes of quota a metadata write adds. Only application snapshots are charged by size, so the
+ * result is only negative when a snapshot is removed, or replaces a larger one.
  */
 export function metadataGrowth({ log, key, value }: SetMetadataEntry, view: LogView): number {
   const old = view.metadata(log, key);

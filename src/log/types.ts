@@ -308,7 +308,7 @@ export interface AppSnapshot {
   readonly value: Uint8Array;
 }
 
-/** Stores a snapshot, unless the log already has one that covers at least as many records. */
+/** Stores an application snapshot, unless the log already has one that covers at least as many records. */
 export interface AppSnapshotCommand extends AppSnapshot {
   readonly kind: "snapshot";
   readonly name: string;
@@ -336,7 +336,7 @@ export type RestoreStep =
 
 /**
  * Adds forgotten names to `FORGOTTEN_LOG`, which must exist. A shard takes only those of its own slots. Each
- * command changes one page, so repeat it until its outcome is `whole`.
+ * command changes one bin, so repeat it until its outcome is `whole`.
  */
 export interface ForgottenStep {
   readonly kind: "forgotten";
@@ -475,7 +475,7 @@ export interface SetMetadataEntry extends EntryBase {
   readonly key: string;
   /** Null removes the key. */
   readonly value: Uint8Array | null;
-  /** The entry's key in the index by due time, until it is replaced or removed: see `Storage.due`. */
+  /** The entry's key in the index by due time, until it is replaced or removed: see `MapReads.due`. */
   readonly due?: string;
 }
 

@@ -23,7 +23,7 @@ export interface CopySource {
   readonly lastIndex: Index;
   /** Leaves out damaged entries. */
   entries(from: Index, to: Index): Iterable<Entry>;
-  /** The keys from `start` on, with a range in place of each damaged page. */
+  /** The keys from `start` on, with a range in place of each damaged map page. */
   scan(start: string): Iterable<KeyValue | KeyRange>;
   /** Without it, the scan takes all keys. */
   isWanted?(key: string): boolean;

@@ -31,7 +31,7 @@ export class Damaged {
 
   /** Records in storage that the node is damaged, and sets the alarm that wakes its peers. */
   static after(host: Host, { message, suspect }: StorageError): Damaged {
-    // All reads come first. Once SQLite meets a corrupt page in a transaction, it refuses to commit that.
+    // All reads come first. Once SQLite finds its file corrupt in a transaction, it refuses to commit that.
     const boot = ifIntact(() => host.storage.load(message));
     const damaged = new Damaged(host, boot);
     // The row with the identity needs no mark, because each start reads it.

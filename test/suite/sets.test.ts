@@ -1,6 +1,6 @@
 import { globSync } from "node:fs";
 import { expect, test } from "vitest";
-import { runsIn } from "./sets.ts";
+import { fast, runsIn, tooLong } from "./sets.ts";
 
 test("each file is either fast or slow, and runs if no set is named", () => {
   for (const file of [
@@ -14,4 +14,8 @@ test("each file is either fast or slow, and runs if no set is named", () => {
 
 test.each(["raft", "log", "simulation", "workerd", "cluster"])("the fast set has tests of %s", (folder) => {
   expect(globSync(`test/${folder}/*.test.ts`).filter((file) => runsIn("fast", file))).not.toEqual([]);
+});
+
+test("each pattern still matches a file", () => {
+  expect([...fast, ...tooLong].filter((pattern) => globSync(pattern).length === 0)).toEqual([]);
 });

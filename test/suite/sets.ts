@@ -1,10 +1,10 @@
 import { matchesGlob } from "node:path";
 
 /**
- * What one runs after each change: the pure core, a short simulation, the objects in workerd, and whole
- * clusters over HTTP.
+ * What one runs after each change: the tests of each layer, a short simulation, the objects in workerd, and
+ * whole clusters over HTTP.
  */
-const fast = [
+export const fast = [
   "test/{,suite/}*.test.ts",
   "test/{base,raft,store,log,isolate,protocol,routing,node,worker,backup,handlers,entry,wording,dashboard}/**",
   "test/site/*",
@@ -21,7 +21,7 @@ const fast = [
  * Those of them that take more than about four seconds of processor time, and that a change seldom breaks
  * alone.
  */
-const tooLong = [
+export const tooLong = [
   "test/worker/api/{costs,cross-origin,memory}.test.ts",
   "test/worker/api/consumers/consume-model.test.ts",
   "test/backup/api/restore-input.test.ts",
@@ -29,7 +29,6 @@ const tooLong = [
   "test/node/{catching-up,fan-out-model,outage,split-faults,tenants}.test.ts",
   "test/handlers/fairness/generated.test.ts",
   "test/handlers/leader/many-logs.test.ts",
-  "test/node/database/sparse-index.test.ts",
   "test/routing/{later-members,lost-nodes,split-names}.test.ts",
   "test/worker/http/{cached-reader,held-bytes}.test.ts",
   "test/worker/streams/verbatim-json.test.ts",

@@ -2,7 +2,7 @@
 // although its records are already in the stored format.
 
 import { CodecError, unpack } from "../../base/packed.ts";
-import { decodeNames, PAGE_NAMES } from "../../log/forgotten.ts";
+import { BIN_NAMES, decodeNames } from "../../log/forgotten.ts";
 import { EXPIRES_AT_MAX, RESTORE_STEPS_MAX, RESTORED_SEQ_MAX } from "../../log/limits.ts";
 import { BatchReader } from "../../log/records.ts";
 import { toSeq } from "../../log/types.ts";
@@ -32,7 +32,7 @@ export function isNamePage(value: Uint8Array): boolean {
   unpacked(value);
   try {
     const names = decodeNames(value);
-    return names.length <= PAGE_NAMES && names.every(({ end }) => end <= RESTORED_SEQ_MAX);
+    return names.length <= BIN_NAMES && names.every(({ end }) => end <= RESTORED_SEQ_MAX);
   } catch (error) {
     if (error instanceof CodecError) return false;
     throw error;

@@ -105,12 +105,12 @@ function contentsOfShard({ head, end, found, losses: reported }: ReadShard, read
 }
 
 /**
- * A shard's forgotten names, as encoded pages. It leaves out those that a split has moved away. A page comes
- * before its children, so that it fills few pages of the new cluster.
+ * A shard's forgotten names, as encoded bins. It leaves out those that a split has moved away. A bin comes
+ * before its children, so that it fills few bins of the new cluster.
  */
 function forgottenIn(shard: FoundShard, slots: Slots): readonly Uint8Array[] {
-  const pages = shard.metadata(FORGOTTEN_LOG, NAMES_PREFIX).toSorted((a, b) => a.key.length - b.key.length);
-  return pages.flatMap(({ value }) => {
+  const bins = shard.metadata(FORGOTTEN_LOG, NAMES_PREFIX).toSorted((a, b) => a.key.length - b.key.length);
+  return bins.flatMap(({ value }) => {
     const own = decodeNames(value).filter(({ digest }) => hasSlot(slots, slotOfDigest(digest)));
     return own.length === 0 ? [] : [encodeNames(own)];
   });

@@ -28,7 +28,7 @@ export interface FoundLog {
   readonly layer: LayerPart;
   /** Set if a salvage lacks rows, so that a state may not match its position. */
   readonly isSuspect?: true;
-  /** The version of the log's snapshot, if it has one. */
+  /** The version of the log's application snapshot, if it has one. */
   readonly snapshotVersion: number | null;
   /** The backup has every record from this position to the log's tail. */
   readonly denseFrom: Seq;

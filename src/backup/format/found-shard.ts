@@ -50,7 +50,7 @@ function toItem(change: MapChange): Item {
 export class FoundShard {
   readonly name: string;
   readonly #map = new Memtable({ get: () => null, scan: () => [] });
-  /** It has no batches and no producers, and its snapshots are empty. */
+  /** It has no batches and no producers, and its application snapshots are empty. */
   readonly view = new MapReads(this.#map);
   /**
    * The records that the backup has. A readable record never changes,
@@ -71,7 +71,7 @@ export class FoundShard {
   }
 
   #addSnapshot(log: LogId, entry: Omit<MetadataEntry, "key">): void {
-    // The prefix of a tenant may look like the key of a snapshot.
+    // The prefix of a tenant may look like the key of an application snapshot.
     const isSystem = systemLogs.includes(this.view.incarnationOf(log)?.name ?? "");
     const stored = { ...entry, due: null, value: isSystem ? entry.value : noBytes };
     this.#map.apply(schema.metadata(log).at(APP_SNAPSHOT_KEY).put(stored));

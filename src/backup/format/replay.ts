@@ -3,7 +3,7 @@
  *
  * - Each log gets its records in order.
  * - A fork only begins once its source has the records that they share, and before the source skips a gap.
- * - Snapshots come after all records, in a separate pass.
+ * - Application snapshots come after all records, in a separate pass.
  * - The layer's steps come after all logs have begun. It might otherwise append to one, and so create it.
  * - Logs are finished last, because finishing a source may trim records that its forks need.
  */
@@ -176,7 +176,7 @@ class Replay {
     for await (const [{ target }, { entry }] of this.#pass("snapshot")) {
       if (entry.version !== target.log.snapshotVersion) continue;
       const snapshot = decodeAppSnapshot(entry.value);
-      // If a salvage lacks the log's tail, the log may end before its snapshot.
+      // If a salvage lacks the log's tail, the log may end before its application snapshot.
       if (snapshot.before <= target.log.tail) yield this.#step(target, { kind: "snapshot", ...snapshot });
     }
   }

@@ -81,7 +81,7 @@ const lossCauses = ["damaged-page", "damaged-log", "partial-snapshot", "lost-spl
  * Something that a salvage could not read:
  * - `damaged-page`: the range `keys`.
  * - `damaged-log`: some entries from the index `at` on.
- * - `partial-snapshot`: the rest of a copy that the survivor was receiving.
+ * - `partial-snapshot`: the rest of a Raft snapshot that the survivor was receiving.
  * - `lost-split`: the new shard whose first slot is `at`.
  * - `silent-node`: the node whose id is `at`.
  */

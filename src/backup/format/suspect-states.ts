@@ -11,7 +11,7 @@ import type { Loss } from "./sections.ts";
 
 export interface FoundLoss extends Pick<Loss, "cause" | "at"> {
   readonly shard: string;
-  /** The logs that may have had keys in a damaged page, if their names are still known. */
+  /** The logs that may have had keys in a damaged map page, if their names are still known. */
   readonly logs: readonly string[];
 }
 

@@ -6,7 +6,7 @@
  * - `turns/` gives their records to runners, and commits what comes back.
  * - `outputs/` appends what was emitted: here, in another shard, or later.
  * - `requests/` answers callers and operators.
- * - `stored/` reads and writes the keys for all of them.
+ * - `metadata/` reads and writes the keys for all of them.
  */
 
 import { costMs } from "../../isolate/rate-limiter.ts";

@@ -4,7 +4,7 @@
  * It also redacts the batches for which a trim or a deletion had no room (`redaction.ts`).
  *
  * A pass goes in the order of the keys. Suppose that each append has a random id. If those expired in the
- * order of their times, each would change a page of its own.
+ * order of their times, each would change a map page of its own.
  */
 
 import { deleteRange, type KeyRange, type MapChange } from "../../base/map-change.ts";
@@ -26,7 +26,7 @@ import { keyRanges, ownerOfKey, schema } from "./schema.ts";
 import { rangeFrom } from "./typed-keys.ts";
 import { UsageChanges } from "./usage.ts";
 
-/** A log counts as this many keys, because it may take the read of a page. */
+/** A log counts as this many keys, because it may take the read of a map page. */
 const KEYS_PER_LOG = 8;
 /** A batch counts as one key for each of these. */
 const BYTES_PER_KEY = 4_096;

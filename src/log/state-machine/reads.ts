@@ -32,7 +32,8 @@ import { type KeyFamily, prefixRange, rangeFrom, take } from "./typed-keys.ts";
 
 /**
  * It caches nothing, so it follows its map. `LogView` explains the lookups in one log, which come first.
- * Reads throw `StorageError` if they meet damage. Bytes in a result may share the memory of their whole page.
+ * Reads throw `StorageError` if they meet damage. Bytes in a result may share the memory of their whole map
+ * page.
  */
 export class MapReads implements LogView {
   readonly map: MapView;
@@ -109,7 +110,7 @@ export class MapReads implements LogView {
     const batches = schema.batches(log);
     for (const batch of batches.values(this.map, batches.after(Math.max(0, from)))) {
       if (Math.max(from, batch.start) < until) yield batch;
-      // The next batch may be a page of a megabyte, so don't read it just to see where it starts.
+      // The next batch may be a map page of a megabyte, so don't read it just to see where it starts.
       if (batch.start + batch.count >= until) return;
     }
   }

@@ -2,8 +2,8 @@
  * The keys of the state machine, with their types (decision 50). Keys and values are stored, and copied
  * between nodes, so a change here is a change of the format.
  *
- * The layout decides the price, because a checkpoint pays for each page that has changed. So the keys of a
- * log lie together, and what an append changes comes right after the log's newest batch.
+ * The layout decides the price, because a checkpoint pays for each map page that has changed. So the keys of
+ * a log lie together, and what an append changes comes right after the log's newest batch.
  */
 
 import type { KeyRange } from "../../base/map-change.ts";
@@ -51,7 +51,7 @@ export const schema = {
   /** Its tail and its state. They stay after a deletion, until the name is forgotten or used again. */
   tail: (log: LogId) => new TypedKey(`${inLog(log)}h`, tail),
   incarnation: (log: LogId) => new TypedKey(`${inLog(log)}i`, incarnation),
-  /** Its consumers, its snapshot, and some keys of the layer. System logs have only metadata. */
+  /** Its consumers, its application snapshot, and some keys of the layer. System logs have only metadata. */
   metadata: (log: LogId) => new KeyFamily(`${inLog(log)}m/`, escapedText, metadata),
   /** Each producer's last batch in each zone of the log, the newest first: see `producers.ts`. */
   producers: (log: LogId) => new KeyFamily(`${inLog(log)}p/`, producerAndZone, producerBatch),
@@ -112,7 +112,10 @@ export interface NameUsage {
   readonly logs: number;
   /** The records that the log or a fork can read, archived or not. */
   readonly records: number;
-  /** The name itself, and what ends with its log: consumers, producers, the snapshot, keys of the layer. */
+  /**
+   * The name itself, and what ends with its log: consumers, producers, the application snapshot, keys of the
+   * layer.
+   */
   readonly keys: number;
   /** Its keys in `LAYER_LOG`, which outlive its log. */
   readonly layer: number;

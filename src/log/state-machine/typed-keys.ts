@@ -4,7 +4,9 @@ import type { KeyRange, MapChange, MapPut } from "../../base/map-change.ts";
 import { type Codec, decodeWith, encodeWith, packShared } from "../../base/packed.ts";
 import { AFTER_KEYS, keyAfter, type MapView } from "../../store/map/keys.ts";
 
-/** One key. Reads throw `StorageError` for a damaged page, and `CodecError` for a value of another type. */
+/**
+ * One key. Reads throw `StorageError` for a damaged map page, and `CodecError` for a value of another type.
+ */
 export class TypedKey<Value> {
   readonly key: string;
   readonly #codec: Codec<Value>;

@@ -2,7 +2,7 @@
  * Keeps a counter of what each name uses, for the quotas of tenants and for splits (decision 20).
  *
  * A tenant is any prefix, and its first request can bring its limits in a token. So the counters are by name
- * and not by tenant. They lie together, and a sum over a thousand names reads a page or two.
+ * and not by tenant. They lie together, and a sum over a thousand names reads a map page or two.
  */
 
 import type { MapChange } from "../../base/map-change.ts";

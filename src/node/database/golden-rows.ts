@@ -185,7 +185,7 @@ function entries(): Readonly<Record<LogEntry["kind"], GoldenRow>> {
   };
 }
 
-/** A page with the values that have several fields, in the order of their keys. */
+/** A map page with the values that have several fields, in the order of their keys. */
 function page(): GoldenRow {
   const item = <T>(key: TypedKey<T>, value: NoInfer<T>) =>
     [

@@ -96,7 +96,9 @@ export class LatestMap implements MapView {
     for (const entry of uncommitted) this.#apply(entry);
   }
 
-  /** Like `typed.get`, with a cache. The value must hold no bytes, which would keep their page in memory. */
+  /**
+   * Like `typed.get`, with a cache. The value must hold no bytes, which would keep their map page in memory.
+   */
   decoded<Value>(typed: TypedKey<Value>): Value | null {
     const known = this.#decoded.get(typed.key);
     if (known !== undefined) return known as Value | null;

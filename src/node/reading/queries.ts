@@ -133,8 +133,8 @@ function asSeen(log: Incarnation, view: LogView): Incarnation {
 
 /**
  * A reader that waits for a log also waits for the end of its restore, unless it has records already. Suppose
- * that a tab stays open during a restore. The log's snapshot comes last, so the tab would meet a gap that no
- * snapshot covers yet.
+ * that a tab stays open during a restore. The log's application snapshot comes last, so the tab would meet a
+ * gap that no snapshot covers yet.
  */
 function awaitsRestore({ allowMissing, from }: PageQuery, log: Incarnation): boolean {
   return allowMissing === true && isIncomplete(log) && (from.at !== "seq" || from.seq === 0);

@@ -134,7 +134,7 @@ const isReader = (request: Request): boolean =>
 export function requestCostMs(request: Request): number {
   if (request.kind !== "command" && request.kind !== "commands") return costMs.request;
   const commands = request.kind === "commands" ? request.commands.length : 1;
-  // To store even a small snapshot, the leader reads the current one, which may be large.
+  // To store even a small application snapshot, the leader reads the current one, which may be large.
   const readBytes =
     request.kind === "command" && request.command.kind === "snapshot" ? APP_SNAPSHOT_BYTES_MAX : 0;
   return (

@@ -95,7 +95,10 @@ function proposedBytes({ raft }: CommandDeps): number {
   return role.name === "leader" ? role.proposals.bytes : 0;
 }
 
-/** Decides the queued appends. Those to the same log share one entry, and so cost one row on each node. */
+/**
+ * Decides the queued appends. Those to the same log share one entry, and become one batch in the map. That
+ * saves keys and processor time. All entries of a cycle share a row of the log anyway.
+ */
 export function serveCoalesced(deps: CommandDeps): void {
   if (deps.coalescing.length === 0) return;
   for (const appends of groupsOf(deps.coalescing.splice(0))) {

@@ -251,7 +251,7 @@ function listOf(value: string): readonly string[] {
 
 /** When the cleanup drops tombstones (decision 46). */
 export interface ForgettingOptions {
-  /** How long a deleted log, consumer or snapshot keeps its tombstone, in ms. */
+  /** How long a deleted log, consumer or application snapshot keeps its tombstone, in ms. */
   readonly afterMs: number;
   /** The time between two passes, in ms. */
   readonly everyMs: number;

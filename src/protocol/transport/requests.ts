@@ -259,9 +259,9 @@ export interface PageQuery {
 }
 
 /**
- * Where to begin: at a sequence number; at the earliest record, at the tail or at the log's snapshot; at the
- * last `count` records; or at the first record that was appended at this time or later, in ms since the
- * epoch.
+ * Where to begin: at a sequence number; at the earliest record, at the tail or at the log's application
+ * snapshot; at the last `count` records; or at the first record that was appended at this time or later, in
+ * ms since the epoch.
  */
 export type PageStart =
   | SeqStart

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { pack } from "../../../src/base/packed.ts";
-import { digestOf, encodeNames, PAGE_NAMES } from "../../../src/log/forgotten.ts";
+import { BIN_NAMES, digestOf, encodeNames } from "../../../src/log/forgotten.ts";
 import { toSeq } from "../../../src/log/types.ts";
 import { age, tombstonesAt } from "../../node/forgetting.ts";
 import { problem } from "../../worker/api/harness.ts";
@@ -53,11 +53,11 @@ test("a repeated restore does not bring back a forgotten log, but another file d
 const name = { digest: digestOf("a"), end: toSeq(1) };
 
 test.each([
-  ["too many names", encodeNames(Array.from({ length: PAGE_NAMES + 1 }, () => name))],
+  ["too many names", encodeNames(Array.from({ length: BIN_NAMES + 1 }, () => name))],
   ["a short digest", encodeNames([{ ...name, digest: Uint8Array.of(1) }])],
   ["no room for records", encodeNames([{ ...name, end: toSeq(Number.MAX_SAFE_INTEGER) }])],
   ["other bytes", Uint8Array.of(0xc1)],
-])("a restore refuses a page with %s", async (_, value) => {
+])("a restore refuses a bin with %s", async (_, value) => {
   const step = { kind: "forgotten", value };
   const body = new Uint8Array(pack([{ kind: "restore", name: "_forgotten", from: "file", step }]));
   const answer = await clusterWith(1).send("POST", "/v1/cluster/restore", { body });
