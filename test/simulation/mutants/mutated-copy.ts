@@ -18,6 +18,7 @@ const simulated = [
   "test/core/raft/harness",
   "test/node/no-handlers.ts",
   "test/node/storage",
+  "test/node/store/changes.ts",
 ];
 
 /** A copy of parts of the project, into which faults are put. */
