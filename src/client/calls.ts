@@ -45,6 +45,8 @@ export interface StateAtPosition<State = unknown> {
   readonly state: State;
   /** The state reflects the records before this sequence number. It is 0 for an unused name. */
   readonly position: number;
+  /** Where the state began, unless that is 0. It lacks earlier records, such as a fork's inherited ones. */
+  readonly start?: number;
 }
 
 /**

@@ -13,6 +13,8 @@ export interface HandlerSummary extends Pick<HandlerLog, "lag" | "lagAgeMs" | "l
   readonly status: HandlerLog["status"] | "paused" | "blocked" | "missing" | "removed";
   /** Why a `blocked` handler gets no records, as after a rename, and what to do. */
   readonly blockedBy: string | null;
+  /** Which states or records the deployed code can't serve, as after a rollback, and what to do. */
+  readonly stranded: string | null;
   /** One of the logs whose retention waits for the handler. */
   readonly heldBack: HeldBack | null;
   /** The newest call that the handler gave up on. It is shown for a day, or until its log is deleted. */

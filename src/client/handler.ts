@@ -2,6 +2,7 @@
 // methods here send more than one request, and are not atomic.
 
 import {
+  aBoolean,
   aCount,
   aDuration,
   aSignal,
@@ -304,14 +305,15 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
 
   /**
    * Deletes the positions, state, timers and dead letters of a handler that is no longer in the code. Throws
-   * `conflict` while the Worker declares it.
+   * `conflict` while the Worker declares it. With `uncovered`, it deletes those of a declared handler, but
+   * only in the logs that its option `logs` no longer covers.
    * @example await client.handler("old-invoicing").delete();
    */
-  async delete(options: Signalled = {}): Promise<void> {
+  async delete(options: Signalled & { readonly uncovered?: boolean | undefined } = {}): Promise<void> {
     const connection = this.#connection();
-    const signal = signalIn(options);
+    const { signal, uncovered } = checkedOptions(options, { signal: aSignal, uncovered: aBoolean });
     const history = { isUncertain: false };
-    const call = { signal, history, isRepeatable: true };
+    const call = { signal, history, query: { uncovered }, isRepeatable: true };
     // Once a request has deleted a part, a later refusal must not suggest that nothing happened.
     while (!(await connection.ask<{ done: boolean }>("DELETE", this.#path, call)).done)
       history.isUncertain = true;

@@ -20,6 +20,8 @@ export interface StateSet {
 export interface ListedState<State = unknown> extends StateSet {
   /** The log's name. */
   readonly log: string;
+  /** The version of the stored state, or null if none is stored yet. It needs the steps after that. */
+  readonly version: number | null;
   /** The migrated state, or null if `unmigrated` is set. */
   readonly state: State | null;
   /** Set if the state's migration fails, its version is too new, or its handler was removed. */

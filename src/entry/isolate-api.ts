@@ -1,4 +1,5 @@
 import { declarations } from "../handlers/isolate/declarations.ts";
+import { schemasOf } from "../handlers/rules/accepted.ts";
 import { createApi } from "../routing/context.ts";
 import { isolate } from "../routing/isolate.ts";
 import { checkSetup } from "../routing/setup.ts";
@@ -6,5 +7,6 @@ import { checkSetup } from "../routing/setup.ts";
 /** The state of this isolate. It remembers which nodes lead. */
 export const api = createApi({
   ...isolate,
+  schemas: () => schemasOf(declarations),
   checkSetup: (env, execution) => checkSetup(env, execution, declarations.length > 0),
 });

@@ -381,7 +381,12 @@ export function groupsOf<T extends WithAppend>(appends: readonly T[]): readonly 
 export function coalesce(group: Group<WithAppend>): AppendCommand {
   const [{ command }] = group;
   if (group.length === 1) return command;
-  return { ...command, ...joinBatches(group.map((append) => append.command.records)) };
+  const schemas = group.flatMap((append) => append.command.schemas ?? []);
+  return {
+    ...command,
+    ...(schemas.length > 0 && { schemas }),
+    ...joinBatches(group.map((append) => append.command.records)),
+  };
 }
 
 /** The outcome for the append whose `count` records begin at `offset` in its group. */

@@ -88,7 +88,7 @@ export function createCommand(name: string, options: CreateOptions = {}): Create
 }
 
 /** The options of an append that asks for nothing but to store its records. */
-export const plainAppend: Required<Omit<AppendOptions, "creates">> = {
+export const plainAppend: Required<Omit<AppendOptions, "creates" | "schemas">> = {
   expectedSeq: null,
   producer: null,
   fencingToken: null,

@@ -165,6 +165,8 @@ export interface CreateCommand {
   readonly sets: readonly (keyof Settings)[];
   /** The command is decided and answered as usual, but nothing is written. */
   readonly isDryRun?: true;
+  /** See `AppendCommand`. */
+  readonly schemas?: readonly SchemaVersion[];
 }
 
 /** Where a fork branches off from its source. */
@@ -223,6 +225,19 @@ export interface AppendCommand extends Batch {
   readonly followsFirstBatch?: true;
   /** If the layer sends this from another shard: that shard's commit index. The layer may refuse old ones. */
   readonly sender?: ShardIndex;
+  /** A leader sets this from `RequestHeader.schemas`. An output of the layer brings its own. */
+  readonly schemas?: readonly SchemaVersion[];
+}
+
+/**
+ * Says that records were written for one version of a reader, and that a lower one may misread them. The log
+ * only passes this on to its layer.
+ */
+export interface SchemaVersion {
+  readonly reader: string;
+  readonly version: number;
+  /** The reader's logs. Absent if the records are known to go to one of them. */
+  readonly pattern?: string;
 }
 
 /** An index in the Raft log of the shard whose first slot is `slot`. */

@@ -10,7 +10,7 @@ import { withDerived } from "../log/state-machine/derived.ts";
 import type { LayerKeys } from "../log/state-machine/layer-keys.ts";
 import type { MapReads } from "../log/state-machine/reads.ts";
 import { schema } from "../log/state-machine/schema.ts";
-import type { LogEntry } from "../log/types.ts";
+import type { LogEntry, SchemaVersion } from "../log/types.ts";
 import type { Incarnation } from "../log/view.ts";
 import type { Raft } from "../raft/raft.ts";
 import { invariant, toIndex } from "../raft/types.ts";
@@ -42,6 +42,8 @@ export interface NewEntry {
   readonly writes?: number;
   /** Set on each entry of a transaction but the last. See `NodeDeps.transaction`. */
   readonly continues?: boolean;
+  /** For the layer. Absent unless the entry can have new records, so absent in a restore. */
+  readonly schemas?: readonly SchemaVersion[] | undefined;
 }
 
 /**

@@ -2,6 +2,7 @@
 // production, and tests substitute their own.
 
 import type { SlowCall } from "../isolate/time.ts";
+import type { SchemaVersion } from "../log/types.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { GeoLocation } from "../protocol/platform/regions.ts";
 import type { AnswerOf } from "../protocol/transport/answers.ts";
@@ -19,6 +20,8 @@ export interface World {
    * have already passed.
    */
   checkSetup?(env: Env, execution: () => ExecutionContext | undefined): Promise<void> | null;
+  /** See `RequestHeader.schemas`. */
+  schemas?(): readonly SchemaVersion[];
   /** This isolate's clock, in milliseconds since the Unix epoch. */
   now(): number;
   /** Returns a uniformly distributed number in [0, 1). */

@@ -1,4 +1,6 @@
 /** Descriptions of handlers, shared by the CLI and the dashboard. */
+
+import type { StateAtPosition } from "../client/calls.ts";
 import type { DeadLetter, ReplayCount } from "../client/handler.ts";
 import type { HeldBack, OverdueTimer, SlowLog } from "../client/handler-status.ts";
 import type { UnmigratedState } from "../client/states.ts";
@@ -16,10 +18,11 @@ export const replaySize = ({ records, complete }: ReplayCount): string =>
   `${complete ? "" : "at least "}${count(records, "record")}`;
 
 /** The line above a state. A mistyped log has the initial state, which must not pass for a stored one. */
-export const stateCaption = (position: number): string =>
-  position === 0
-    ? "The initial state, because no record of this log has been handled:"
-    : `The state before record ${position.toLocaleString("en")}:`;
+export function stateCaption({ position, start = 0 }: StateAtPosition): string {
+  if (position === 0) return "The initial state, because no record of this log has been handled:";
+  const beginning = start === 0 ? "" : `, which began at record ${start.toLocaleString("en")}`;
+  return `The state before record ${position.toLocaleString("en")}${beginning}:`;
+}
 
 const PREVIEW_LENGTH_MAX = 80;
 
@@ -31,6 +34,9 @@ export function statePreview(state: unknown): string {
 
 export const unmigratedText = ({ version, error }: UnmigratedState): string =>
   `Stored at version ${version}. ${errorSummary(error)}`;
+
+/** The rest of a sentence that starts with the handler, without the full stop. */
+export const STRANDED = "has data that the deployed code can't serve";
 
 export const SKIP_WARNING =
   "Its state will never include what it skips, and there is no dead letter to retry.";

@@ -83,6 +83,7 @@ test("a handler gets no forged record", async () => {
     skipsMax: 0,
     secret: "s",
     omitted: [],
+    accepted: { versions: [], firstCall: null },
     state: null,
   };
   const expected = { pattern: "orders", hasState: false, version: 0, knownForMs: 0 };

@@ -28,6 +28,7 @@ export const tooLong = [
   "test/backup/format/{shards,round-trip,splits}.test.ts",
   "test/node/{catching-up,fan-out-model,outage,split-faults,tenants}.test.ts",
   "test/handlers/fairness/generated.test.ts",
+  "test/handlers/deployments/*",
   "test/handlers/leader/many-logs.test.ts",
   "test/routing/{later-members,lost-nodes,split-names}.test.ts",
   "test/worker/http/{cached-reader,held-bytes}.test.ts",

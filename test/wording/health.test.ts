@@ -325,6 +325,7 @@ describe("the health of handlers", () => {
     lastFailedCall: null,
     hasState: false,
     blockedBy: null,
+    stranded: null,
     heldBack: null,
     failingLogs: 0,
     stoppedLogs: 0,

@@ -19,7 +19,7 @@ interface HandlerCardProps {
 /** A handler's progress across all its logs, with the actions that an operator can take. */
 export function HandlerCard({ of: summary, log, onDone }: HandlerCardProps) {
   const { name, pattern, status, lag, lagAgeMs, complete, lastError, deadLetters, timers, slowLog } = summary;
-  const { blockedBy, heldBack } = summary;
+  const { blockedBy, stranded, heldBack } = summary;
   const { client, allows } = useSession();
   const href = handlerHref(name);
   const changes = changesOf[status].flatMap((change) => change(client.handler(name), summary, log) ?? []);
@@ -49,6 +49,7 @@ export function HandlerCard({ of: summary, log, onDone }: HandlerCardProps) {
       {slowLog && <p class="state">{slowLogText(slowLog)}.</p>}
       {status === "removed" && <p>It is no longer in the Worker's code.</p>}
       {blockedBy && <p class="notice bad">{withCode(blockedBy)}</p>}
+      {stranded && <p class="notice bad">{withCode(stranded)}</p>}
       {heldBack && (
         <p class={heldBack.refusesAppends ? "notice bad" : undefined}>It {heldBackText(heldBack)}.</p>
       )}

@@ -79,6 +79,7 @@ function usePage(handler: Handler, start: number) {
 const columns: readonly Column<ListedState>[] = [
   { title: "Log", class: "head", cell: ({ log }) => <LogLink to={log} /> },
   { title: "Next record", class: "number", cell: ({ position }) => position.toLocaleString("en") },
+  { title: "Version", class: "number", cell: ({ version }) => version },
   { title: "State", class: "wraps wide", cell: (listed) => <StateCell of={listed} /> },
 ];
 

@@ -48,7 +48,7 @@ function Contents({ handler: name, log }: StoredProps) {
       <ErrorNotice of={query.error} />
       {stored && (
         <div>
-          <p class="state">{stateCaption(stored.position)}</p>
+          <p class="state">{stateCaption(stored)}</p>
           <pre>{visibleLines(JSON.stringify(stored.state, null, 2))}</pre>
         </div>
       )}

@@ -9,6 +9,7 @@ import { shardsKnown } from "../../worker/api/cluster/cluster-status.ts";
 import { changeEachShard } from "../../worker/api/cluster/steps.ts";
 import { json, queryWith, route } from "../../worker/http/api-route.ts";
 import { cursorOf, cursorOutput, listQuery } from "../../worker/http/query-and-headers.ts";
+import { declarations } from "../isolate/declarations.ts";
 import type { Replay } from "../rules/state.ts";
 import {
   countInLog,
@@ -95,7 +96,7 @@ export const replayHandler = route({
   description:
     "The records keep their ids. A paused handler stays paused. Each request starts a replay, so " +
     "check the handler's status before you send one again. A handler with state can only skip the " +
-    "record at which a log fails.",
+    "record at which a log fails, or apply an old call at which it has stopped.",
   allows: "admin",
   problems: ["not-found", "log-not-found", "conflict", "overtaken"],
   params: handlerParams,
@@ -188,13 +189,27 @@ export const deleteHandler = route({
   description:
     "Deletes the positions, state, timers and dead letters of a handler that is no longer in the code.",
   allows: "admin",
-  problems: ["not-found", "conflict"],
+  problems: ["not-found", "conflict", "handler-blocked"],
   params: handlerParams,
+  query: queryWith({
+    uncovered: z.enum(["true", "false"]).default("false").meta({
+      description: "For a handler in the code: delete its data only in the logs that it no longer handles.",
+      default: "false",
+    }),
+  }),
   responses: { 200: json("Some or all of the state is deleted.", deletionOutput) },
-  async handle({ c, params: { handler }, context }) {
+  async handle({ c, params: { handler }, query, context }) {
     const ctx = await context();
-    if ((await describeHandler(ctx, handler)).isDeclared) throw handlerInUse(handler);
-    const results = await changeEachShard(ctx, (shard) => send(shard, handler, { kind: "delete" }));
+    const { isDeclared } = await describeHandler(ctx, handler);
+    const operation = query.uncovered === "true" ? uncoveredDeletion(handler) : ({ kind: "delete" } as const);
+    if (isDeclared && operation.kind === "delete") throw handlerInUse(handler);
+    const results = await changeEachShard(ctx, (shard) => send(shard, handler, operation));
     return c.json({ done: results.every(({ isDone }) => isDone) });
   },
 });
+
+function uncoveredDeletion(handler: string) {
+  const declared = declarations.find(({ name }) => name === handler);
+  if (declared === undefined) throw handlerNotFound(handler);
+  return { kind: "delete-uncovered", pattern: declared.pattern } as const;
+}

@@ -63,6 +63,11 @@ export async function send<O extends HandlerOperation>(
   if (answer.kind === "handler") return answer.result as HandlerResults[O["kind"]];
   if (answer.reason === "handler-not-found") throw handlerNotFound(handler);
   if (answer.reason === "handler-in-use") throw handlerInUse(handler);
+  if (answer.reason === "other-pattern")
+    throw new ProblemError(
+      "conflict",
+      `A leader has other logs for ${handler}. Wait for the deployment to end.`,
+    );
   if (answer.reason === "too-many-redrives")
     throw new ProblemError(
       "too-many-requests",
@@ -70,7 +75,7 @@ export async function send<O extends HandlerOperation>(
     );
   if (answer.reason === "replay-in-progress") throw replayInProgress(handler);
   if (answer.reason === "handler-blocked")
-    throw new ProblemError("handler-blocked", `${handler} waits for a removed handler. Its status says why.`);
+    throw new ProblemError("handler-blocked", `${handler} waits for another handler. Its status says why.`);
   if (answer.reason === "replay-with-state") throw replayWithState(handler);
   throw new ProblemError("overtaken", `Another request has changed ${handler} meanwhile.`);
 }

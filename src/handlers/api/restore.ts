@@ -19,6 +19,7 @@ import { type Control, handlerNamePattern } from "../rules/state.ts";
 import { wrapRequest } from "../wire/envelope.ts";
 
 const handler = z.string().regex(handlerNamePattern);
+const pattern = z.string().regex(/^[!-~]{1,1024}$/);
 const error = z.string().max(16_384);
 
 const control = z.strictObject({
@@ -28,10 +29,8 @@ const control = z.strictObject({
     .array(z.tuple([natural.max(SLOTS - 1), z.string().min(1).max(256)]))
     .min(1)
     .max(256),
-  pattern: z
-    .string()
-    .regex(/^[!-~]{1,1024}$/)
-    .nullable(),
+  pattern: pattern.nullable(),
+  formerPatterns: z.array(pattern).max(256),
   isPaused: z.boolean(),
   hasState: z.boolean(),
   resumedAt: timeSchema,
@@ -56,6 +55,7 @@ const outputFields = {
   seq,
   count: z.int().min(1),
   records: z.instanceof(Uint8Array),
+  schemas: z.array(z.strictObject({ reader: handler, version: natural })).optional(),
 };
 
 const hasBatch = ({ records, count }: Batch): boolean => isBatch(records, count);
@@ -94,6 +94,7 @@ const cursor = z.strictObject({
   retry: retry.nullable(),
   replay: z.strictObject({ at: timeSchema, until: seq, emits: z.boolean() }).nullable(),
   replayedAt: timeSchema,
+  stateStart: seq.nullable(),
   outbox: outbox.nullable(),
   redrives: z.array(z.strictObject({ after: bound, last: bound })),
 });
@@ -129,8 +130,14 @@ const result = z
   .strictObject({ seq, at: timeSchema, json: json(RESULT_BYTES_MAX).nullable() })
   .or(z.strictObject({ seq, at: timeSchema, error }));
 
+const accepted = z.strictObject({
+  versions: z.array(z.strictObject({ version: natural, from: seq, until: seq })),
+  firstCall: seq.nullable(),
+});
+
 /** These are not in the table of keys, because only this route may load Zod for them. */
 const valueInputs: Readonly<Record<RestoredKind, z.ZodType>> = {
+  accepted,
   state: z.strictObject({ state, revision: natural }),
   result,
   timer,

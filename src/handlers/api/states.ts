@@ -7,7 +7,7 @@ import { assertAllowed } from "../../protocol/auth/grant.ts";
 import { logName } from "../../protocol/http/parameters.ts";
 import { ProblemError, shortened } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
-import { inEachShard } from "../../routing/context.ts";
+import { execute, inEachShard } from "../../routing/context.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { json, queryWith, route } from "../../worker/http/api-route.ts";
 import { cursorOutput, listQuery } from "../../worker/http/query-and-headers.ts";
@@ -31,6 +31,12 @@ const stateOutput = z
       .record(z.string(), z.unknown())
       .describe("The state, migrated to the version of the deployed code."),
     position: z.int().describe("The state reflects the records before this sequence number."),
+    start: z
+      .int()
+      .optional()
+      .describe(
+        "Where the state began, unless that is 0. It lacks earlier records, such as a fork's inherited ones.",
+      ),
   })
   .meta({ ...z.named("StateAtPosition"), example: { state: { balance: 20 }, position: 8 } });
 
@@ -40,6 +46,7 @@ export const getHandlerState = route({
   description:
     "The state includes every call that was answered before this request. A name that was never used has " +
     "the initial state, at position 0. A deleted or expired log is refused, as it is for a call. " +
+    "The read renews the log's time to live. " +
     exposure("state"),
   allows: "read",
   problems: ["not-found", "log-not-found", "log-gone", "log-incomplete", "handler-blocked"],
@@ -52,8 +59,11 @@ export const getHandlerState = route({
     const request = { kind: "state", handler, name } as const;
     const answer = await withoutDoubt(ctx, askLeader(ctx, request));
     if (answer.kind === "state-refused") throw refusalProblem(answer.refusal, name);
+    const { position, start, isRenewalDue } = answer;
+    if (isRenewalDue) await execute(ctx, { kind: "renew", name, touch: true });
+
     const { state, unmigrated } = migrated(answer.state, shape);
-    if (unmigrated === null) return c.json({ state, position: answer.position });
+    if (unmigrated === null) return c.json({ state, position, ...(start > 0 && { start }) });
     const cause = seesHandlers(grant) ? ` ${unmigrated.error}` : "";
     throw new ProblemError("handler-blocked", `The deployed code can't use the state of ${name}.${cause}`);
   },
@@ -65,6 +75,7 @@ const example = {
   log: "accounts/anna",
   position: 8,
   revision: "5f0c1a2b3d4e.12.7-9b1c44e0a7d2",
+  version: 0,
   state: { balance: 20 },
   unmigrated: null,
 };
@@ -74,6 +85,7 @@ export const listedOutput = z
     log: z.string().describe("The log's name."),
     position: stateOutput.shape.position,
     revision,
+    version: z.int().nullable().describe("The version of the stored state, or null if none is stored yet."),
     state: stateOutput.shape.state.nullable().describe("The migrated state, or null if `unmigrated` is set."),
     unmigrated: z
       .object({
@@ -130,13 +142,21 @@ export const listStates = route({
 function listed(items: readonly StateOfLog[], shape: StateShape): readonly Listed[] {
   const suffix = suffixOf(shape);
   return items.map(({ log, position, revision, state }) => {
-    return { log, position, revision: revision + suffix, ...migrated(state, shape) };
+    return {
+      log,
+      position,
+      revision: revision + suffix,
+      version: state?.version ?? null,
+      ...migrated(state, shape),
+    };
   });
 }
 
 function listedWithoutCode(items: readonly StateOfLog[]): readonly Listed[] {
   const error = "The deployed code does not declare this state.";
-  return items.flatMap(({ state, ...item }) => (state ? { ...item, ...unmigrated(state, error) } : []));
+  return items.flatMap(({ state, ...item }) =>
+    state ? { ...item, version: state.version, ...unmigrated(state, error) } : [],
+  );
 }
 
 const settingInput = z

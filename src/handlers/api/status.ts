@@ -107,6 +107,10 @@ const summaryFields = {
     .string()
     .nullable()
     .describe("Why a `blocked` handler gets no records, as after a rename, and what to do."),
+  stranded: z
+    .string()
+    .nullable()
+    .describe("Which states or records the deployed code can't serve, as after a rollback, and what to do."),
   held_back: heldBackOutput.or(z.null()).describe("One of the logs whose retention waits for the handler."),
   last_failed_call: failedCallOutput
     .or(z.null())
@@ -137,6 +141,7 @@ const example = {
   lag_age_ms: 40,
   last_error: null,
   blocked_by: null,
+  stranded: null,
   held_back: null,
   last_failed_call: null,
   dead_letters: 0,
@@ -203,6 +208,7 @@ function statusOf(name: string, reports: readonly ShardReport[]): HandlerOutput 
     lag_age_ms: Math.max(0, ...parts.map(({ waitingSince, clock }) => ageOf(waitingSince ?? clock, clock))),
     last_error: newest(logs.flatMap((log) => log.last_error ?? [])),
     blocked_by: blockedBy,
+    stranded: parts.find((part) => part.stranded !== null)?.stranded ?? null,
     held_back: held ? { log: held.log, records: held.records, refuses_appends: held.refusesAppends } : null,
     last_failed_call: newest(parts.flatMap((part) => part.lastFailedCall ?? [])),
     dead_letters: sum((part) => part.openLetters),

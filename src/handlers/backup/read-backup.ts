@@ -5,6 +5,7 @@ import type { FoundLog } from "../../backup/format/found-logs.ts";
 import type { LayerPart, RestoredRecords } from "../../backup/format/layer.ts";
 import type { Section } from "../../backup/format/sections.ts";
 import type { Slots } from "../../log/slot.ts";
+import { uncoveredPatterns } from "../rules/admission.ts";
 import type { Control } from "../rules/state.ts";
 import { type Controls, controlsIn, type FoundHandler, foundIn } from "./found-handlers.ts";
 import { handlerSteps, soughtTimesOf } from "./steps.ts";
@@ -84,6 +85,7 @@ function mergedControls(shards: readonly ShardControls[]): Map<string, Control> 
         isPaused: (control.changedAt > other.changedAt ? control : other).isPaused,
         // A handler that still waits for a removed one in any shard must do so in all.
         pattern: control.pattern && other.pattern,
+        formerPatterns: mergedFormerPatterns(control, other),
         hasState: control.hasState || other.hasState,
         resumedAt: Math.max(control.resumedAt, other.resumedAt),
         changedAt: Math.max(control.changedAt, other.changedAt),
@@ -99,4 +101,10 @@ function secretsWithin({ secrets }: Control, { from, until }: Slots): Control["s
     .slice(first)
     .map(([slot, secret], at) => [at === 0 ? from : slot, secret] as const)
     .filter(([slot]) => slot < until);
+}
+
+/** A shard that has slept through a deployment still has an earlier pattern, and data for it. */
+function mergedFormerPatterns(control: Control, other: Control): readonly string[] {
+  const own = other.pattern === null ? control.formerPatterns : uncoveredPatterns(control, other.pattern);
+  return [...new Set([...own, ...other.formerPatterns])];
 }

@@ -2,7 +2,7 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { StoredState } from "../rules/app-state.ts";
 import type { Declaration } from "../rules/invocation.ts";
 
-/** What a handler's options `state`, `version` and `migrate` make of states. */
+/** What a handler's options `state`, `version` and `migrations` make of states. */
 export interface StateShape {
   readonly initial: StoredState;
   /** A state as this code uses it. Throws if it is from a newer version, or its migration fails. */

@@ -18,15 +18,16 @@ import type { LayerTerm, LeaderTerm, NewEntry, ProposeResult, WaitingCall } from
 import type { EraseRequest, RemovedCopies } from "../../protocol/transport/erasure.ts";
 import type { CallTerms, LayerAnswer, LayerRequest } from "../../protocol/transport/layer.ts";
 import type { FailureReason, RequestHeader } from "../../protocol/transport/requests.ts";
-import { isCallTo } from "../rules/app-state.ts";
+import { calleeOf } from "../rules/app-state.ts";
 import { isFenced } from "../rules/fences.ts";
 import { handlerKeys } from "../rules/keys.ts";
 import { type AnswerBody, isRequestBody, type RequestBody, wrapAnswer } from "../wire/envelope.ts";
 import type { IdleRequest, ShardHandlerStatus } from "../wire/requests.ts";
 import { proposeWithHandlers } from "./cursors/lifecycle.ts";
 import type { RetentionHints } from "./cursors/retention.ts";
-import { proposeListing } from "./cursors/unprocessed.ts";
+import { proposeListing, withChanges } from "./cursors/unprocessed.ts";
 import type { HandlerDeps, HandlerHost } from "./host.ts";
+import { acceptedChanges, whyRolledBack } from "./metadata/accepted.ts";
 import { raiseFences, removeCopies } from "./requests/erasure.ts";
 import { operate } from "./requests/operations.ts";
 import { restoreHandler } from "./requests/restore.ts";
@@ -46,8 +47,9 @@ export class Handlers implements LayerTerm {
   readonly #idleWaits = new Set<IdleWait>();
 
   constructor(leader: LeaderTerm, app: HandlerHost, hints: Hints) {
-    const propose = (proposal: NewEntry): ProposeResult => {
+    const propose = (given: NewEntry): ProposeResult => {
       const { store } = this.#current;
+      const proposal = withChanges(given, acceptedChanges(store, given));
       return store.handlers.length > 0
         ? proposeListing(store, proposal, leader.propose)
         : leader.propose(proposal);
@@ -139,11 +141,10 @@ export class Handlers implements LayerTerm {
     if (command.kind === "trim") return store.retention.refusalOfTrim(command);
     if (command.kind !== "append") return null;
     if (command.sender && isFenced(command.sender, store.deps.logs)) return { reason: "overtaken" };
+    const callee = calleeOf(command.records);
     // If the old name came back, it would apply a stored call, and the caller could never get its result.
-    for (const { name } of this.#declared) {
-      const why = store.whyNotAdmitted(name);
-      if (why !== null && isCallTo(name, command.records)) return { reason: "handler-blocked", why };
-    }
+    const why = callee && (store.whyBlocked(callee) ?? whyRolledBack(store, callee, command));
+    if (why) return { reason: "handler-blocked", why };
     return store.retention.refusalOfAppend(command.name, command.sender ? "handler" : "client");
   }
 
@@ -168,6 +169,8 @@ export class Handlers implements LayerTerm {
     if (body.kind === "set-state" && storageLimit.isFull) return storageLimit.lack;
 
     const answer = this.#answerTo(body);
+    const hasReadState = body.kind === "state" && answer?.kind === "state";
+    if (hasReadState && this.#term.store.mayBeRenamed(body.handler, body.name)) return "upgrade-in-progress";
     if (answer?.kind === "state") limiter.charge(tenant, (answer.state?.json.length ?? 0) * costMs.byteSent);
     return answer ? wrapAnswer(answer) : null;
   }

@@ -19,6 +19,7 @@ export function handlerRows(): Readonly<Record<string, GoldenRow>> {
     cursor: goldenKey(mapKeys.cursors(toIndex(51)).at("handler"), {
       ...cursor,
       suspects: { until: 5, size: 6 },
+      stateStart: 7,
     }),
     unprocessed: goldenKey(mapKeys.unprocessed("handler").at("name"), { start: 1, end: 2, timestamp: 3 }),
   };

@@ -4,7 +4,7 @@
  * Both are metadata of that log itself. So they move with it in a split, and end with it.
  */
 import { CALL_HEADER } from "../../log/limits.ts";
-import { decodeRecords } from "../../log/records.ts";
+import { BatchReader } from "../../log/records.ts";
 
 /** The largest state and the largest result, in bytes of JSON. */
 export const STATE_BYTES_MAX = 131_072;
@@ -42,11 +42,14 @@ export type CallResult = { readonly seq: number; readonly at: number } & (
   | { readonly error: string }
 );
 
-/** Whether the only record of a batch is a call to this handler. */
-export const isCallTo = (handler: string, record: Uint8Array): boolean =>
-  decodeRecords(record).some(({ headers }) =>
-    headers.some(([name, value]) => name === CALL_HEADER && value === handler),
-  );
+/** The handler that the only record of a batch calls, if any. */
+export function calleeOf(batch: Uint8Array): string | undefined {
+  const reader = new BatchReader(batch);
+  const headers = reader.left === 1 && reader.next() ? reader.headers() : [];
+  return headers.find(([name]) => name === CALL_HEADER)?.[1];
+}
+
+export const isCallTo = (handler: string, batch: Uint8Array): boolean => calleeOf(batch) === handler;
 
 /**
  * A failure stays as long as its record does. Its caller was told that the command had no effect, so a

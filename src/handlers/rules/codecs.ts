@@ -16,6 +16,7 @@ import {
   tuple,
 } from "../../base/packed.ts";
 import type { ShardIndex } from "../../log/types.ts";
+import type { Accepted, VersionRange } from "./accepted.ts";
 import type { AppState, CallResult, StoredState } from "./app-state.ts";
 import type { Letter } from "./letters.ts";
 import type {
@@ -48,6 +49,7 @@ const outputFields = {
   isJson: toBoolean,
   seq: toNatural,
   origin: optional(toText),
+  schemas: optional(listOf(objectOf({ reader: toText, version: toNatural }))),
 };
 const output = objectOf<Output>(outputFields);
 
@@ -75,6 +77,11 @@ export const letter = objectOf<Letter>({
   replayedAt: optional(toNumber),
 });
 
+export const accepted = objectOf<Accepted>({
+  versions: listOf(objectOf<VersionRange>({ version: toNatural, from: toNatural, until: toNatural })),
+  firstCall: nullable(toNatural),
+});
+
 export const appState = objectOf<AppState>({
   state: objectOf<StoredState>({ json: toText, version: toNatural, fields: listOf(toText) }),
   revision: toNatural,
@@ -98,6 +105,7 @@ export const control = objectOf<Control>({
   from: toNumber,
   secrets: listOf(pairOf(toNatural, toText)),
   pattern: nullable(toText),
+  formerPatterns: listOf(toText),
   hasState: toBoolean,
   isPaused: toBoolean,
   resumedAt: toNumber,
@@ -122,6 +130,7 @@ export const progress = objectOf<HandlerProgress>({
     timers: toNatural,
     waiting: toNatural,
   }),
+  stateVersion: toNatural,
   lastFailedCall: optional(objectOf({ log: toRaftIndex, seq: toNatural, at: toNumber })),
   slots: toNatural,
 });
@@ -162,6 +171,7 @@ const logCursorFields = {
   retry: nullable(retryState),
   replay: nullable(objectOf<RunningReplay>({ at: toNumber, until: toNatural, emits: toBoolean })),
   replayedAt: toNumber,
+  stateStart: nullable(toNatural),
 };
 
 /** Each log has one for each handler, so it is a list of about ten bytes, without the names of its fields. */

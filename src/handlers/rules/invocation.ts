@@ -5,6 +5,7 @@
  */
 
 import type { StoredBatch } from "../../log/types.ts";
+import type { Accepted } from "./accepted.ts";
 import type { StoredState } from "./app-state.ts";
 import type { Output } from "./state.ts";
 
@@ -14,6 +15,7 @@ import type { Output } from "./state.ts";
 export interface Declaration {
   readonly name: string;
   readonly pattern: string;
+  readonly version: number;
   /** Whether the function takes one record or a list. */
   readonly form: "record" | "batch";
   /**
@@ -62,11 +64,8 @@ export interface Job {
   readonly omitted: readonly number[];
   /** How often the first record has failed so far. */
   readonly attempts: number;
-  /**
-   * By default, a call with an earlier timestamp gets no further retry. Absent in a replay or the retry of a
-   * dead letter, where all records are old.
-   */
-  readonly overdueBefore?: number;
+  /** Says which records need newer code, and which calls need an operator. */
+  readonly accepted: Accepted;
   /** False if the records are being replayed and their outputs are to be dropped. */
   readonly emits: boolean;
   /** The job ends with the run that brings its outputs and timers to this many records. */
@@ -128,9 +127,11 @@ export interface RecordFailure {
    * - `permanent`: none can.
    * - `batch`: several records have failed together, and any of them may be the cause.
    * - `cluster`: the handler needed Timberline, which was unavailable.
-   * - `state`: this code can't use the log's state, so the function did not run.
+   * - `state`: this code can't migrate the log's state, so the function did not run.
+   * - `version`: the record or the state needs newer code.
+   * - `old-call`: only an operator may apply the record. See `Accepted.firstCall`.
    */
-  readonly cause: "record" | "permanent" | "batch" | "cluster" | "state";
+  readonly cause: "record" | "permanent" | "batch" | "cluster" | "state" | "version" | "old-call";
   /** The retry delay that the error asked for, if any. */
   readonly delayMs: number | null;
 }

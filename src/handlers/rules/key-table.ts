@@ -8,6 +8,7 @@
 
 import { sortable } from "../../base/sortable.ts";
 import type { ShardIndex } from "../../log/types.ts";
+import type { Accepted } from "./accepted.ts";
 import type { AppState, CallResult } from "./app-state.ts";
 import * as codecs from "./codecs.ts";
 import type { AnyKeyKind, BackedUpLog, KeyKind, RestoreRules } from "./key-kind.ts";
@@ -80,6 +81,17 @@ export const keyTable = {
     backup: "as-cursor",
     restore: "as-cursor",
   } satisfies KeyKind<LogCursor, "as-cursor">,
+
+  accepted: {
+    codec: codecs.accepted,
+    owner: "log",
+    deletion: "removes",
+    erasure: "removes",
+    split: "moves",
+    usage: "free",
+    backup: { takes: (_, { incarnation }) => !incarnation.deleted },
+    restore: { when: "with-cursor", idOf: () => null },
+  } satisfies KeyKind<Accepted>,
 
   state: {
     codec: codecs.appState,

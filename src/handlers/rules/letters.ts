@@ -106,10 +106,10 @@ export function expiredTimerLetter(timer: Timer, error: string, failedAt: number
 /** The letter for an output that can't be appended. */
 export function outputLetter(
   place: Pick<Letter, "log" | "origin" | "failedAt">,
-  { log, seq, count, records, isJson }: Output,
+  { log, seq, count, records, isJson, schemas }: Output,
   why: string,
 ): Letter {
   const error = `Can't append ${count === 1 ? "an output" : `${count} outputs`} to ${log}: ${why}`;
-  const output = { log, seq, count, records, isJson };
+  const output = { log, seq, count, records, isJson, ...(schemas && { schemas }) };
   return { ...withoutRecord, ...place, seq, output, error, attempts: 1, emits: true };
 }

@@ -43,6 +43,7 @@ export function appendOf(output: Output, producer: { id: string; epoch: number }
     producer: producer && { ...producer, seq: 0 },
     contentType: output.isJson ? JSON_TYPE : null,
     creates: "untyped",
+    ...(output.schemas && { schemas: output.schemas }),
   });
 }
 

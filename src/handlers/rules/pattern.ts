@@ -28,20 +28,47 @@ export function matchesGlob(pattern: string, path: string): boolean {
   return wanted.slice(position).every((segment) => segment === "**");
 }
 
-/** Whether some path matches both patterns. */
-export function overlaps(one: string, other: string): boolean {
-  const left = one.split("/");
-  const right = other.split("/");
-  const tried = new Set<string>();
-  const restsOverlap = (l: number, r: number): boolean => {
-    if (l > left.length || r > right.length || tried.has(`${l} ${r}`)) return false;
-    if (l === left.length && r === right.length) return true;
-    tried.add(`${l} ${r}`);
-    // A `**` either ends here, or absorbs the other pattern's segment.
-    if (left[l] === "**" || right[r] === "**") return restsOverlap(l + 1, r) || restsOverlap(l, r + 1);
-    return (left[l] === right[r] || left[l] === "*" || right[r] === "*") && restsOverlap(l + 1, r + 1);
-  };
-  return restsOverlap(0, 0);
+/**
+ * Whether some path matches all of the patterns `inside`, and none of those `outside`.
+ *
+ * This runs the patterns side by side as automata (the subset construction). A pattern's state is the set of
+ * its segments that could come next. Segments that no pattern names all behave alike, so "" stands for them.
+ */
+export function hasPath(inside: readonly string[], outside: readonly string[]): boolean {
+  const patterns = [...inside, ...outside].map((pattern) => pattern.split("/"));
+  const alphabet = new Set(["", ...patterns.flat().filter((segment) => !isWild(segment))]);
+  const first = patterns.map((wanted) => ({ wanted, positions: pastGlobstars(wanted, [0]) }));
+  const reached = new Map<string, readonly MatchState[]>([["", first]]);
+  for (const states of reached.values())
+    for (const segment of alphabet) {
+      const next = states.map((state) => afterSegment(state, segment));
+      const matches = next.map(({ wanted, positions }) => positions.includes(wanted.length));
+      if (matches.every((isMatch, at) => isMatch === at < inside.length)) return true;
+
+      const mayStillMatch = next.slice(0, inside.length).every(({ positions }) => positions.length > 0);
+      if (mayStillMatch) reached.set(next.map(({ positions }) => positions).join(" "), next);
+    }
+  return false;
+}
+
+interface MatchState {
+  readonly wanted: readonly string[];
+  readonly positions: readonly number[];
+}
+
+function afterSegment({ wanted, positions }: MatchState, segment: string): MatchState {
+  const moved = positions.flatMap((at) => {
+    if (wanted[at] === "**") return at;
+    return wanted[at] === "*" || wanted[at] === segment ? at + 1 : [];
+  });
+  return { wanted, positions: pastGlobstars(wanted, moved) };
+}
+
+/** Adds the position after each `**`, which may match nothing. */
+function pastGlobstars(wanted: readonly string[], positions: readonly number[]): readonly number[] {
+  const all = new Set(positions);
+  for (const at of all) if (wanted[at] === "**") all.add(at + 1);
+  return [...all].sort((a, b) => a - b);
 }
 
 /** The prefix of all matching paths. */
@@ -52,6 +79,14 @@ export function literalPrefix(pattern: string): string {
   const literal = segments.slice(0, wild).join("/");
   // `a/**` also matches `a` itself, so its prefix has no trailing slash.
   return segments[wild] === "*" && wild > 0 ? `${literal}/` : literal;
+}
+
+/** The prefix of all paths that match any of the patterns. */
+export function commonPrefix(patterns: readonly string[]): string {
+  const prefixes = patterns.map(literalPrefix);
+  let common = prefixes[0] ?? "";
+  for (const prefix of prefixes) while (!prefix.startsWith(common)) common = common.slice(0, -1);
+  return common;
 }
 
 /** A matching path up to the first wildcard: `t/acme` for `t/acme/orders/7`, if the wildcard follows `t`. */

@@ -2,6 +2,7 @@
 
 import { isIncomplete } from "../../log/state.ts";
 import type { Incarnation } from "../../log/view.ts";
+import { oldCallError } from "./accepted.ts";
 import { handles } from "./plan.ts";
 import {
   blankCursor,
@@ -74,13 +75,16 @@ export function currentCursor(stored: Cursor, source: HandlerSource, passes: Pas
   if (!isReadable(source.incarnation)) return stored;
   const cursor =
     stored.log === id ? stored : { ...withoutLog(stored), log: id, ...firstPosition(source, passes) };
-  if (source.control.hasState) return withoutReplay(cursor);
+  if (source.control.hasState) return withStateStart(withoutReplay(cursor));
   const { replay } = passes;
   if (replay === null || cursor.replayedAt >= replay.at || !awaitsReplay(passes, name)) return cursor;
   // A replay of all logs only moves back. It must not skip the backlog of a log that is behind.
   const movesBack = repeatedBy(replay.from, cursor, source) > 0;
   return movesBack ? replayed(cursor, replay, source) : { ...cursor, replayedAt: replay.at };
 }
+
+const withStateStart = (cursor: Cursor): Cursor =>
+  cursor.stateStart === null ? { ...cursor, stateStart: cursor.position } : cursor;
 
 /** A handler can gain state during a replay. That ends the replay, or only some old records would count. */
 function withoutReplay(cursor: Cursor): Cursor {
@@ -104,9 +108,13 @@ export function afterFailure({ position, retry }: Cursor, source: HandlerSource)
   return isAtFault ? Math.max(position + 1, source.incarnation.state.earliest) : null;
 }
 
-/** Whether a move passes just what a log fails at. A state allows no other move. */
+/** Whether a move passes just what a log fails at. A state allows only this and `appliesOldCall`. */
 export const skipsFailure = (from: Replay["from"], cursor: Cursor, source: HandlerSource): boolean =>
   "seq" in from && from.seq === afterFailure(cursor, source);
+
+/** Whether an operator asks for the call at which a log has stopped: see `Accepted.firstCall`. */
+export const appliesOldCall = (from: Replay["from"], { position, retry }: Cursor): boolean =>
+  "seq" in from && from.seq === position && retry?.error === oldCallError(position);
 
 /** Moves a cursor back, or forward past some records. Only a move forward is allowed during a replay. */
 export function replayed(cursor: Cursor, { at, from, emits }: Replay, source: HandlerSource): Cursor {

@@ -58,12 +58,13 @@ export function controlAt(phase: "begin" | "end", control: Control): Control {
   return { ...control, resumedAt: control.changedAt + 2, changedAt: control.changedAt + 2 };
 }
 
+/** Equal secrets mean that two controls have the same origin, so their stamps can be compared. */
+export const hasSameOrigin = (a: Control, b: Control): boolean => String(a.secrets) === String(b.secrets);
+
 /** The control to store, or null to keep the current one. An operator's pause outlasts the restore. */
 export function restoredControl(present: Control | undefined, given: Control): Control | null {
   if (present === undefined) return given;
-  // Equal secrets mean that the stored control has the same origin, so the stamps can be compared.
-  if (String(present.secrets) === String(given.secrets))
-    return present.changedAt < given.changedAt ? given : null;
+  if (hasSameOrigin(present, given)) return present.changedAt < given.changedAt ? given : null;
   if (!present.isPaused) return given;
   // The handler was paused in this cluster before the restore began. Adding 1 to the stamp of `begin` gives
   // the stamp of `end`, so `end` doesn't count as newer, and can't resume the handler.

@@ -122,9 +122,11 @@ const WHOLE_RETRIES_MAX = 3;
 function afterFailure(cursor: Cursor, job: Job, failure: RecordFailure, context: ResultContext): Cursor {
   const { error, cause, delayMs } = failure;
   // Each later record would fail in the same way. If that used up attempts, all would become dead letters.
-  if (cause === "state") return { ...cursor, retry: unreachedAgain(cursor.retry, error, context) };
+  if (cause === "state" || cause === "version")
+    return { ...cursor, retry: unreachedAgain(cursor.retry, error, context) };
   const { retryDelayMs, maxRetries } = context.handler;
   const failed = failedAgain(cursor.retry, error, context);
+  if (cause === "old-call") return { ...cursor, retry: { ...failed, backoff: null } };
   // Suppose that a handler takes its delay from a `Retry-After` header that is missing, and so asks for 0.
   // That would use up all retries at once, so `retryDelayMs` is the minimum. A failed batch needs no minimum,
   // because it uses up no attempt.
@@ -179,13 +181,14 @@ export function afterGap(before: Cursor, context: ResultContext): JobEffects {
     return onlyCursor({ ...before, retry: { ...failedAgain(before.retry, error, context), backoff: null } });
   };
   const howToSkip = `To go on without them, replay this log from ${earliest}.`;
+  const begun = { ...before, stateStart: null };
   if (control.hasState) {
     if (before.position > start) return stop(howToSkip);
     if (handler.from === null)
       return stop('To begin the state without them, set from: "earliest", and resume the handler.');
-    if (createdAt < control.createdAt) return onlyCursor(movedTo(before, earliest));
+    if (createdAt < control.createdAt) return onlyCursor(movedTo(begun, earliest));
   }
-  return handler.onFailure === "stop" ? stop(howToSkip) : skipGap(before, incarnation, earliest, now);
+  return handler.onFailure === "stop" ? stop(howToSkip) : skipGap(begun, incarnation, earliest, now);
 }
 
 /**

@@ -6,7 +6,7 @@
  * make.
  */
 
-import type { Batch, LogId } from "../../log/types.ts";
+import type { Batch, LogId, SchemaVersion } from "../../log/types.ts";
 
 /** The form of a handler's name. */
 export const handlerNamePattern = /^[A-Za-z0-9][\w.-]{0,63}$/;
@@ -24,6 +24,8 @@ export interface Control {
   readonly secrets: readonly (readonly [slot: number, secret: string])[];
   /** The pattern with which the handler last ran, or null if it has not begun: see `admission.ts`. */
   readonly pattern: string | null;
+  /** Its earlier patterns that reach beyond that one. Its data stays there until an operator deletes it. */
+  readonly formerPatterns: readonly string[];
   /** Set for good once the handler has run with the option `state`. Code without it then gets no records. */
   readonly hasState: boolean;
   readonly isPaused: boolean;
@@ -47,6 +49,8 @@ export interface HandlerProgress {
   /** The last replay that an operator asked for. */
   readonly replay: (Replay & Scan) | null;
   readonly counts: KeyCounts;
+  /** The highest version of any state that was stored. */
+  readonly stateVersion: number;
   /**
    * Where the newest failed call is, for operators. Its error stays in its log's results, so that an erasure
    * has nothing to remove here. Backups leave this out.
@@ -107,6 +111,8 @@ export interface LogCursor {
   readonly replay: RunningReplay | null;
   /** The stamp of the last replay that was applied. */
   readonly replayedAt: number;
+  /** The position at which the state began. If it is null, `currentCursor` begins it at `position`. */
+  readonly stateStart: number | null;
 }
 
 /** What a handler has still to do for a name, even if its log is deleted. */
@@ -137,6 +143,7 @@ export const blankCursor: Cursor = {
   retry: null,
   replay: null,
   replayedAt: 0,
+  stateStart: null,
   outbox: null,
   redrives: [],
 };
@@ -202,6 +209,8 @@ export interface Output extends Batch {
    * lie in the range that is being retried, and the retries would never end.
    */
   readonly origin?: string;
+  /** The versions of the target's handlers in the code that emitted the records. */
+  readonly schemas?: readonly SchemaVersion[];
 }
 
 /** An output that is appended later. */

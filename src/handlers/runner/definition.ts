@@ -11,6 +11,7 @@ import {
   aFunction,
   anAmount,
   anArray,
+  anObject,
   aSchema,
   aString,
   checkedOptions,
@@ -23,7 +24,8 @@ import { type Duration, toMs } from "../../client/options.ts";
 import { BATCH_RECORDS_MAX } from "../../log/limits.ts";
 import type { WorkerDeclaration } from "../isolate/declarations.ts";
 import { handlerNamePattern } from "../rules/state.ts";
-import { stateJson, stateShapeOf } from "./state.ts";
+import { type Migrations, stateShapeOf } from "./migration.ts";
+import { stateJson } from "./state.ts";
 
 /** Which records a handler receives, and what happens when it fails. */
 export interface HandlerOptions<
@@ -49,25 +51,28 @@ export interface HandlerOptions<
   readonly schema?: StandardSchemaV1<In, Json>;
   /**
    * Gives each log a state, which starts as a copy of this JSON object. If you add a top-level field here,
-   * each old state gets it once. For any other change, use `version` and `migrate`.
+   * each old state gets it once. For any other change, use `version` and `migrations`.
    * @default no state
    */
   readonly state?: State;
   /**
-   * The version of the state's shape, a whole number. Raise it together with `migrate`. Code never touches a
-   * state with a higher version, so after a rollback such logs wait.
+   * The version of the handler's records and state, a whole number. Raise it when older code would misread
+   * either. Code never gets a state of a higher version, or a record that was accepted under one. So during
+   * a gradual deployment or after a rollback, such logs wait.
    * @default 0
    */
   readonly version?: number;
   /**
-   * Turns a state of any older `version` into the current shape. The result is stored with the log's next
-   * record. Until then each read runs this too, so it must be synchronous and depend only on its arguments.
-   * If it throws, the state stays as it is, and its log waits.
+   * One step for each `version`, which turns a state of the version before into one of that version. Keep the
+   * old steps, because an idle log may still need them. The last step must name each new field of `state`.
+   *
+   * The result is stored with the log's next record. Until then each read runs the steps too, so they must be
+   * synchronous and depend only on their argument. If one throws or is missing, the log waits.
    * @example
-   * const migrate = (old: { euros: number }) => ({ cents: 100 * old.euros });
-   * handle("totals", { logs: "payments/*", state: { cents: 0 }, version: 1, migrate }, () => {});
+   * const migrations = { 1: (old: { euros: number }) => ({ cents: 100 * old.euros }) };
+   * handle("totals", { logs: "payments/*", state: { cents: 0 }, version: 1, migrations }, () => {});
    */
-  migrate?(state: unknown, version: number): NoInfer<State>;
+  readonly migrations?: Migrations;
   /**
    * What your users' tokens may do. With `"call"`, a token with the action `call` can call the handler in
    * its logs, and sees the results. With `"state"`, one that may read a log can read its state.
@@ -87,8 +92,8 @@ export interface HandlerOptions<
   readonly maxConcurrency?: number;
   /**
    * How many times a failed record is retried. `Infinity` is allowed.
-   * @default 20, about 15 minutes. A call is only retried until it is five seconds old. That limit does
-   * not apply with `onFailure: "stop"`
+   * @default 20, about 15 minutes. A call fails at once instead, unless it throws a `RetryAfterError` or
+   * the handler has `onFailure: "stop"`
    */
   readonly maxRetries?: number;
   /**
@@ -192,7 +197,7 @@ export interface HandlerContext<Bindings = unknown, Param extends string = strin
 /** A handler with its function. */
 export interface Definition extends WorkerDeclaration {
   readonly allowLoops: boolean;
-  /** Whether `Job.overdueBefore` applies. */
+  /** Whether a call that throws fails at once. */
   readonly failsFast: boolean;
   /** Extracts the parameters from the name of a log. */
   paramsOf(log: string): HandlerContext["params"];
@@ -208,7 +213,7 @@ const optionRules = {
   schema: aSchema,
   state: notNull,
   version: aCount,
-  migrate: aFunction,
+  migrations: anObject,
   expose: anArray,
   maxBatchSize: anAmount,
   maxConcurrency: anAmount,
@@ -232,10 +237,17 @@ function checkTypes(name: string, options: HandlerOptions, run: unknown): void {
   }
 }
 
-function checkMigration({ state, version = 0, migrate }: HandlerOptions): void {
-  if (version > 0 && state === undefined) throw new TypeError("version needs the option state.");
-  if (version > 0 && migrate === undefined) throw new TypeError("a version above 0 needs migrate.");
-  if (version === 0 && migrate !== undefined) throw new TypeError("migrate needs a version above 0.");
+function checkMigration({ state, version = 0, migrations = {} }: HandlerOptions): void {
+  for (const [key, step] of Object.entries(migrations)) {
+    if (state === undefined) throw new TypeError("migrations needs the option state.");
+    if (!/^[1-9]\d*$/.test(key)) throw new TypeError("the keys of migrations must be versions from 1 on.");
+    if (Number(key) > version) throw new TypeError(`migrations[${key}] needs a version of at least ${key}.`);
+    checkedValue(`migrations[${key}]`, step, aFunction);
+  }
+  if (state !== undefined && version > 0 && migrations[version] === undefined)
+    throw new TypeError(
+      `version ${version} needs migrations[${version}], even if it returns the state as it is.`,
+    );
 }
 
 function startOf(from: HandlerOptions["from"]): Definition["from"] {
@@ -268,13 +280,14 @@ export function define(
   const isDate = from instanceof Date && from.getTime() > 0;
   check(isDate || from === "earliest" || from === "tail", 'from must be "earliest", "tail" or a fixed Date');
   check(onFailure === "dead-letter" || onFailure === "stop", 'onFailure must be "dead-letter" or "stop"');
-  const { expose = [] } = options;
+  const { expose = [], version = 0, migrations = {} } = options;
   const isExposable = expose.every((use) => use === "call" || use === "state");
   check(isExposable, 'expose can only have "call" and "state"');
   const batchSize = options.maxBatchSize ?? (form === "batch" ? 100 : BATCH_RECORDS_MAX);
   return {
     name,
     pattern: logs,
+    version,
     from: startOf(options.from),
     maxBatchSize: whole("maxBatchSize", batchSize, 1, BATCH_RECORDS_MAX),
     maxConcurrency: maxConcurrency === undefined ? null : whole("maxConcurrency", maxConcurrency, 1, 1_000),
@@ -288,7 +301,7 @@ export function define(
     expose,
     failsFast: options.maxRetries === undefined && onFailure !== "stop",
     hasState: state !== undefined,
-    stateShape: state === undefined ? null : stateShapeOf(state, options.version ?? 0, options.migrate),
+    stateShape: state === undefined ? null : stateShapeOf(state, version, migrations),
     paramsOf: (log) =>
       Object.fromEntries(params.map(([param, at]) => [param, decodeId(log.split("/")[at] ?? "")])),
     run,

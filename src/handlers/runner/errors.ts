@@ -35,11 +35,15 @@ export class RetryAfterError extends Error {
   }
 }
 
+/** A record or a state needs newer code. That is no fault of the record, so it uses up no attempt. */
+export class OldCodeError extends Error {}
+
 /**
  * Classifies a thrown value. An invalid argument would be the same in a retry. Any other `TypeError` may be a
  * failed `fetch`.
  */
 export function failureOf(thrown: unknown): RecordFailure {
+  if (thrown instanceof OldCodeError) return { error: thrown.message, cause: "version", delayMs: null };
   const isPermanent =
     thrown instanceof ArgumentError ||
     isProblem(thrown, "nested-call") ||

@@ -12,8 +12,10 @@ import { isProblem } from "../../client/errors.ts";
 import type { After } from "../../isolate/time.ts";
 import type { PoolOptions } from "../../protocol/platform/node-options.ts";
 import { runAs } from "../isolate/running-handler.ts";
+import { schemasOf } from "../rules/accepted.ts";
 import { RESULT_BYTES_MAX } from "../rules/app-state.ts";
 import {
+  type Declaration,
   type Handled,
   type Job,
   type RecordFailure,
@@ -21,11 +23,12 @@ import {
   TIME_SLICE_MS,
 } from "../rules/invocation.ts";
 import { handles } from "../rules/plan.ts";
-import type { Definition, HandlerContext, HandlerRecord } from "./definition.ts";
-import { failureOf } from "./errors.ts";
+import type { Definition, HandlerContext } from "./definition.ts";
+import { failureOf, OldCodeError, RetryAfterError } from "./errors.ts";
 import { OutputIds } from "./ids.ts";
 import { dueOf, invalid, Outputs, targetOf } from "./outputs.ts";
-import { type JobRecord, jobRecords, validate } from "./records.ts";
+import { type JobRecord, jobRecords, obstacleOf, validate } from "./records.ts";
+import type { Rollout } from "./rollout.ts";
 import { byteLength, JobState, resultJson } from "./state.ts";
 import { type RunnerUsage, Watchdog } from "./watchdog.ts";
 
@@ -34,6 +37,8 @@ export interface RunnerHost {
   readonly env: unknown;
   /** The version of the code. Absent or 0 if it is unknown. */
   readonly version?: number;
+  /** All handlers in this code. Their versions go with the outputs. */
+  readonly declarations: readonly Declaration[];
   readonly pool: Pick<PoolOptions, "connections" | "waitsMax">;
   readonly after: After;
   /** The current time, in ms since the epoch. */
@@ -65,6 +70,7 @@ interface Deps {
   readonly usage: RunnerUsage;
   readonly slice: TimeSlice;
   readonly leaderSignal: AbortSignal | undefined;
+  readonly rollout: Rollout;
   /** Tells the runner that a run waits for I/O. */
   onWait(): void;
 }
@@ -100,7 +106,7 @@ export class RunningJob {
     this.#job = job;
     this.#deps = deps;
     this.#watchdog = new Watchdog({ ...deps, after: deps.host.after, timeoutMs: handler.timeoutMs });
-    this.#outputs = new Outputs(handler.name);
+    this.#outputs = new Outputs(handler.name, schemasOf(deps.host.declarations));
     this.#running = { handler: handler.name, isOver: false };
     this.#params = handler.paramsOf(job.log);
     this.#first = job.batches[0]?.start ?? 0;
@@ -121,6 +127,7 @@ export class RunningJob {
       this.#running.isOver = true;
       this.#watchdog.stop();
     }
+    this.#deps.rollout.hasHeldUpLog ||= this.#failure?.cause === "version";
     return {
       kind: "handled",
       next: this.#next,
@@ -144,7 +151,11 @@ export class RunningJob {
     } catch (error) {
       const { message } = error as Error;
       this.#deps.host.logError(`The handler ${name} can't use the state of ${this.#job.log}:`, message);
-      this.#failure = { error: message, cause: "state", delayMs: null };
+      this.#failure = {
+        error: message,
+        cause: error instanceof OldCodeError ? "version" : "state",
+        delayMs: null,
+      };
       return false;
     }
   }
@@ -164,11 +175,14 @@ export class RunningJob {
     for (const input of jobRecords(this.#job, name)) {
       const { record, wantsResult } = input;
       const isOmitted = omitted.has(record.seq);
-      if (form === "batch" && !wantsResult && !isOmitted) {
+      const obstacle = isOmitted ? null : obstacleOf(input, this.#job, this.#handler);
+      if (form === "batch" && !wantsResult && !isOmitted && obstacle === null) {
         if (await this.#collect(input, batch)) continue;
         break;
       }
       if (batch.length > 0 && !(await this.#handleBatch(batch.splice(0)))) return;
+      this.#failure = obstacle;
+      if (obstacle !== null) return;
       if (isOmitted) this.#next += 1;
       else if (!(await this.#handleOne(input))) return;
     }
@@ -182,7 +196,9 @@ export class RunningJob {
   async #collect(input: JobRecord, batch: JobRecord[]): Promise<boolean> {
     const { record } = input;
     const { schema } = this.#handler;
-    const thrown = schema && (await this.#attempt(() => this.#watchdog.watch(validate(record, schema))));
+    const { rollout } = this.#deps;
+    const thrown =
+      schema && (await this.#attempt(() => this.#watchdog.watch(validate(record, schema, rollout))));
     if (thrown) return batch.length === 0 && this.#fail(thrown, 1, false);
     batch.push(input);
     return this.#hasRoom;
@@ -196,7 +212,7 @@ export class RunningJob {
     const { record, wantsResult } = input;
     const { schema, form } = this.#handler;
     return this.#handle([input], wantsResult, async (run) => {
-      if (schema !== undefined) await validate(record, schema);
+      if (schema !== undefined) await validate(record, schema, this.#deps.rollout);
       return run(form === "batch" ? [record] : record);
     });
   }
@@ -208,7 +224,8 @@ export class RunningJob {
     body: (run: (input: unknown) => unknown) => Promise<unknown>,
   ): Promise<boolean> {
     const count = records.length;
-    const isOverdue = wantsResult && records.some(({ record }) => this.#isOverdue(record));
+    // Nobody waits for a call that a replay repeats, so it is retried like any other record.
+    const failsFast = wantsResult && this.#handler.failsFast && this.#job.replayedAt === undefined;
     const scope = { emitted: new Outputs(this.#handler.name), isOver: false };
     const context = this.#contextOf(scope, new OutputIds(records, this.#job));
     this.#copiedBytes += this.#state?.json.length ?? 0;
@@ -224,15 +241,10 @@ export class RunningJob {
       this.#resultBytes += byteLength(json ?? "");
     });
     scope.isOver = true;
-    if (thrown !== null) return this.#fail(thrown, count, isOverdue);
+    if (thrown !== null) return this.#fail(thrown, count, failsFast);
     if (this.#job.emits) this.#outputs.addAll(scope.emitted);
     this.#next += count;
     return this.#hasRoom;
-  }
-
-  /** Whether a call gets no further retry. */
-  #isOverdue({ timestamp }: HandlerRecord): boolean {
-    return this.#handler.failsFast && timestamp < (this.#job.overdueBefore ?? 0);
   }
 
   #contextOf(scope: { readonly emitted: Outputs; readonly isOver: boolean }, ids: OutputIds): HandlerContext {
@@ -279,17 +291,17 @@ export class RunningJob {
   }
 
   /** Notes the failure of the next `count` records, and returns whether the job goes on. */
-  #fail(thrown: Thrown, count: number, isOverdue: boolean): boolean {
+  #fail(thrown: Thrown, count: number, failsFast: boolean): boolean {
     // The record is not at fault, and the next leader sends it again.
     if (this.#deps.leaderSignal?.aborted) return false;
     const seq = this.#next;
     const records = count === 1 ? `record ${seq}` : `records ${seq} to ${seq + count - 1}`;
     const line = `The handler ${this.#handler.name} failed at ${records} of ${this.#job.log}:`;
     this.#deps.host.logError(line, thrown.anything);
-    const failure = classify(thrown, count, isOverdue);
+    const failure = classify(thrown, count, failsFast);
     // Earlier records have used up the subrequests. Leave this one to the next job, without counting a
     // failed attempt.
-    if (seq > this.#first && /Too many (subrequests|API requests)/.test(failure.error)) return false;
+    if (seq > this.#first && lacksSubrequests(failure)) return false;
     // After a timeout, the next record would get a signal that is already aborted.
     const maySkip = this.#skipped.length < this.#job.skipsMax && !this.#watchdog.signal.aborted;
     if (failure.cause !== "permanent" || !maySkip) {
@@ -302,9 +314,14 @@ export class RunningJob {
   }
 }
 
-function classify({ anything, wasOutage }: Thrown, count: number, isOverdue: boolean): RecordFailure {
+const lacksSubrequests = ({ error }: RecordFailure): boolean =>
+  /Too many (subrequests|API requests)/.test(error);
+
+function classify({ anything, wasOutage }: Thrown, count: number, failsFast: boolean): RecordFailure {
   const failure = failureOf(anything);
-  if (failure.cause === "permanent" || (isOverdue && !wasOutage))
+  if (failure.cause === "version") return failure;
+  const deservesRetry = wasOutage || anything instanceof RetryAfterError || lacksSubrequests(failure);
+  if (failure.cause === "permanent" || (failsFast && !deservesRetry))
     return count === 1 ? { ...failure, cause: "permanent" } : { ...failure, cause: "batch", delayMs: 0 };
   if (wasOutage) return { ...failure, cause: "cluster" };
   return count === 1 ? failure : { ...failure, cause: "batch" };

@@ -13,8 +13,10 @@ import { type Duration, toMs } from "../../client/options.ts";
 import { describeIssues, storedTextSync } from "../../client/schema.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, CALL_HEADER, HEADERS_MAX } from "../../log/limits.ts";
 import { encodeRecords, type RawRecord, recordBytes } from "../../log/records.ts";
+import type { SchemaVersion } from "../../log/types.ts";
 import { blanksEnd, isHeaders, JSON_DEPTH_MAX, NONE, valueEnd } from "../../protocol/http/json-scanner.ts";
 import { isLogName } from "../../protocol/http/log-name.ts";
+import { schemasIn } from "../rules/accepted.ts";
 import type { Handled } from "../rules/invocation.ts";
 import type { Output } from "../rules/state.ts";
 import type { EmitOptions } from "./definition.ts";
@@ -39,6 +41,9 @@ const enough = { bytes: 262_144 - BATCH_RECORDS_MAX * ID_BYTES, batches: 300, ti
 /** An upper bound on the encoded fields of an `Output`, apart from its log's name and its records. */
 const OUTPUT_FRAMING_BYTES = 96;
 
+/** The same for each of its schemas, apart from the handler's name. */
+const SCHEMA_FRAMING_BYTES = 40;
+
 const utf8 = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -54,6 +59,7 @@ interface Envelope {
 /** The records of one `Output`. The envelope is that of the first. */
 interface OpenBatch {
   readonly envelope: Envelope;
+  readonly schemas: readonly SchemaVersion[];
   readonly records: RawRecord[];
   bytes: number;
   isJson: boolean;
@@ -64,6 +70,7 @@ const keyOf = ({ log, due }: Envelope): string => (due === null ? log : `${log} 
 /** Emitted records, by log and due time, in as few batches as the limits of an append allow. */
 export class Outputs {
   readonly #handler: string;
+  readonly #schemas: readonly SchemaVersion[];
   readonly #batches: OpenBatch[] = [];
   /** The newest batch for each log, and for each pair of a log and a due time. */
   readonly #logs = new Map<string, OpenBatch>();
@@ -73,7 +80,8 @@ export class Outputs {
   /** An upper bound on the bytes that encoding adds to the records. */
   #framingBytes = 0;
 
-  constructor(handler: string) {
+  constructor(handler: string, schemas: readonly SchemaVersion[] = []) {
+    this.#schemas = schemas;
     this.#handler = handler;
   }
 
@@ -124,10 +132,12 @@ export class Outputs {
     const newest = this.#newest(envelope);
     const last = newest.get(key);
     if (last && last.records.length < BATCH_RECORDS_MAX && last.bytes + bytes <= BATCH_BYTES_MAX) return last;
-    const batch = { envelope, records: [], bytes: 0, isJson: true };
+    const schemas = schemasIn(envelope.log, this.#schemas);
+    const batch = { envelope, schemas, records: [], bytes: 0, isJson: true };
     newest.set(key, batch);
     this.#batches.push(batch);
     this.#framingBytes += OUTPUT_FRAMING_BYTES + envelope.log.length;
+    for (const { reader } of schemas) this.#framingBytes += SCHEMA_FRAMING_BYTES + reader.length;
     return batch;
   }
 
@@ -161,12 +171,13 @@ export class Outputs {
   }
 }
 
-const toOutput = ({ envelope: { log, seq }, records, isJson }: OpenBatch): Output => ({
+const toOutput = ({ envelope: { log, seq }, schemas, records, isJson }: OpenBatch): Output => ({
   log,
   seq,
   count: records.length,
   records: encodeRecords(records),
   isJson,
+  ...(schemas.length > 0 && { schemas }),
 });
 
 const aNumber: TypeRule = ["a number", (value) => typeof value === "number" && !Number.isNaN(value)];

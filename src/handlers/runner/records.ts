@@ -2,13 +2,15 @@
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { withJsonText } from "../../client/json-text.ts";
-import { applySchema, describeIssues } from "../../client/schema.ts";
+import { applySchema, describeIssues, storedText } from "../../client/schema.ts";
 import { CALL_HEADER } from "../../log/limits.ts";
 import { decodeRecords, type RawRecord } from "../../log/records.ts";
-import type { Job } from "../rules/invocation.ts";
+import { mayApplyCall, oldCallError, tooNewError, versionNeeded } from "../rules/accepted.ts";
+import type { Declaration, Job, RecordFailure } from "../rules/invocation.ts";
 import type { HandlerRecord } from "./definition.ts";
-import { NonRetryableError } from "./errors.ts";
+import { NonRetryableError, OldCodeError } from "./errors.ts";
 import { recordId, recordKey } from "./ids.ts";
+import type { Rollout } from "./rollout.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
@@ -54,9 +56,38 @@ function recordOf(raw: RawRecord, seq: number, timestamp: number, key: () => str
   return withJsonText(record, () => text);
 }
 
-/** Replaces a record's value with the schema's output. Throws `NonRetryableError` if it does not fit. */
-export async function validate(record: HandlerRecord, schema: StandardSchemaV1): Promise<void> {
+/** Why this code must not get a record, or null if it may. */
+export function obstacleOf(
+  { record: { seq }, wantsResult }: JobRecord,
+  { accepted }: Job,
+  { version }: Declaration,
+): RecordFailure | null {
+  const needed = versionNeeded(accepted, seq, seq + 1);
+  if (needed > version)
+    return { error: tooNewError(`Record ${seq}`, needed, version), cause: "version", delayMs: null };
+  if (wantsResult && !mayApplyCall(accepted, seq))
+    return { error: oldCallError(seq), cause: "old-call", delayMs: null };
+  return null;
+}
+
+const NEWER_RECORD =
+  "Newer code has just written to the shard, and this code's schema rejects the record or drops a field. " +
+  "It waits up to a minute for that code.";
+
+/**
+ * Replaces a record's value with the schema's output. Throws `NonRetryableError` if it does not fit. During a
+ * rollout it throws `OldCodeError` instead, and also if a field is lost.
+ */
+export async function validate(
+  record: HandlerRecord,
+  schema: StandardSchemaV1,
+  rollout: Pick<Rollout, "isInProgress">,
+): Promise<void> {
+  const { isInProgress } = rollout;
   const result = await applySchema(schema, record);
+  if (isInProgress && (result.issues !== undefined || (await dropsField(record, schema))))
+    throw new OldCodeError(NEWER_RECORD);
+
   if (result.issues !== undefined) {
     const issues = describeIssues(result.issues);
     const hint = record.json === undefined ? " It was not appended as JSON." : "";
@@ -65,4 +96,9 @@ export async function validate(record: HandlerRecord, schema: StandardSchemaV1):
     error.stack = String(error);
     throw error;
   }
+}
+
+/** Whether the schema has ignored a field of a validated record. One that a transform renames is not lost. */
+async function dropsField({ json: output, jsonText: text }: HandlerRecord, schema: StandardSchemaV1) {
+  return text !== undefined && (await storedText(schema, { text, output, isVerbatim: true })) !== text;
 }

@@ -1,5 +1,8 @@
-/** Decides whether a runner has the right code for an invocation, while versions mix (decision 48). */
-import type { Declaration, Invocation } from "../rules/invocation.ts";
+/**
+ * Decides whether a runner has the right code, while versions mix (decisions 48 and 63). A running object
+ * keeps its code, so the only way to get the deployed one is to restart.
+ */
+import type { Declaration, Expectation, Invocation, JobResult } from "../rules/invocation.ts";
 import { handles } from "../rules/plan.ts";
 
 /**
@@ -8,20 +11,63 @@ import { handles } from "../rules/plan.ts";
  */
 export const ROLLOUT_MS = 60_000;
 
-/** What one instance of a runner has. */
-interface RunningCode {
-  readonly handler: Declaration | undefined;
-  /** 0 if it is unknown. */
-  readonly version: number;
+/** If a restart has brought the wrong code again, the next one waits this long. */
+const RESTART_MS = 2_000;
+
+/** What one instance of a runner is doing. */
+interface Instance {
   readonly uptimeMs: number;
+  readonly hasRun: boolean;
+  readonly isBusy: boolean;
 }
 
-/** Returns why the code must not run the invocation, or null if it may. */
-export function mismatchOf({ expected, jobs }: Invocation, code: RunningCode): string | null {
-  const { handler, version, uptimeMs } = code;
-  if (version < expected.version && expected.knownForMs - uptimeMs < ROLLOUT_MS)
-    return "Newer code has written to the shard. The handler waits until its runner has that code too.";
-  if (handler === undefined) return null;
+const isRecent = ({ knownForMs }: Expectation): boolean => knownForMs < ROLLOUT_MS;
+
+/** What one instance of a runner knows about newer code. */
+export class Rollout {
+  /** Whether newer code began to write less than a minute ago, and so may still be on its way here. */
+  isInProgress = false;
+  /** Whether a log has had to wait for newer code. */
+  hasHeldUpLog = false;
+  readonly #version: number;
+  /** What the leader expected when this instance started. */
+  #atStart: Expectation | null = null;
+
+  /** `version` is the upload time of this instance's code, or 0 if that is unknown. */
+  constructor(version: number) {
+    this.#version = version;
+  }
+
+  /** See `Runner.refusalOf`. */
+  refusalOf(
+    handler: Declaration | undefined,
+    invocation: Invocation,
+    { uptimeMs, hasRun, isBusy }: Instance,
+  ): JobResult | "restart" | null {
+    const { expected } = invocation;
+    const isOlder = this.#version < expected.version;
+    this.#atStart ??= expected;
+    this.isInProgress = isOlder && isRecent(expected);
+    const mustRestart = isOlder && mayGetNewerCode(this.#atStart, expected);
+    const error = handler === undefined ? null : mismatchOf(invocation, handler);
+
+    // A reset would end the runs in flight, which may take minutes. Another runner can take the new jobs.
+    if (isBusy) return mustRestart || error !== null ? { kind: "declined" } : null;
+    if (mustRestart) return "restart";
+    if (error === null) return this.hasHeldUpLog && uptimeMs >= RESTART_MS ? "restart" : null;
+    return hasRun || uptimeMs >= RESTART_MS ? "restart" : { kind: "unavailable", error };
+  }
+}
+
+/**
+ * Suppose that a runner restarts a second after a deployment, and gets the old code again. It would keep that
+ * for minutes, and drop new fields once the first minute is over. So it restarts once more at that time.
+ */
+const mayGetNewerCode = (atStart: Expectation, now: Expectation): boolean =>
+  atStart.version < now.version || (isRecent(atStart) && !isRecent(now));
+
+/** Returns why a handler must not get jobs that its leader planned for other options, or null if it may. */
+export function mismatchOf({ expected, jobs }: Invocation, handler: Declaration): string | null {
   // Suppose that a deployment adds `state`, and reaches the runner first. The leader would send no state, so
   // each job would start from the initial one.
   const hasOtherState = handler.hasState !== expected.hasState;

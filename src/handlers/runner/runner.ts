@@ -10,14 +10,11 @@
 import { detached, type Invocation, type Job, type JobResult, type Report } from "../rules/invocation.ts";
 import type { Definition } from "./definition.ts";
 import { type RunnerHost, RunningJob, TimeSlice } from "./job.ts";
-import { mismatchOf } from "./rollout.ts";
+import { Rollout } from "./rollout.ts";
 import type { RunnerUsage } from "./watchdog.ts";
 
 /** An invocation starts no further job once its results have this size. */
 const ENOUGH_BYTES = 1_000_000;
-
-/** If a restart has brought the wrong code again, the next one waits this long. */
-const RESTART_MS = 2_000;
 
 const otherVersion: JobResult = {
   kind: "unavailable",
@@ -28,6 +25,7 @@ export class Runner {
   readonly #host: RunnerHost;
   readonly #usage: RunnerUsage = { waits: 0, abandoned: 0 };
   readonly #startedAt: number;
+  readonly #rollout: Rollout;
   #hasRun = false;
   #invocations = 0;
   #jobs = 0;
@@ -37,6 +35,7 @@ export class Runner {
   constructor(host: RunnerHost) {
     this.#host = host;
     this.#startedAt = host.now();
+    this.#rollout = new Rollout(host.version ?? 0);
   }
 
   /**
@@ -45,11 +44,8 @@ export class Runner {
    */
   refusalOf(handler: Definition | undefined, invocation: Invocation): JobResult | "restart" | null {
     const uptimeMs = this.#host.now() - this.#startedAt;
-    const error = mismatchOf(invocation, { handler, version: this.#host.version ?? 0, uptimeMs });
-    if (error === null) return null;
-    // A reset would end the runs in flight, which may take minutes. Another runner can take the new jobs.
-    if (this.#invocations > 0) return { kind: "declined" };
-    return this.#hasRun || uptimeMs >= RESTART_MS ? "restart" : { kind: "unavailable", error };
+    const instance = { uptimeMs, hasRun: this.#hasRun, isBusy: this.#invocations > 0 };
+    return this.#rollout.refusalOf(handler, invocation, instance);
   }
 
   /**
@@ -74,6 +70,7 @@ export class Runner {
     send: (report: Report) => void,
     leaderSignal?: AbortSignal,
   ): Promise<void> {
+    this.#rollout.hasHeldUpLog ||= handler === undefined;
     if (handler === undefined) return send(jobs.map((_, at) => [at, otherVersion]));
     this.#hasRun = true;
     this.#usage.waits = 0;
@@ -114,7 +111,8 @@ export class Runner {
         continue;
       }
       const { promise: paused, resolve: onWait } = Promise.withResolvers<void>();
-      const running = new RunningJob(handler, detached(job), { host, usage, slice, leaderSignal, onWait });
+      const deps = { host, usage, slice, leaderSignal, rollout: this.#rollout, onWait };
+      const running = new RunningJob(handler, detached(job), deps);
       await Promise.race([paused, this.#resultOf(running).then((result) => results.add(at, result))]);
       bytes += running.bytes;
     }

@@ -6,48 +6,7 @@
 import { JSON_DEPTH_MAX } from "../../protocol/http/json-scanner.ts";
 import type { StateShape } from "../isolate/declarations.ts";
 import { RESULT_BYTES_MAX, STATE_BYTES_MAX, type StoredState } from "../rules/app-state.ts";
-import { describeThrown, NonRetryableError } from "./errors.ts";
-
-type Migrate = (state: unknown, version: number) => unknown;
-
-/** The runner and the Worker's reads both use this, so they always see the same state (decision 49). */
-export function stateShapeOf(state: object, version: number, migrate: Migrate | undefined): StateShape {
-  const json = stateJson(state);
-  const initial = { json, version, fields: Object.keys(JSON.parse(json)) };
-  return {
-    initial,
-    migrated: (stored) => (stored ? withNewFields(atVersion(stored, initial, migrate), initial) : initial),
-    toJson: stateJson,
-  };
-}
-
-function atVersion(stored: StoredState, initial: StoredState, migrate: Migrate | undefined): StoredState {
-  const { version } = initial;
-  if (stored.version === version) return stored;
-  if (stored.version > version)
-    throw new Error(
-      `The state has version ${stored.version}, but the code has only ${version}. Deploy the newer code.`,
-    );
-  // If this version has dropped a field and later code uses its name again, that is a new field.
-  const fields = stored.fields.filter((field) => initial.fields.includes(field));
-  try {
-    return { version, fields, json: stateJson(migrate?.(JSON.parse(stored.json), stored.version)) };
-  } catch (cause) {
-    const [summary] = describeThrown(cause).split("\n");
-    throw new Error(`The migration from version ${stored.version} to ${version} failed: ${summary}`);
-  }
-}
-
-/** Adds the initial fields that a state has never got. It keeps a value that it already has. */
-function withNewFields(stored: StoredState, initial: StoredState): StoredState {
-  const known = new Set(stored.fields);
-  if (initial.fields.every((field) => known.has(field))) return stored;
-  const added = Object.entries(JSON.parse(initial.json)).filter(([field]) => !known.has(field));
-  const state: object = JSON.parse(stored.json);
-  const missing = added.filter(([field]) => !Object.hasOwn(state, field));
-  const json = stateJson({ ...state, ...Object.fromEntries(missing) });
-  return { ...stored, json, fields: [...known, ...added.map(([field]) => field)] };
-}
+import { NonRetryableError } from "./errors.ts";
 
 /**
  * A log's state during a job. It is kept as text, and each run gets its own copy. So a run that fails, or

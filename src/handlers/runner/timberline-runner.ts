@@ -7,6 +7,7 @@ import { codeVersionOf } from "../../protocol/platform/version.ts";
 import { originOf, ownPath, refuseOutsider } from "../../protocol/transport/boundary.ts";
 import { CLASS_PATH, RUNNER_CLASS } from "../../protocol/transport/classes.ts";
 import { unpackWire } from "../../protocol/transport/wire-format.ts";
+import { declarations } from "../isolate/declarations.ts";
 import type { Invocation, JobResult, Report } from "../rules/invocation.ts";
 import { frameOf } from "../wire/reports.ts";
 import { closeRegistryWhen, registeredHandler } from "./registry.ts";
@@ -25,6 +26,7 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
   readonly #runner = new Runner({
     env: this.env,
     version: codeVersionOf(this.env),
+    declarations,
     pool: this.env.TIMBERLINE_PLAN === "paid" ? pools.paid : pools.free,
     after: byTimer,
     now: () => Date.now(),

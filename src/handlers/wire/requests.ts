@@ -79,6 +79,11 @@ export type HandlerOperation =
   /** Removes some state of a handler that is no longer in the code. */
   | { readonly kind: "delete" }
   /**
+   * Removes some of its data in the logs outside `pattern`, which must be in force. Otherwise a late request
+   * could meet a deployment with a mistyped pattern, and delete every state.
+   */
+  | { readonly kind: "delete-uncovered"; readonly pattern: string }
+  /**
    * Restores the handler's `Control` from a backup, unless an earlier run of the same restore has done that.
    */
   | { readonly kind: "restore"; readonly control: Control };
@@ -108,6 +113,7 @@ export interface HandlerResults {
   readonly fire: { readonly count: number; readonly next: string | null };
   readonly states: { readonly states: readonly StateOfLog[]; readonly next: string | null };
   readonly delete: { readonly isDone: boolean };
+  readonly "delete-uncovered": { readonly isDone: boolean };
   readonly restore: null;
 }
 
@@ -123,6 +129,8 @@ export type HandlerRefusal =
   | "handler-not-found"
   /** The leader's code declares the handler, so its state can't be deleted. */
   | "handler-in-use"
+  /** The leader's code has another pattern than the request. */
+  | "other-pattern"
   /** Too many earlier requests still wait to retry letters of the same log. */
   | "too-many-redrives"
   /** An earlier replay has not finished. */
@@ -155,9 +163,15 @@ export interface StateRefused {
   readonly refusal: Refusal;
 }
 
-export type StateAnswer =
-  | ({ readonly kind: "state" } & Pick<StateOfLog, "state" | "position">)
-  | StateRefused;
+interface StateRead extends Pick<StateOfLog, "state" | "position"> {
+  readonly kind: "state";
+  /** The position at which the state began. */
+  readonly start: number;
+  /** Whether this read has to renew the log's time to live. */
+  readonly isRenewalDue: boolean;
+}
+
+export type StateAnswer = StateRead | StateRefused;
 
 /** Replaces a state if it still has this revision. A repeat is refused, so it must not be sent twice. */
 export interface SetStateRequest {
@@ -196,6 +210,8 @@ export interface ShardHandlerStatus {
   readonly isPaused: boolean;
   /** Why the handler gets no records at all, or null: see `handlers/rules/admission.ts`. */
   readonly blockedBy: string | null;
+  /** Which stored data the code can't serve, or null: see `handlers/leader/requests/stranded.ts`. */
+  readonly stranded: string | null;
   readonly heldBack: HeldBackStatus | null;
   readonly openLetters: number;
   /** The timers that have not fired yet. */

@@ -24,7 +24,8 @@ export function serveCall(
   append: (appending: PendingRequest) => void,
 ): void {
   if (!deps.layer.term?.acceptsCall(call, call.log)) {
-    pending.answer(failure(deps, "not-leader"));
+    // If a leader answered `not-leader`, the Worker would hold back its requests for all other logs too.
+    pending.answer(failure(deps, deps.layer.term ? "upgrade-in-progress" : "not-leader"));
     return;
   }
   let incarnation = 0;

@@ -60,11 +60,12 @@ interface Recipient {
  */
 export function serveCommand(
   deps: CommandDeps,
-  command: Command,
-  { near, beganAt, slot, tenant = "" }: RequestHeader & Pick<CommandRequest, "near" | "beganAt">,
+  given: Command,
+  { near, beganAt, slot, schemas, tenant = "" }: RequestHeader & Pick<CommandRequest, "near" | "beganAt">,
   quotas: readonly Quota[],
   pending: PendingRequest,
 ): Answer | null {
+  const command = schemas && mayAddRecords(given) ? { ...given, schemas } : given;
   const caller = { near: near ?? null, slot, quotas, pending };
   const now = deps.host.now();
   const began = beganAt ?? now;
@@ -89,6 +90,8 @@ export function serveCommand(
     deps.limiter.charge(tenant, (proposedBytes(deps) - bytesBefore) * costMs.byteTaken);
   return refusal;
 }
+
+const mayAddRecords = (command: Command) => command.kind === "append" || command.kind === "create";
 
 function proposedBytes({ raft }: CommandDeps): number {
   const { role } = raft.state;
@@ -124,7 +127,7 @@ function serveAs(
   const decided = decide(command, deps.logs, deps.host.now(), beganAt, scope);
   const refusal = decided.kind === "propose" ? deps.layer.term?.refusalOf(command) : null;
   const decision = refusal ? refuse(refusal) : decided;
-  if (decision.kind === "propose") return serveProposal(deps, command.name, decision, recipients);
+  if (decision.kind === "propose") return serveProposal(deps, command, decision, recipients);
   const obstacle = decision.unwritten
     ? lackOfSpace(deps, decision.unwritten, recipients[0]?.caller.quotas ?? [])
     : serveLayerStep(deps, command, decision.outcome);
@@ -168,15 +171,16 @@ function lackOfSpace(deps: CommandDeps, entry: LogEntry, quotas: readonly Quota[
  */
 function serveProposal(
   deps: CommandDeps,
-  name: string,
+  command: Command,
   { entry, outcome }: Proposal,
   recipients: readonly Recipient[],
 ): Failure | null {
   const quotas = recipients[0]?.caller.quotas ?? [];
   const limit = quotas.length === 0 ? null : deps.quotas.admit(quotas, entry);
   if (limit !== null) return failAll(deps, limit, recipients);
+  const schemas = mayAddRecords(command) ? (command.schemas ?? []) : undefined;
   const proposal = deps.storageLimit.takes(entry, entryBytes(entry), deps.logs)
-    ? deps.propose({ by: "request", name, entry, writes: recipients.length })
+    ? deps.propose({ by: "request", name: command.name, entry, writes: recipients.length, schemas })
     : deps.storageLimit.lack;
   if (typeof proposal === "string") return failAll(deps, proposal, recipients);
   const { index, term } = proposal;

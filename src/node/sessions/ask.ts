@@ -38,8 +38,16 @@ export interface ShardNode extends AskableNode {
  * wherever its name belongs. So the session asks again with a slot of this shard. This is only safe because a
  * session never creates a log, which could otherwise end up in the wrong shard.
  */
-export function askedFor(node: ShardNode, { tenant, limits, version, alias }: SocketContext): AskableNode {
-  const header = { ...(tenant && { tenant }), ...(limits && { limits }), ...(version && { version }) };
+export function askedFor(
+  node: ShardNode,
+  { tenant, limits, version, schemas, alias }: SocketContext,
+): AskableNode {
+  const header = {
+    ...(tenant && { tenant }),
+    ...(limits && { limits }),
+    ...(version && { version }),
+    ...(schemas && { schemas }),
+  };
   const ask = async <R extends Request>(request: R): Promise<AnswerOf<R>> => {
     // If an alias led the session to this shard, the log's name hashes elsewhere, so send the alias's slot.
     const slot = alias && isAbout(request, alias.log) && { slot: alias.slot };

@@ -12,7 +12,7 @@ import type { PermitPool } from "../../isolate/rate-limiter.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import type { FollowMessage } from "../../protocol/sessions/input.ts";
 import { caughtUpAfter, type ReaderFormat } from "../../protocol/sessions/messages.ts";
-import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
+import type { ReaderEnd, ReaderPosition, SocketContext } from "../../protocol/sessions/protocol.ts";
 import { type SavedReader, sessionLimits } from "../../protocol/sessions/protocol.ts";
 import type { PageResult } from "../../protocol/transport/requests.ts";
 import type { FanOut } from "../reading/fan-out.ts";
@@ -63,11 +63,13 @@ export class SessionReaders {
     return this.credit + reserved + bytes <= sessionLimits.credit;
   }
 
-  #hasRoomFor(name: string, prefix: string): boolean {
+  #hasRoomFor(name: string, { grant: { prefix }, schemas }: SocketContext): boolean {
     const { readers, readerBytes, bytesPerReader } = sessionLimits;
     const all = [...this.saved(), ...this.#reserved.values(), { name }];
     const bytes = all.reduce((sum, one) => sum + bytesPerReader + one.name.length - prefix.length, 0);
-    return all.length <= readers && bytes <= readerBytes;
+    // The schemas are in the attachment too, and only the application decides how many there are.
+    const schemaBytes = schemas ? JSON.stringify(schemas).length : 0;
+    return all.length <= readers && bytes + schemaBytes <= readerBytes;
   }
 
   /**
@@ -77,13 +79,13 @@ export class SessionReaders {
    */
   async reserve<T>(
     { reader: id, log: name, credit }: FollowMessage,
-    prefix: string,
+    context: SocketContext,
     open: () => Promise<T>,
   ): Promise<T> {
     const refused = (detail: string) => new ProblemError("follow-refused", detail);
     if (this.#readers.has(id) || this.#reserved.has(id))
       throw refused(`The session already has a reader with the id ${id}.`);
-    if (!this.#hasRoomFor(name, prefix)) throw refused("The session has no room for another live reader.");
+    if (!this.#hasRoomFor(name, context)) throw refused("The session has no room for another live reader.");
     if (!this.#mayHave(credit))
       throw refused(`A session can have at most ${sessionLimits.credit} bytes of credit.`);
     if (!this.#permits.hasRoom(this.#session.tenant, 1))

@@ -282,7 +282,7 @@ export class Session implements ReaderSession {
     const { reader, log } = message;
     assertAllowed(grant, "read", log);
     const open = () => openReader(this.#asked, message, cluster);
-    const { position, ttlS } = await this.#readers.reserve(message, grant.prefix, open);
+    const { position, ttlS } = await this.#readers.reserve(message, this.#context, open);
     const send = (): void => {
       const { next, epoch, credit, catchUpTo: log_tail = next } = this.#readers.begin(reader, position);
       const ttl = ttlS !== null && { ttl_s: ttlS };

@@ -48,8 +48,9 @@ export const logProblems = {
     status: 409,
     title: "The deployed code does not fit the handler's data",
     description:
-      "The handler looks like a renamed one, has lost its `state` option, or can't migrate this state. " +
-      "Nothing was written. `detail` or `timberline handlers get` says what to do. See " +
+      "The handler looks like a renamed one, has lost its `state` option, can't migrate this state, or " +
+      "was rolled back to a lower `version` than this log needs. Nothing was written. " +
+      "`detail` or `timberline handlers get` says what to do. See " +
       "docs/guides/maintaining-state.md.",
   },
   "handler-behind": {

@@ -8,7 +8,15 @@ import type { Quota, StoredAppSnapshot, TenantLimits, Usage } from "../../log/me
 import type { Outcome } from "../../log/outcome.ts";
 import type { SplitPoint } from "../../log/splits.ts";
 import type { SpaceHolder } from "../../log/state-machine/space-holder.ts";
-import type { Command, LogId, LogState, ProducerTuple, Seq, StoredBatch } from "../../log/types.ts";
+import type {
+  Command,
+  LogId,
+  LogState,
+  ProducerTuple,
+  SchemaVersion,
+  Seq,
+  StoredBatch,
+} from "../../log/types.ts";
 import type { MetadataEntry } from "../../log/view.ts";
 import type { Configuration, Identity, Members, Origin } from "../../raft/configuration.ts";
 import type { ChangeRefusal, ConfigurationChange } from "../../raft/membership.ts";
@@ -86,6 +94,8 @@ export interface RequestHeader {
   readonly slot?: number;
   /** The version of the code that took the request from its client, if that is known: see `codeVersionOf`. */
   readonly version?: number;
+  /** The versions of the readers in that code, unless all are 0. */
+  readonly schemas?: readonly SchemaVersion[];
   /** The members that have failed to answer the sender. */
   readonly suspects?: readonly NodeId[];
   /**

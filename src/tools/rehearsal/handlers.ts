@@ -1,7 +1,9 @@
 /** The handlers of the trial Worker. `cli/rehearse/handlers.ts` gives them work. */
+import { env as bindings } from "cloudflare:workers";
 import { pause } from "../../client/pause.ts";
 import { client } from "../../entry/own-client.ts";
 import { handle } from "../../handlers/handle.ts";
+import * as z from "../../protocol/http/zod.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { codeVersionOf } from "../../protocol/platform/version.ts";
 import { type HandledOrder, longHandler, orderHandler, slowHandler, trialPaths } from "./protocol.ts";
@@ -28,7 +30,9 @@ export function declareHandlers(): void {
     emit(longHandler.outputs, { data: "x" });
   });
 
-  handle<number>("orders", { logs: orderHandler.log }, ({ seq, timestamp, json }, { emit, env }) => {
+  // As with a new type of record, older code rejects what newer code appends.
+  const schema = z.number().refine((writer) => writer <= codeVersionOf(bindings));
+  handle("orders", { logs: orderHandler.log, schema }, ({ seq, timestamp, json }, { emit, env }) => {
     const order: HandledOrder = {
       seq,
       writer: json,

@@ -1,6 +1,6 @@
 /** The verdicts on handlers. */
 import type { HandlerSummary } from "../../client/handler-status.ts";
-import { heldBackText, overdueTimerText, slowLogText } from "../handlers.ts";
+import { heldBackText, overdueTimerText, STRANDED, slowLogText } from "../handlers.ts";
 import { count, span } from "../text.ts";
 import type { VerdictDraft } from "./kinds.ts";
 
@@ -31,6 +31,8 @@ const checks: readonly Check[] = [
       text: "is missing from the code of a shard's leader",
       advice: "Wait for the deployment to end, or declare it in the Worker that exports the objects.",
     },
+  // Each rollout of a new version can cause this for a moment, so it alone needs no operator.
+  ({ stranded }) => stranded !== null && { kind: "handler-blocked", text: STRANDED, advice: stranded },
   ({ name, status, stoppedLogs, lastError }) =>
     stoppedLogs > 0 &&
     status !== "paused" && {

@@ -61,6 +61,7 @@ export function callOf(c: RequestSource, world: World, timeoutMs: number): Call 
   const traceparent = c.get("traceparent");
   const tenant = c.get("tenant");
   const limits = c.get("limits");
+  const schemas = world.schemas?.() ?? [];
   const version = codeVersionOf(c.env);
   const now = world.now();
   return {
@@ -77,6 +78,7 @@ export function callOf(c: RequestSource, world: World, timeoutMs: number): Call 
       ...(tenant && { tenant }),
       ...(limits && { limits }),
       ...(version > 0 && { version }),
+      ...(schemas.length > 0 && { schemas }),
     },
   };
 }

@@ -93,7 +93,7 @@ test("a failed call does not deny what its function did elsewhere", async () => 
   });
   const { call } = await setUp({}, pay);
   const answer = await call(5, "x", path.replace("bill", "other"));
-  expect(charges).toBeGreaterThan(1);
+  expect(charges).toBe(1);
   expect(answer).toMatchObject(problem(422, "call-failed"));
   expect(answer.json.detail).toMatch(/changed no state.*other services may have taken effect/);
 });

@@ -49,7 +49,7 @@ describe.each<[string, (fixture: Fixture) => unknown]>([
       ...range(1, 8).map(call),
     ]);
     expect(results.sort()).toEqual(range(1, 9));
-    expect(await bill.state("in/a")).toEqual({ state: { sum: 8 }, position: 9 });
+    expect(await bill.state("in/a")).toEqual({ state: { sum: 8 }, position: 9, start: 1 });
     expect(await client.log("in/a").describe()).toMatchObject({ ttlS: 60, contentType: "application/json" });
   });
 });

@@ -31,7 +31,7 @@ async function withFive(...options: Parameters<typeof setUp>) {
 
 type Fixture = Awaited<ReturnType<typeof withFive>>;
 
-const inCents = { version: 1, migrate: ({ sum }: { sum: number }) => ({ sum: 100 * sum }) };
+const inCents = { version: 1, migrations: { 1: ({ sum }: { sum: number }) => ({ sum: 100 * sum }) } };
 
 describe("a migration", () => {
   test("shows in reads at once, and a rollback only waits in the logs that have stored it", async () => {
@@ -59,7 +59,10 @@ describe("a migration", () => {
 
   test("that throws shows its error only to operators, who can repair the state", async () => {
     const { app, as, bill } = await withFive();
-    await deploy(app, app.definition({ version: 1, migrate: () => JSON.parse("secret"), expose: ["state"] }));
+    await deploy(
+      app,
+      app.definition({ version: 1, migrations: { 1: () => JSON.parse("secret") }, expose: ["state"] }),
+    );
     await app.add(2);
     const refused = await as(["read"], "in/").send("GET", `${path}/state`);
     expect([refused.status, refused.json.detail]).toEqual([409, expect.not.stringContaining("secret")]);
@@ -121,7 +124,13 @@ describe("setting a state", () => {
     const lines = vi.spyOn(console, "log");
     onTestFinished(() => lines.mockRestore());
     const set = await bill.setState("in/a", { sum: 20 }, { revision });
-    expect(await listed(bill)).toEqual({ ...set, log: "in/a", state: { sum: 20 }, unmigrated: null });
+    expect(await listed(bill)).toEqual({
+      ...set,
+      log: "in/a",
+      version: 0,
+      state: { sum: 20 },
+      unmigrated: null,
+    });
     expect([(await call(5)).json.result, (await call(1, "next")).json.result]).toEqual([5, 21]);
     const line = { kind: "set-state", handler: "bill", log: "in/a", revision };
     expect(lines.mock.calls.map(([text]) => JSON.parse(text))).toEqual(
@@ -222,11 +231,12 @@ test("a handler that is behind refuses trims and then appends, until a trim is f
   expect(await log.append({ json: 1 })).toMatchObject({ start: 101_000 });
 });
 
-const keepingSum = { version: 1, migrate: ({ sum }: { sum: number }) => ({ sum }) };
+const keepingSum = { version: 1, migrations: { 1: ({ sum }: { sum: number }) => ({ sum }) } };
 
-test("a state that is set during a rollback gets the newer code's field again", async () => {
+test("a state that is set during a rollback is migrated again", async () => {
   const { app, bill } = await setUp();
-  const newer = app.definition({ ...keepingSum, state: { sum: 0, limit: 100 } });
+  const migrations = { 1: (old: object) => ({ ...old, limit: 100 }) };
+  const newer = app.definition({ version: 1, migrations, state: { sum: 0, limit: 100 } });
   await deploy(app, newer);
   await bill.call("in/a", { json: 5 });
   await deploy(app, app.definition());

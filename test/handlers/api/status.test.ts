@@ -16,6 +16,7 @@ const idle: ShardHandlerStatus = {
   lastFailedCall: null,
   hasState: false,
   blockedBy: null,
+  stranded: null,
   heldBack: null,
   lag: 0,
   waitingSince: null,

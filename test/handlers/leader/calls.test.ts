@@ -1,6 +1,7 @@
 import { describe, expect, it, vi } from "vitest";
 import { RESULT_MEMORY_MS } from "../../../src/handlers/rules/app-state.ts";
 import type { HandlerOptions } from "../../../src/handlers/runner/definition.ts";
+import { RetryAfterError } from "../../../src/handlers/runner/errors.ts";
 import { createCommand } from "../../../src/log/state.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
 import { storedMap } from "../../node/database/stored.ts";
@@ -147,14 +148,27 @@ describe("if the function keeps throwing", () => {
   const failing = (options: Partial<HandlerOptions> = {}) =>
     new HandlerApp().deploy(options, new Service().failing(13));
 
-  it("any number of calls fail within ten seconds, and their log goes on", async () => {
+  it("any number of calls fail at once, and their log goes on", async () => {
     const app = await failing();
     const bad = range(0, 20).map((at) => app.cluster.send(1, calling("in/a", 13, `${at}`)));
     const good = app.cluster.send(1, calling("in/a", 1, "x"));
-    await app.pass(10_000);
+    await app.pass(100);
     expect(bad.flat()).toMatchObject(bad.map(() => ({ call: { status: "failed" } })));
     expect(good).toMatchObject([{ call: { status: "returned" } }]);
-    expect(app.seqs.filter((seq) => seq === 0)).toHaveLength(4);
+    expect(app.seqs.filter((seq) => seq === 0)).toHaveLength(1);
+  });
+
+  it("a call is retried if its error asks for that, or if its runner is lost", async () => {
+    const app = await new HandlerApp().deploy({}, (_, { attempts }) => {
+      if (attempts === 1) throw new RetryAfterError("429", "2s");
+    });
+    const answers = app.cluster.send(1, calling("in/a", 1, "x"));
+    await app.pass(100);
+    app.runnerFault = { kind: "lost" };
+    await app.until(() => app.invocations.length > 2);
+    app.runnerFault = null;
+    await app.pass(5_000);
+    expect(answers).toMatchObject([{ call: { status: "returned" } }]);
   });
 
   it("an append keeps its retries, even if users may call", async () => {
@@ -193,7 +207,7 @@ describe("if the function keeps throwing", () => {
     );
     for (const amount of [13, 1]) app.cluster.send(1, calling("in/a", amount, `${amount}`));
     await app.pass(15_000);
-    expect([app.seqs, app.read()]).toEqual([[0, 0, 1], [1]]);
+    expect([app.seqs, app.read()]).toEqual([[0, 1], [1]]);
   });
 });
 

@@ -77,7 +77,9 @@ export class HandlerApp {
   hasHangingAppends = false;
   /** The version of the code that a runner gets when it starts. Its handler finds it in `env`. */
   version = 0;
-  readonly #runners = new Map<string, Runner>();
+  /** The handlers that a runner gets when it starts, and then keeps. By default it has those of its node. */
+  runnerCode: readonly Definition[] | null = null;
+  readonly #runners = new Map<string, { runner: Runner; code: readonly Definition[] | null }>();
   readonly #pool: NodeOptions["pool"];
   #definitions: readonly Definition[] = [];
   #isSplit = false;
@@ -293,9 +295,7 @@ export class HandlerApp {
     send: (report: Report) => void,
     signal?: AbortSignal,
   ) {
-    const handler = this.#definitions.find(({ name }) => name === invocation.handler);
-    if (handler === undefined) throw new Error(`${invocation.handler} is not declared`);
-    const runner = this.#runnerOf(machine, invocation, handler);
+    const { runner, handler } = this.#runnerOf(machine, invocation);
     // The function must not run inside the node's cycle.
     await null;
     const fault = this.runnerFault ?? runner.refusalOf(handler, invocation);
@@ -305,13 +305,19 @@ export class HandlerApp {
   }
 
   /** A runner lasts until it resets itself, or its node restarts. */
-  #runnerOf(machine: ScriptedMachine, invocation: Invocation, handler: Definition): Runner {
+  #runnerOf(machine: ScriptedMachine, invocation: Invocation) {
     const name = `${machine.name} ${machine.workingInstance} ${invocation.handler} ${invocation.runner}`;
     const known = this.#runners.get(name);
-    if (known?.needsReset === false && known.refusalOf(handler, invocation) !== "restart") return known;
+    const handlerIn = (code: readonly Definition[] | null) =>
+      (code ?? this.#definitions).find((one) => one.name === invocation.handler);
+    if (known?.runner.needsReset === false) {
+      const handler = handlerIn(known.code);
+      if (known.runner.refusalOf(handler, invocation) !== "restart") return { runner: known.runner, handler };
+    }
     const runner = new Runner({
       env: this.version,
       version: this.version,
+      declarations: this.runnerCode ?? this.#definitions,
       pool: this.#pool,
       after: (ms, run) =>
         machine.after(ms, () => {
@@ -322,8 +328,8 @@ export class HandlerApp {
       outages: () => 0,
       logError: () => {},
     });
-    this.#runners.set(name, runner);
-    return runner;
+    this.#runners.set(name, { runner, code: this.runnerCode });
+    return { runner, handler: handlerIn(this.runnerCode) };
   }
 }
 

@@ -242,17 +242,17 @@ describe("a handler with state that meets trimmed records", () => {
     expect([app.state(), app.letters()]).toEqual([[6, 3], []]);
   });
 
-  it("stops if its pattern had dropped the log, until an operator skips them", async () => {
-    const app = await new Ledger().open();
+  it("stops if its pattern had dropped the log before it had state, until an operator skips them", async () => {
+    const app = await new Ledger().deploy();
     await app.add(1);
-    await app.open({ logs: "other" });
+    await app.deploy({ logs: "other" });
     await app.add(2, 4, 8);
     app.trim(3);
     await app.open({ from: "earliest" });
     await app.untilIdle();
-    expect([app.state(), app.status()?.stoppedLogs]).toEqual([[1, 1], 1]);
+    expect([app.state(), app.status()?.stoppedLogs]).toEqual([[null, 1], 1]);
     app.replay("in/a", 3);
     await app.untilIdle();
-    expect(app.state()).toEqual([9, 4]);
+    expect(app.state()).toEqual([8, 4]);
   });
 });

@@ -131,11 +131,17 @@ describe("a log's state", () => {
   it("is deleted with its handler, so that a new one starts afresh", async () => {
     const app = await new Ledger().open();
     await app.call(1, "first");
-    expect(app.keys(LAYER_PREFIX, "in/a")).toHaveLength(2);
+    expect(app.keys(LAYER_PREFIX, "in/a")).toHaveLength(3);
     await app.deployAll([]);
     expect(app.operate({ kind: "delete" })).toMatchObject({ result: { isDone: true } });
     expect(app.keys(LAYER_PREFIX, "in/a")).toEqual([]);
     await app.open();
+    await app.untilIdle();
+    // Nobody knows any more whether the call has failed, and a resume does not ask for it.
+    app.operate({ kind: "resume", at: app.now });
+    await app.untilIdle();
+    expect(app.state()).toEqual([null, 0]);
+    app.replay("in/a", 0);
     await app.untilIdle();
     expect(app.state()).toEqual([1, 1]);
   });

@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import * as z from "zod";
 import { define } from "../../../src/handlers/runner/definition.ts";
 import { mismatchOf, ROLLOUT_MS } from "../../../src/handlers/runner/rollout.ts";
 import { doing } from "../../node/splitting.ts";
@@ -6,11 +7,11 @@ import { eachRecord, jobOf } from "../runner/invoking.ts";
 import { appending, HandlerApp, minuteMs } from "./handler-app.ts";
 
 /** A handler that emits the version of its code. Version 1 has handled one record. */
-async function running(): Promise<HandlerApp> {
+async function running(schema: z.ZodType = z.string()): Promise<HandlerApp> {
   const app = new HandlerApp();
   app.version = 1;
   await app.deploy(
-    { maxRetries: 0 },
+    { maxRetries: 0, schema },
     async ({ json }, { emit, env }) => {
       if (json === "slow") await app.io(50_000);
       emit("out", { json: env });
@@ -49,24 +50,36 @@ it("a long call finishes on its old code, while another runner takes the new rec
   expect([app.read(), app.calls.length]).toEqual([[1, 2, 1], 3]);
 });
 
-it("a record waits until the new code has reached the runner's location, even after a failover", async () => {
-  const app = await running();
-  await write(app, 2);
+it("a record that old code rejects waits for the new code, even after a failover", async () => {
+  const app = await running(z.literal("quick"));
+  await write(app, 2, "new");
   app.down.add(app.leader());
   await app.pass(30_000);
   expect(app.read()).toEqual([1]);
   expect(app.status()?.logs).toMatchObject([{ failure: { error: expect.stringContaining("Newer code") } }]);
+  app.reload([eachRecord((_, { emit, env }) => emit("out", { json: env }))]);
   app.version = 2;
   await app.pass(10_000);
   expect([app.read(), app.letters()]).toEqual([[1, 2], []]);
 });
 
-it("a runner that a gradual deployment leaves on old code waits only once", async () => {
+it("a runner that stays on old code only holds up a record that it rejects, and only for a minute", async () => {
+  const app = await running(z.literal("quick"));
+  await write(app, 2, "new");
+  await write(app, 2);
+  expect([app.read(), app.letters()]).toEqual([[1, 1], []]);
+  await app.pass(ROLLOUT_MS + 15_000);
+  expect(app.letters()).toMatchObject([{ log: "in/new" }]);
+});
+
+it("a runner that has restarted too early gets the new code when the first minute ends", async () => {
   const app = await running();
   await write(app, 2);
-  await app.pass(ROLLOUT_MS + 15_000);
+  app.version = 2;
   await write(app, 2);
-  expect(app.read()).toEqual([1, 1, 1]);
+  await app.pass(ROLLOUT_MS);
+  await write(app, 2);
+  expect(app.read()).toEqual([1, 1, 1, 2]);
 });
 
 it("a later rollback causes no wait", async () => {
@@ -112,5 +125,5 @@ it.each([
   const expected = { pattern: "in/*", hasState: false, version: 0, knownForMs: 0 };
   const invocation = { handler: "bill", runner: 0, expected, jobs: [jobOf([0])] };
   const handler = define("bill", options, { form: "record", run: () => {} });
-  expect(mismatchOf(invocation, { handler, version: 0, uptimeMs: 0 }) === null).toBe(mayRun);
+  expect(mismatchOf(invocation, handler) === null).toBe(mayRun);
 });

@@ -11,6 +11,7 @@ export const now = 1_000_000;
 
 export const handler: Declaration = {
   name: "bill",
+  version: 0,
   form: "record",
   pattern: "in/*",
   from: 0,

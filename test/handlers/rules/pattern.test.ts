@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { literalPrefix, matchesGlob, overlaps } from "../../../src/handlers/rules/pattern.ts";
+import { hasPath, literalPrefix, matchesGlob } from "../../../src/handlers/rules/pattern.ts";
 
 test.each([
   ["events/abc", "events/abc", true],
@@ -55,18 +55,33 @@ test("any pattern matches the same paths as its regular expression", () => {
   fc.assert(holds, { numRuns: 2_000 });
 });
 
+const upTo = (length: number, parts: readonly string[]): string[] =>
+  length === 0
+    ? []
+    : [...parts, ...upTo(length - 1, parts).flatMap((rest) => parts.map((part) => `${part}/${rest}`))];
+
+test("patterns leave a path exactly if some name matches the first ones, and none of the others", () => {
+  const names = upTo(6, ["a", "b", "c"]);
+  const patterns = fc.array(fc.constantFrom(...upTo(3, ["a", "b", "*", "**"])), {
+    minLength: 1,
+    maxLength: 2,
+  });
+  const property = fc.property(patterns, patterns, (inside, outside) => {
+    const isLeft = (name: string) =>
+      inside.every((one) => matchesGlob(one, name)) && !outside.some((one) => matchesGlob(one, name));
+    expect(hasPath(inside, outside)).toBe(names.some(isLeft));
+  });
+  fc.assert(property);
+});
+
 test("two patterns overlap exactly if some name matches both", () => {
-  const upTo = (length: number, parts: readonly string[]): string[] =>
-    length === 0
-      ? []
-      : [...parts, ...upTo(length - 1, parts).flatMap((rest) => parts.map((part) => `${part}/${rest}`))];
   const names = upTo(4, ["a", "b"]);
   const patterns = upTo(3, ["a", "b", "*", "**"]);
   for (const one of patterns) {
     const matching = names.filter((name) => matchesGlob(one, name));
     const expected = patterns.filter((other) => matching.some((name) => matchesGlob(other, name)));
     expect(
-      patterns.filter((other) => overlaps(one, other)),
+      patterns.filter((other) => hasPath([one, other], [])),
       one,
     ).toEqual(expected);
   }

@@ -23,6 +23,7 @@ const job: Job = {
   ],
   attempts: 0,
   emits: true,
+  accepted: { versions: [], firstCall: 0 },
   skipsMax: 16,
   secret: "key",
   omitted: [],

@@ -40,6 +40,7 @@ class TestRunner extends Runner {
 export const runner = (host: Partial<RunnerHost> = {}): TestRunner =>
   new TestRunner({
     env: null,
+    declarations: [],
     pool: pools.paid,
     after: byTimer,
     now: () => 0,
@@ -56,6 +57,7 @@ export function jobOf(values: readonly unknown[] | Batch, fields: Partial<Job> =
     log: "in/a",
     batches,
     omitted: [],
+    accepted: { versions: [], firstCall: 0 },
     state: null,
     attempts: 0,
     emits: true,

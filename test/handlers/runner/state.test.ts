@@ -128,13 +128,23 @@ describe("the state", () => {
 
 describe("a migration", () => {
   const old = stored({ euros: 3 }, ["euros"], 1);
-  const toCents = ({ euros }: { euros: number }, from: number) => ({ cents: 100 * euros, from });
-  const inCents = (migrate: (state: never, version: number) => unknown, run = () => {}) =>
-    eachRecord(run, { state: { cents: 0, limit: 9 }, version: 3, migrate: migrate as () => object });
+  const toCents = ({ euros }: { euros: number }) => ({ cents: 100 * euros });
+  const inCents = (step: (state: never) => unknown, run = () => {}) => {
+    const migrations = { 2: step as () => object, 3: (state: object) => ({ ...state, limit: 9 }) };
+    return eachRecord(run, { state: { cents: 0, limit: 1 }, version: 3, migrations });
+  };
+
+  it.each([
+    ["a step names as undefined", () => ({ cents: undefined }), old],
+    ["the function has deleted", (state: object) => state, stored({}, ["cents"], 1)],
+  ])("does not fill in a field that %s", async (_, step, state) => {
+    const handled = await runner().run(inCents(step), jobOf([0], { state }));
+    expect(handled.state).toEqual(stored({ limit: 9 }, ["cents", "limit"], 3));
+  });
 
   it("runs once, and is stored with the next record", async () => {
     const { state } = await runner().run(inCents(toCents), jobOf([0, 1], { state: old }));
-    expect(state).toEqual(stored({ cents: 300, from: 1, limit: 9 }, ["cents", "limit"], 3));
+    expect(state).toEqual(stored({ cents: 300, limit: 9 }, ["cents", "limit"], 3));
     expect(await runner().run(inCents(toCents), jobOf([2], { state }))).toMatchObject({
       next: 11,
       state: null,
@@ -147,26 +157,29 @@ describe("a migration", () => {
   });
 
   it.each([
-    ["from version 1 to 3 failed: SyntaxError", () => JSON.parse("{"), old],
+    ["from version 1 to 2 failed: SyntaxError", () => JSON.parse("{"), old],
     ["state must be a plain object", () => {}, old],
     ["state is an instance of Promise", async () => ({}), old],
     ["state.cents is NaN", toCents, stored({}, [], 1)],
+    ["from version 0 to 1 is missing", toCents, { ...old, version: 0 }],
+    ['lacks the field "cents". Add it to the last step', () => ({}), old],
+    ['lacks the field "cents"', () => ({}), stored({ cents: 1 }, ["cents"], 1)],
     ["has version 4, but the code has only 3", toCents, { ...old, version: 4 }],
   ])("that is impossible changes nothing, and gives up no record: %s", async (text, migrate, state) => {
-    const overdue = { ...callsTo("bill"), overdueBefore: Infinity, state };
-    expect(await runner().run(inCents(migrate), overdue)).toMatchObject({
+    const cause = state.version > 3 ? "version" : "state";
+    expect(await runner().run(inCents(migrate), { ...callsTo("bill"), state })).toMatchObject({
       next: 10,
       state: null,
       skipped: [],
-      failure: { cause: "state", error: expect.stringContaining(text) },
+      failure: { cause, error: expect.stringContaining(text) },
     });
   });
 
   it.each([
-    ["needs migrate", { state: {}, version: 1 }],
-    ["needs a version", { state: {}, migrate: toCents }],
-    ["needs the option state", { version: 1, migrate: toCents }],
-    ["version must be", { state: {}, version: 1.5, migrate: toCents }],
+    ["needs migrations[1]", { state: {}, version: 1 }],
+    ["needs a version", { state: {}, migrations: { 1: toCents } }],
+    ["needs the option state", { version: 1, migrations: { 1: toCents } }],
+    ["version must be", { state: {}, version: 1.5, migrations: { 1: toCents } }],
   ])("is checked at startup: %s", (text, options) => {
     expect(() => eachRecord(() => {}, options)).toThrow(text);
   });

@@ -45,6 +45,7 @@ const handler: Required<ShardHandlerStatus> = {
   hasState: true,
   isPaused: false,
   blockedBy: "other",
+  stranded: "why",
   heldBack: { log, records: 1, refusesAppends: true },
   openLetters: 2,
   timers: 3,

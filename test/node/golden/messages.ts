@@ -229,7 +229,7 @@ const handlerRequests: Exchanges<RequestBody, AnswerBody> = {
   idle: [{ waitMs: 1 }, { kind: "idle", state: "idle", progressIndex: 2 }],
   state: [
     { handler, name },
-    { kind: "state", state: appState, position: 1 },
+    { kind: "state", state: appState, position: 1, start: 2, isRenewalDue: true },
   ],
   "set-state": [
     { handler, name, state: appState, revision: "a" },
@@ -239,8 +239,15 @@ const handlerRequests: Exchanges<RequestBody, AnswerBody> = {
 
 const job = { log: name, batches: [batch], omitted: [1], attempts: 2, emits: true, skipsMax: 3, secret: "s" };
 const expected = { pattern: "*", hasState: true, version: 1, knownForMs: 2 };
-const invocation: Invocation = { handler, runner: 1, expected, jobs: [{ ...job, state: appState }] };
-const output = { log: name, seq: 1, count: 1, records: data, isJson: true };
+const accepted = { versions: [{ version: 1, from: 2, until: 3 }], firstCall: 4 };
+const invocation: Invocation = {
+  handler,
+  runner: 1,
+  expected,
+  jobs: [{ ...job, accepted, state: appState }],
+};
+const schemas = [{ reader: handler, version: 2 }];
+const output = { log: name, seq: 1, count: 1, records: data, isJson: true, schemas };
 const effects = { outputs: [output], timers: [{ output, due: { delayMs: 1 } }], state: appState };
 const results = { results: [{ seq: 1, json: "2" }], skipped: [{ seq: 2, error: "e" }] };
 const report: Report = [[0, { kind: "handled", next, ...effects, ...results, failure: null }]];

@@ -1,5 +1,7 @@
 import type { TimberlineOptions } from "../../../src/client/options.ts";
 import { handlerApi } from "../../../src/handlers/api/routes.ts";
+import { declarations } from "../../../src/handlers/isolate/declarations.ts";
+import { schemasOf } from "../../../src/handlers/rules/accepted.ts";
 import { Clocks, reportingSlow, type SlowCall } from "../../../src/isolate/time.ts";
 import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
 import { createApi } from "../../../src/routing/context.ts";
@@ -38,6 +40,7 @@ export class Edge {
     now: isolate.now,
     random: isolate.random,
     sleep: isolate.sleep,
+    schemas: () => schemasOf(declarations),
     nodes: () => this.#nodes,
   });
   readonly #app = createApp(this.#api, handlerApi);

@@ -30,7 +30,7 @@ export const bankMutants: readonly HandlerMutant[] = [
   {
     name: "bank: a replay applies records to a state again",
     file: "src/handlers/rules/position.ts",
-    original: "if (source.control.hasState) return withoutReplay(cursor);",
+    original: "if (source.control.hasState) return withStateStart(withoutReplay(cursor));",
     fault: "",
     needs: feature("replays of the bank"),
     also: [
@@ -121,7 +121,7 @@ export const bankMutants: readonly HandlerMutant[] = [
   },
   {
     name: "bank: a deleted field comes back",
-    file: "src/handlers/runner/state.ts",
+    file: "src/handlers/runner/migration.ts",
     original: "new Set(stored.fields)",
     fault: "new Set()",
   },
@@ -134,7 +134,7 @@ export const bankMutants: readonly HandlerMutant[] = [
   },
   {
     name: "bank: old code touches a newer state",
-    file: "src/handlers/runner/state.ts",
+    file: "src/handlers/runner/migration.ts",
     original: "stored.version === version",
     fault: "stored.version >= version",
     needs: feature("migrations"),

@@ -11,6 +11,7 @@ import { testedCleanupMutants } from "./forgetting-mutants.ts";
 import { gapMutants } from "./gap-mutants.ts";
 import { keyMutants } from "./key-mutants.ts";
 import { layerMutants } from "./layer-mutants.ts";
+import { mixedCodeMutants } from "./mixed-code-mutants.ts";
 import type { TestedMutant } from "./mutant.ts";
 import { outageMutants } from "./outage-mutants.ts";
 import { restoreMutants } from "./restore-mutants.ts";
@@ -25,6 +26,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...sicknessMutants,
   ...comparisonMutants,
   ...gapMutants,
+  ...mixedCodeMutants,
   ...layerMutants,
   {
     name: "handlers: a replay runs a call that has failed",

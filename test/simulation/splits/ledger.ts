@@ -229,9 +229,19 @@ function changed(before: Version, logged: LogEntry, index: number): Version {
     deleted: logged.kind === "delete",
     records: batch === null ? before.records : [...before.records, ...numbersIn(batch)],
   };
-  if (logged.kind !== "metadata") return version;
+  if (logged.kind !== "metadata") return batch === null ? version : withDerivedMetadata(version, logged);
   const metadata = new Map(before.metadata);
   if (logged.value === null) metadata.delete(logged.key);
   else metadata.set(logged.key, { version: index, value: logged.value });
   return { ...version, metadata };
+}
+
+/** The layer can write metadata of a log in the entry that appends to it. */
+function withDerivedMetadata(version: Version, { derived = [] }: LogEntry): Version {
+  const family = schema.metadata(toIndex(version.log));
+  const puts = derived.map((change) => (change.kind === "put" ? family.decode(change) : null));
+  const added = puts
+    .filter((put) => put !== null)
+    .map(([key, { value }]) => [key, { version: version.index, value }] as const);
+  return added.length === 0 ? version : { ...version, metadata: new Map([...version.metadata, ...added]) };
 }

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
 import { startTimberline } from "../../../src/tools/testing.ts";
+import { Socket } from "../../cluster/sockets.ts";
 import { Program } from "./program.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "timberline-states-"));
@@ -34,7 +35,7 @@ test("states are listed as a table, or as lines of JSON", async () => {
   await bank.ledger.call(anna, { json: 20 });
   await bank.ledger.call("accounts/ben", { json: -5 });
   expect((await run("handlers", "states", "ledger")).stdout).toMatch(
-    /^log +position +state\naccounts\/anna +1 +{"balance":20}\naccounts\/ben +1 +{"balance":-5}\n$/,
+    /^log +position +version +state\naccounts\/anna +1 +2 +{"balance":20}\naccounts\/ben +1 +2 +{"balance":-5}\n$/,
   );
   const { stdout } = await run("handlers", "states", "ledger", "--log", anna, "--json");
   expect(JSON.parse(stdout)).toMatchObject({
@@ -126,7 +127,7 @@ test("a state that can't be migrated is listed with the reason, and can be repla
   await bank.stop();
   bank = await deploy({ VERSION: "3" });
   const { stdout } = await run("handlers", "states", "ledger");
-  expect(stdout).toMatch(/ben +1 +{"balance":-5}\n +Stored at version 2\..+overdrawn\n/);
+  expect(stdout).toMatch(/ben +1 +2 +{"balance":-5}\n +Stored at version 2\..+overdrawn\n/);
   const repair = await run(...set.with(-1, "accounts/ben"), '{"balance":0}', "--yes");
   expect(repair).toMatchObject(ended(0, "overdrawn\n- .balance: -5\n+ .balance: 0"));
   expect(await stateOf("accounts/ben")).toEqual({ balance: 0 });
@@ -156,4 +157,34 @@ test("a restore of one log asks before it leaves out the state of a handler that
   expect(await run(...restore, "--url", other.url)).toMatchObject(ended(2, "lacks the handler ledger"));
   expect((await other.client.logsPage()).logs).toEqual([]);
   expect(await run(...restore, "--url", other.url, "--yes")).toMatchObject({ code: 0 });
+});
+
+test("after a rollback, a record that newer code took through a session waits", async () => {
+  await bank.stop();
+  bank = await deploy({ VERSION: "4" });
+  await bank.ledger.pause();
+  const log = "accounts/dora";
+  await bank.client.log(log).create();
+  const session = new Socket(bank.url, `/v1/sessions?log=${log}`);
+  await session.until("welcome");
+  session.say({ kind: "append", id: 1, log, records: [{ json: 1 }] });
+  await session.until("appended");
+  session.close();
+
+  await bank.stop();
+  bank = await deploy({ VERSION: "3", LOGS: log });
+  await bank.ledger.resume();
+  await expect.poll(() => bank.ledger.get(), polling).toMatchObject({ lastError: { log } });
+  expect(await run("handlers", "call", "ledger", log, "1")).toMatchObject({
+    stderr: expect.stringContaining("has version 4"),
+  });
+  expect((await run("status")).stdout).toMatch(/Deploy forward.+accounts\/anna.+rm ledger --uncovered/);
+});
+
+test("the states that a handler has left are listed until they are deleted", async () => {
+  const rm = ["handlers", "rm", "ledger", "--uncovered"];
+  expect(await run(...rm)).toMatchObject(ended(2, "in all logs outside accounts/dora"));
+  expect((await run("handlers", "states", "ledger")).stdout).toContain(anna);
+  expect(await run(...rm, "--yes")).toMatchObject({ code: 0 });
+  expect((await run("handlers", "states", "ledger")).stdout).not.toContain(anna);
 });

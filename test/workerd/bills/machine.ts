@@ -180,7 +180,7 @@ export class BilledMachine {
     const { now, resumeAfter: after } = this.#world;
     const host = { now, after, env: null, pool: options.pool, outages: () => 0, logError: () => {} };
     const found = this.#runners.get(name) ?? {
-      runner: new Runner(host),
+      runner: new Runner({ ...host, declarations: [] }),
       activity: new Activity(this.#world),
     };
     this.#runners.set(name, found);

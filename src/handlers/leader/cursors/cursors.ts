@@ -360,5 +360,12 @@ export function mergeUnprocessed(
 
 function firstProgress({ deps, slots }: HandlerMetadata): HandlerProgress {
   const nonce = deps.app.secret().replace(/\W/g, "").slice(-12);
-  return { nonce, scans: [], replay: null, counts: noCounts, slots: slots.until - slots.from };
+  return {
+    nonce,
+    scans: [],
+    replay: null,
+    counts: noCounts,
+    stateVersion: 0,
+    slots: slots.until - slots.from,
+  };
 }

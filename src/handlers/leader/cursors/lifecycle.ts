@@ -5,6 +5,7 @@ import { isExpired, isIncomplete } from "../../../log/state.ts";
 import type { LogEntry } from "../../../log/types.ts";
 import type { Incarnation } from "../../../log/view.ts";
 import type { NewEntry, ProposeResult } from "../../../node/layer/layer.ts";
+import { mayHaveData } from "../../rules/admission.ts";
 import { gapLetter, type LetterChange, opening } from "../../rules/letters.ts";
 import { type HandlerSource, isReadable, reachedBy, withoutLog } from "../../rules/position.ts";
 import { placeOf, skipGap } from "../../rules/results.ts";
@@ -82,7 +83,8 @@ const endLog: Rule = (cursors, source) => {
   const { id, name, state } = incarnation;
   const now = host.now();
   const letters: LetterChange[] = [];
-  if (cursors.reads(name) && isReadable(incarnation) && isExpired(state, logs.tail(id), now)) {
+  const isOwed = cursors.reads(name) || (source.control.hasState && mayHaveData(source.control, name));
+  if (isOwed && isReadable(incarnation) && isExpired(state, logs.tail(id), now)) {
     const place = placeOf(incarnation, reachedBy(cursors.peek(source)), now);
     if (place.seq < source.tail) letters.push(opening(gapLetter(place, source.tail, "expired")));
     letters.push(...expiredTimers(cursors, incarnation));

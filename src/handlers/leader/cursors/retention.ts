@@ -10,6 +10,7 @@ import type { Refusal } from "../../../log/outcome.ts";
 import { firstRetained } from "../../../log/sweep.ts";
 import type { LogId, TrimCommand } from "../../../log/types.ts";
 import { type Incarnation, presentIncarnation } from "../../../log/view.ts";
+import { mayHaveData } from "../../rules/admission.ts";
 import { handles } from "../../rules/plan.ts";
 import { isReadable } from "../../rules/position.ts";
 import { type HeldBackStatus, worstHeldFirst } from "../../wire/requests.ts";
@@ -152,13 +153,14 @@ export class RetentionGuard {
 }
 
 /**
- * Whether a log's retention waits for a handler. One that was removed from the code counts if it has state,
- * because a rollback can bring it back. Without state, a dead letter for the gap is enough.
+ * Whether a log's retention waits for a handler. A state counts even if the code no longer covers its log,
+ * because that may be a typo, or be rolled back. Without state, a dead letter for the gap is enough.
  */
 export function waitsFor(store: HandlerMetadata, handler: string, log: string): boolean {
   const control = store.livingControl(handler)?.value;
-  const pattern = store.declaration(handler)?.pattern ?? (control?.hasState ? control.pattern : null);
-  return pattern !== null && handles({ pattern }, log);
+  if (control?.hasState && mayHaveData(control, log)) return true;
+  const declared = store.declaration(handler);
+  return declared !== undefined && handles(declared, log);
 }
 
 const hasRetention = ({ state: { retention } }: Incarnation): boolean =>

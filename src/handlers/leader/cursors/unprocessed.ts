@@ -62,7 +62,7 @@ function replacesRecords(entry: LogEntry, logs: LogView): boolean {
   return before !== null && (entry.kind === "create" || (isIncomplete(before) && !isIncomplete(entry)));
 }
 
-function withChanges(proposal: NewEntry, changes: readonly MapChange[]): NewEntry {
+export function withChanges(proposal: NewEntry, changes: readonly MapChange[]): NewEntry {
   if (changes.length === 0) return proposal;
   const { entry } = proposal;
   return { ...proposal, entry: { ...entry, derived: [...(entry.derived ?? []), ...changes] } };

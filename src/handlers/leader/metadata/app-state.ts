@@ -2,7 +2,13 @@
 
 import { sortable } from "../../../base/sortable.ts";
 import { type Incarnation, presentIncarnation } from "../../../log/view.ts";
-import { type AppState, type CallResult, mustKeep, RESULT_MEMORY_MS } from "../../rules/app-state.ts";
+import {
+  type AppState,
+  type CallResult,
+  mustKeep,
+  RESULT_MEMORY_MS,
+  type StoredState,
+} from "../../rules/app-state.ts";
 import { dueKey, timeIn } from "../../rules/due.ts";
 import { type MetadataKey, sourceKeys, storedKey } from "../../rules/keys.ts";
 import type { JobEffects } from "../../rules/results.ts";
@@ -66,8 +72,13 @@ export function writeAppState(
   const failed = results.findLast((result) => "error" in result);
   if (failed) cursors.update({ lastFailedCall: { log: id, seq: failed.seq, at: failed.at } });
   if (state === null) return;
+  noteStateVersion(cursors, state);
   const revision = (readAppState(cursors, log)?.revision ?? 0) + 1;
   store.putAtEnd(sourceKeys.state(handler, log), { state, revision });
+}
+
+export function noteStateVersion(cursors: Cursors, { version }: StoredState): void {
+  if (version > cursors.progress.stateVersion) cursors.update({ stateVersion: version });
 }
 
 /** Stores a result outside a transaction. */

@@ -1,11 +1,15 @@
-/** Removes a handler's keys: those of logs that a split has moved, or all of them. */
+/** Removes a handler's keys: those of logs that a split has moved or that it has left, or all of them. */
 
 import { deleteRange } from "../../../base/map-change.ts";
 import { LAYER_LOG } from "../../../log/limits.ts";
 import { isWhole } from "../../../log/slot.ts";
 import { mapKeys } from "../../map/map-keys.ts";
+import { mayHaveData } from "../../rules/admission.ts";
+import type { Declaration } from "../../rules/invocation.ts";
 import { kindNames, rowOf } from "../../rules/key-table.ts";
-import { keyFor, logKeyPrefixes, parseLogKey, sourcePrefix } from "../../rules/keys.ts";
+import { keyFor, logKeyPrefixes, parseLogKey, sourceKeys, sourcePrefix } from "../../rules/keys.ts";
+import { commonPrefix } from "../../rules/pattern.ts";
+import { handles } from "../../rules/plan.ts";
 import { blankCursor } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { removeKey } from "./key-writers.ts";
@@ -24,6 +28,8 @@ function logKeys({ store, handler }: Cursors, after: string | null): readonly st
 export class Cleanup {
   readonly #store: HandlerStore;
   #moved: { readonly pass: string; readonly after: string | null } | null = null;
+  /** By declaration, so that a pass starts again after a reload. */
+  readonly #uncoveredTo = new WeakMap<Declaration, string>();
   readonly #deletedTo = new Map<string, string | null>();
 
   constructor(store: HandlerStore) {
@@ -105,6 +111,70 @@ export class Cleanup {
     if (names.length < PAGE_MAX) this.#deletedTo.set(handler, null);
     return true;
   }
+
+  /**
+   * Deletes some keys in the logs that a handler has left, and returns the same as `deleteSome`. Its former
+   * patterns go last, so retention and other handlers wait until then.
+   */
+  deleteUncovered(cursors: Cursors, handler: Declaration): boolean | null {
+    const store = this.#store;
+    const control = store.controlOf(handler.name);
+    if (control.formerPatterns.length === 0) return true;
+    if (cursors.progress.scans.at(-1)?.pattern !== handler.pattern) return null;
+
+    const after = this.#uncoveredTo.get(handler) ?? "";
+    const names = store.deps.logs.names({
+      prefix: commonPrefix(control.formerPatterns),
+      after,
+      limit: PAGE_MAX,
+    });
+    let isDone = false;
+    const isWritten = store.save(cursors, () => {
+      let room = PAGE_MAX;
+      for (const log of names) {
+        const isLeft = mayHaveData(control, log) && !handles(handler, log) && store.owns(log);
+        if (isLeft) room -= deleteInLog(cursors, log, room);
+        if (room < 0) return;
+        this.#uncoveredTo.set(handler, log);
+        if (cursors.fillsTransaction) return;
+      }
+      if (names.length === PAGE_MAX) return;
+
+      isDone = true;
+      this.#uncoveredTo.delete(handler);
+      // If these logs ever come back, the handler must begin there as it does in any that it has not seen.
+      cursors.update({ scans: cursors.progress.scans.slice(-1) });
+      store.writeControl(handler.name, { ...control, formerPatterns: [] });
+    });
+    return isWritten ? isDone : null;
+  }
+}
+
+/**
+ * Deletes up to `room` of a handler's keys for one log. Returns how many it has found, which is more than
+ * `room` if some are left. The state goes last and together with the cursor, because the handler may get
+ * the log back at any time.
+ */
+function deleteInLog(cursors: Cursors, log: string, room: number): number {
+  const { store, handler } = cursors;
+  const state = sourceKeys.state(handler, log);
+  const outliving = logKeyPrefixes(handler).flatMap((prefix) => store.keys(`${prefix}${log} `, room + 1));
+  const own = store.keys(sourcePrefix(handler), room + 2, null, log).filter((key) => key !== state.key);
+  const keys = [...outliving, ...own];
+  for (const key of keys.slice(0, room)) {
+    const logKey = parseLogKey(key);
+    if (logKey === null) store.delete({ log, key });
+    else removeKey(cursors, logKey);
+  }
+  if (keys.length > room) return keys.length;
+
+  if (store.entry(state.key, log) !== null) store.delete(state);
+  if (cursors.loaded.has(log) || cursors.find(log).pending !== null)
+    cursors.move(cursors.load(log), blankCursor);
+  const id = store.deps.logs.incarnation(log)?.id;
+  const cursor = id === undefined ? [] : [mapKeys.cursors(id).at(handler).delete()];
+  store.writeControl(handler, store.controlOf(handler), cursor);
+  return keys.length;
 }
 
 /** The keys that a handler has once in each shard, except for its control. */

@@ -8,17 +8,20 @@ import type { LogKey, MetadataKey } from "../../rules/keys.ts";
 import { opening } from "../../rules/letters.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { removeTimer, rescheduleTimer, writeTimer } from "../outputs/timers.ts";
-import { writeResult } from "./app-state.ts";
+import { noteStateVersion, writeResult } from "./app-state.ts";
 import { changeLetters } from "./letters.ts";
 
 type Writer<Value> = (cursors: Cursors, key: MetadataKey<Value>, value: Value) => void;
 
 const writers: { readonly [Kind in RestoredKind]: Writer<ValueOf<Kind>> } = {
-  state({ store, handler }, key, appState) {
+  accepted: ({ store }, key, accepted) => store.put(key, accepted),
+  state(cursors, key, appState) {
+    const { store, handler } = cursors;
     const control = store.controlOf(handler);
     // A single log comes without a control. Code without state must not move past its records either.
     if (!control.hasState) store.writeControl(handler, { ...control, hasState: true });
     store.put(key, appState);
+    noteStateVersion(cursors, appState.state);
   },
   result: ({ store }, key, result) => writeResult(store, key, result),
   timer(cursors, key, timer) {

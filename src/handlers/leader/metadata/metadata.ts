@@ -13,12 +13,18 @@ import { holds, isWhole } from "../../../log/slot.ts";
 import { createCommand } from "../../../log/state.ts";
 import { type MetadataPut, metadataBatch } from "../../../log/state-machine/metadata-batch.ts";
 import { seek } from "../../../log/sweep.ts";
-import type { LogEntry } from "../../../log/types.ts";
+import type { LogEntry, SchemaVersion } from "../../../log/types.ts";
 import type { Incarnation } from "../../../log/view.ts";
 import { mustProposeAgain } from "../../../node/layer/layer.ts";
 import { invariant, toIndex } from "../../../raft/types.ts";
 import { layerKeys } from "../../map/map-keys.ts";
-import { whyNotAdmitted, whyStateless } from "../../rules/admission.ts";
+import {
+  type KnownHandler,
+  mayHaveData,
+  uncoveredPatterns,
+  whyNotAdmitted,
+  whyStateless,
+} from "../../rules/admission.ts";
 import { queues } from "../../rules/due.ts";
 import type { Declaration } from "../../rules/invocation.ts";
 import { handlerKeys, type MetadataFamily, type MetadataKey, type Versioned } from "../../rules/keys.ts";
@@ -160,10 +166,10 @@ export class HandlerMetadata {
     });
   }
 
-  propose(name: string, entry: LogEntry): boolean {
+  propose(name: string, entry: LogEntry, schemas?: readonly SchemaVersion[]): boolean {
     const writes = entry.kind === "append" ? 1 : 0;
     const continues = this.#continues;
-    return !mustProposeAgain(this.deps.propose({ by: "layer", name, entry, writes, continues }));
+    return !mustProposeAgain(this.deps.propose({ by: "layer", name, entry, writes, continues, schemas }));
   }
 
   /**
@@ -246,7 +252,8 @@ export class HandlerMetadata {
     const control = stored ?? firstControl(handler, app.secret(), host.now());
     // A handler that has waited for a removed one may have got its option `from` since.
     const from = control.pattern === null ? startTime(handler, control.createdAt) : control.from;
-    return this.writeControl(name, { ...control, from, pattern, hasState });
+    const formerPatterns = uncoveredPatterns(control, pattern);
+    return this.writeControl(name, { ...control, from, pattern, formerPatterns, hasState });
   }
 
   /** Undefined if the leader's code does not have the handler. */
@@ -260,19 +267,31 @@ export class HandlerMetadata {
    * tell whether the handler must wait, so the Worker has to ask again.
    */
   mayBeRenamed(handler: string, log: string): boolean {
-    if (this.declaration(handler) !== undefined || this.control(handler)?.value.pattern) return false;
-    const others = [...this.deps.app.declarations, ...this.handlers.map((one) => this.controlOf(one))];
-    return others.some(({ pattern }) => pattern !== null && handles({ pattern }, log));
+    if (this.#claims(handler, log)) return false;
+    const others = [...this.deps.app.declarations.map(({ name }) => name), ...this.handlers];
+    return others.some((other) => this.#claims(other, log));
   }
 
-  /** Why a handler in the code waits for a removed one, or null if it does not. */
+  /** Whether a handler has a log in this leader's code, or may have data for it. */
+  #claims(handler: string, log: string): boolean {
+    const declared = this.declaration(handler);
+    if (declared !== undefined && handles(declared, log)) return true;
+    const control = this.control(handler);
+    return control !== null && mayHaveData(control.value, log);
+  }
+
+  /** The handler must have a control. */
+  known(name: string): KnownHandler {
+    return { name, control: this.controlOf(name), declared: this.declaration(name) };
+  }
+
+  /** Why a handler in the code waits for the data of another one, or null if it does not. */
   whyNotAdmitted(name: string): string | null {
     const handler = this.declaration(name);
     const admitted = this.control(name)?.value.pattern ?? null;
     if (handler === undefined || handler.pattern === admitted) return null;
-    const removed = this.handlers.filter((other) => this.declaration(other) === undefined);
-    const controls = removed.map((other) => [other, this.controlOf(other)] as const);
-    return whyNotAdmitted(handler, admitted, controls);
+    const all = this.handlers.map((other) => this.known(other));
+    return whyNotAdmitted(handler, all);
   }
 
   /** Why a handler in the code gets no records at all, or null if it does. */

@@ -23,7 +23,9 @@ export function appendHere(store: HandlerStore, command: AppendCommand): Verdict
   const refusal = store.retention.refusalOfAppend(command.name, "handler");
   if (refusal !== null) return verdictOn({ kind: "refused", refusal });
   if (!storageLimit.takes(decision.entry, command.records.length, logs)) return verdictOn("storage-full");
-  return store.propose(command.name, decision.entry) ? { kind: "stored" } : verdictOn("the leader is busy");
+  return store.propose(command.name, decision.entry, command.schemas)
+    ? { kind: "stored" }
+    : verdictOn("the leader is busy");
 }
 
 /** The most appends in flight to each range of slots, and their bytes. */

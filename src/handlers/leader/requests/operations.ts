@@ -7,7 +7,14 @@ import type { Declaration } from "../../rules/invocation.ts";
 import { type Letter, letterId, letterPrefix, logOfLetter } from "../../rules/letters.ts";
 import { literalPrefix } from "../../rules/pattern.ts";
 import { handles } from "../../rules/plan.ts";
-import { type HandlerSource, isReadable, repeatedBy, replayed, skipsFailure } from "../../rules/position.ts";
+import {
+  appliesOldCall,
+  type HandlerSource,
+  isReadable,
+  repeatedBy,
+  replayed,
+  skipsFailure,
+} from "../../rules/position.ts";
 import type { Control, Replay } from "../../rules/state.ts";
 import type {
   HandlerAnswer,
@@ -18,6 +25,7 @@ import type {
 } from "../../wire/requests.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { countsOf } from "../cursors/loaded-cursor.ts";
+import { acceptOldCalls } from "../metadata/accepted.ts";
 import type { Cleanup } from "../metadata/cleanup.ts";
 import { changeLetters, lettersIn } from "../metadata/letters.ts";
 import type { HandlerStore } from "../metadata/store.ts";
@@ -74,6 +82,12 @@ export function operate(store: HandlerStore, cleanup: Cleanup, request: HandlerR
         index: store.deps.indexes.last,
         clock: store.deps.host.now(),
       });
+    case "delete-uncovered": {
+      if (handler?.pattern !== operation.pattern) return refused("other-pattern");
+      if (control.pattern !== operation.pattern) return refused("handler-blocked");
+      const isDone = cleanup.deleteUncovered(cursors, handler);
+      return isDone === null ? null : result({ isDone });
+    }
     case "pause":
       return change({ isPaused: true, changedAt: operation.at });
     case "resume":
@@ -122,6 +136,7 @@ function isReplaying(cursors: Cursors): boolean {
 /** Why a log can't be moved, if it can't. A failing record can always be skipped. */
 function whyNot(cursors: Cursors, source: HandlerSource, from: Replay["from"]): HandlerRefusal | null {
   const cursor = cursors.peek(source);
+  if (appliesOldCall(from, cursor)) return null;
   if (source.control.hasState) return skipsFailure(from, cursor, source) ? null : "replay-with-state";
   const { replay: running, retry } = cursor;
   const movesBack = repeatedBy(from, cursor, source) > 0;
@@ -178,6 +193,7 @@ function replay(
     cursors.update({ replay: asked });
     if (source !== null) {
       const item = cursors.load(source.incarnation.name, source);
+      if (appliesOldCall(from, item.cursor)) acceptOldCalls(cursors, item.log, item.cursor.position);
       cursors.move(item, replayed(item.cursor, asked, source));
     } else
       for (const name of cursors.loaded.keys())

@@ -14,6 +14,7 @@ import { readLastFailedCall } from "../metadata/app-state.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 import type { OverdueTimers } from "../outputs/overdue-timers.ts";
 import type { Scheduler } from "../turns/scheduler.ts";
+import { whyStranded } from "./stranded.ts";
 
 /** The most logs that a report reads and lists for each handler. */
 const LISTED_MAX = 10;
@@ -67,6 +68,7 @@ export class Reporter {
         hasState,
         isPaused,
         blockedBy,
+        stranded: whyStranded(store, name, work.logs),
         heldBack,
         openLetters,
         timers,

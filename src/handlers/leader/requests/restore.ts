@@ -7,14 +7,20 @@
 import { CodecError, decodeWith } from "../../../base/packed.ts";
 import type { Refusal } from "../../../log/outcome.ts";
 import type { Incarnation } from "../../../log/view.ts";
-import { sharesLogs } from "../../rules/admission.ts";
+import { takesOver } from "../../rules/admission.ts";
 import * as codecs from "../../rules/codecs.ts";
 import type { RestoredLog } from "../../rules/key-kind.ts";
 import { restoreRulesOf, rowOf } from "../../rules/key-table.ts";
 import { familyFor, keyFor } from "../../rules/keys.ts";
 import { type LetterChange, letterId, letterPrefix } from "../../rules/letters.ts";
 import { reachedBy } from "../../rules/position.ts";
-import { type HandlerStep, handlerStepCodec, restoredControl, type StepValue } from "../../rules/restore.ts";
+import {
+  type HandlerStep,
+  handlerStepCodec,
+  hasSameOrigin,
+  restoredControl,
+  type StepValue,
+} from "../../rules/restore.ts";
 import type { Control, Cursor } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { type RestoredKey, writeKey } from "../metadata/key-writers.ts";
@@ -26,15 +32,18 @@ export function writeRestoredControl(store: HandlerStore, handler: string, given
   const present = store.control(handler)?.value;
   const restored = restoredControl(present, given);
   if (restored === null) return true;
-  if (present !== undefined || store.declaration(handler) !== undefined)
-    return store.writeControl(handler, restored);
-  // Suppose that the handler was renamed since the backup. Its new name has begun in the empty cluster, and
-  // would get all restored records. So that must be admitted again. A handler that is in the backup too gets
-  // its own control back at the end of the restore.
-  const rivals = store.handlers.filter(
-    (name) => store.declaration(name) && sharesLogs(store.controlOf(name).pattern, given.pattern),
-  );
-  const suspend = (name: string) => store.writeControl(name, { ...store.controlOf(name), pattern: null });
+  if (present !== undefined && hasSameOrigin(present, given)) return store.writeControl(handler, restored);
+
+  // Suppose that the handler was renamed or divided since the backup. The new name has begun in the empty
+  // cluster, and would get all restored records. So that must be admitted again. A handler that is in the
+  // backup too gets its own control back at the end of the restore.
+  const old = { name: handler, control: given, declared: store.declaration(handler) };
+  const rivals = store.handlers.filter((name) => {
+    const declared = store.declaration(name);
+    return declared !== undefined && takesOver(declared.pattern, [], old);
+  });
+  const suspend = (name: string) =>
+    store.writeControl(name, { ...store.controlOf(name), pattern: null, formerPatterns: [] });
   return rivals.every(suspend) && store.writeControl(handler, restored);
 }
 

@@ -6,10 +6,10 @@
 import { refusalIfEnded } from "../../../log/decide.ts";
 import type { Refusal } from "../../../log/outcome.ts";
 import { movedTo } from "../../../log/slot.ts";
-import { isIncomplete, isOver } from "../../../log/state.ts";
+import { isIncomplete, isOver, isRenewalDue } from "../../../log/state.ts";
+import { mayHaveData, storedPatterns } from "../../rules/admission.ts";
 import { stateBytes } from "../../rules/app-state.ts";
-import { literalPrefix } from "../../rules/pattern.ts";
-import { handles } from "../../rules/plan.ts";
+import { commonPrefix } from "../../rules/pattern.ts";
 import type { HandlerSource } from "../../rules/position.ts";
 import type {
   HandlerOperation,
@@ -32,12 +32,22 @@ const PAGE_BYTES_MAX = 262_144;
 export function readState(store: HandlerStore, { handler, name }: StateRequest): StateAnswer | null {
   const refusal = refusalOf(store, handler, name);
   if (refusal !== null) return { kind: "state-refused", refusal };
-  if (store.mayBeRenamed(handler, name)) return null;
   const source = livingSource(store, handler, name);
-  if (source === null) return { kind: "state", state: null, position: 0 };
+  if (source === null) return { kind: "state", state: null, position: 0, start: 0, isRenewalDue: false };
   const cursors = store.cursorsOf(handler);
   const { state, position } = stateOf(cursors, source);
-  return savePositions(cursors, [name]) ? { kind: "state", state, position } : null;
+  if (!savePositions(cursors, [name])) return null;
+
+  const { logs, host } = store.deps;
+  const { id, state: settings } = source.incarnation;
+  const start = cursors.peek(source).stateStart ?? position;
+  return {
+    kind: "state",
+    state,
+    position,
+    start,
+    isRenewalDue: isRenewalDue(settings, logs.tail(id), host.now()),
+  };
 }
 
 export function pageOfStates(
@@ -46,15 +56,15 @@ export function pageOfStates(
 ): HandlerResults["states"] | null {
   const { store, handler } = cursors;
   const { logs } = store.deps;
-  const { pattern } = store.controlOf(handler);
-  if (pattern === null) return { states: [], next: null };
-  const range = { prefix: literalPrefix(pattern), after, limit: NAMES_MAX };
+  const control = store.controlOf(handler);
+  if (control.pattern === null) return { states: [], next: null };
+  const range = { prefix: commonPrefix(storedPatterns(control)), after, limit: NAMES_MAX };
   const names = log === null ? logs.names(range) : [log];
   const states: StateOfLog[] = [];
   let next = names[NAMES_MAX - 1] ?? null;
   let bytes = 0;
   for (const name of names) {
-    const source = handles({ pattern }, name) ? livingSource(store, handler, name) : null;
+    const source = mayHaveData(control, name) ? livingSource(store, handler, name) : null;
     if (source === null) continue;
     if (states.length === limit || bytes >= PAGE_BYTES_MAX) {
       next = states.at(-1)?.log ?? null;

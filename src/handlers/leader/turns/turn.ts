@@ -31,6 +31,7 @@ import {
 } from "../../rules/results.ts";
 import type { Cursor, Delay, Output } from "../../rules/state.ts";
 import { DELIVERY_MS } from "../host.ts";
+import { readAccepted } from "../metadata/accepted.ts";
 import { failedCallsIn, readAppState } from "../metadata/app-state.ts";
 import { hasLetter, lettersIn } from "../metadata/letters.ts";
 import { deliver } from "../outputs/delivery.ts";
@@ -43,12 +44,6 @@ const JOB_BYTES_MAX = 262_144;
 
 /** The most dead letters from one job. */
 const SKIPS_MAX = 64;
-
-/**
- * For how long after its append a call is retried by default. A number of retries would not do, because a
- * hundred bad calls would then hold up their log a hundred times as long as one.
- */
-const CALL_RETRY_MS = 5_000;
 
 /** The delay before retrying a failure that is not recorded in the cursor. */
 const UNAVAILABLE_MS = 5_000;
@@ -132,7 +127,7 @@ function* work(turn: TurnContext, source: HandlerSource, step: PlannedStep): Cor
       const { from } = readPage(turn, { at: "time", timestamp }, 0);
       yield* turn.finish((latest) => {
         const position = Math.min(Math.max(latest.position, from), latest.replay?.until ?? Infinity);
-        return onlyCursor({ ...latest, position, notBefore: 0 });
+        return onlyCursor({ ...latest, position, notBefore: 0, stateStart: null });
       });
       return null;
     }
@@ -188,14 +183,14 @@ function hasSpace({ deps, term, handler, item }: TurnContext): boolean {
 }
 
 function nextJob(turn: TurnContext, source: HandlerSource, batches: readonly StoredBatch[]): Job {
-  const { handler, item, deps } = turn;
+  const { handler, item } = turn;
   const { position, replay, retry } = resumed(item.cursor, source);
   return {
     log: item.log,
     batches,
     omitted: replay === null ? [] : failedCallsIn(turn.cursors, item.log, position, endOfJob({ batches })),
     attempts: retry?.attempts ?? 0,
-    ...(replay === null && { overdueBefore: deps.host.now() - CALL_RETRY_MS }),
+    accepted: readAccepted(turn.cursors, item.log),
     emits: replay?.emits ?? true,
     ...(replay !== null && { replayedAt: replay.at }),
     skipsMax: handler.onFailure === "stop" ? 0 : SKIPS_MAX,
@@ -248,7 +243,9 @@ function* retryLetter(
   if (turn.handler.hasState && !isReadable(incarnation)) return "unavailable";
   const batches = recordOf(turn, source, { ...letter, timestamp });
   if (batches.length === 0) return impossible(GONE);
-  const terms = { omitted: [], attempts, skipsMax: 0, secret: secretOf(control, incarnation) };
+  // An operator has asked for this record, so it may be any call.
+  const accepted = { ...readAccepted(turn.cursors, log), firstCall: 0 };
+  const terms = { omitted: [], accepted, attempts, skipsMax: 0, secret: secretOf(control, incarnation) };
   const result = yield* turn.run({ log, batches, ...terms, ...emissionOf(letter), state: stateOf(turn) });
   return result.kind === "handled" ? (result.failure ?? result) : result.kind;
 }

@@ -23,7 +23,7 @@ export const state = command({
   takes: { name, log },
   async run({ name, log }) {
     const read = await connect().timberline.handler(name).state(log);
-    await printOutput(read, () => `${stateCaption(read.position)}\n${indentedJson(read.state)}`);
+    await printOutput(read, () => `${stateCaption(read)}\n${indentedJson(read.state)}`);
   },
 });
 
@@ -36,10 +36,11 @@ export const states = command({
 
 const stateListing: ListFormat<ListedState> = {
   items: "states",
-  columns: ["log", "position", "state"],
-  row: ({ log, position, state, unmigrated }) => [
+  columns: ["log", "position", "version", "state"],
+  row: ({ log, position, version, state, unmigrated }) => [
     log,
     position,
+    String(version ?? ""),
     unmigrated ? `${statePreview(unmigrated.state)}\n${unmigratedText(unmigrated)}` : statePreview(state),
   ],
   json: (listed) => JSON.stringify(listed),

@@ -9,7 +9,7 @@ import type {
   HandlerSummary,
 } from "../../../client/handler-status.ts";
 import { jsonTextOf } from "../../../client/json-text.ts";
-import { errorSummary, heldBackText, letterRange, slowLogText } from "../../../wording/handlers.ts";
+import { errorSummary, heldBackText, letterRange, STRANDED, slowLogText } from "../../../wording/handlers.ts";
 import { formatTime, relativeTime, span, visible, visibleLines } from "../../../wording/text.ts";
 import { globalOptions } from "../command.ts";
 import { pairs, table, writeOutput } from "../output.ts";
@@ -34,8 +34,12 @@ export function handlerRow(handler: HandlerSummary): readonly (string | number)[
 }
 
 /** What does not fit into a column: why a handler is blocked, and what it holds back. */
-export function handlerNotes({ name, blockedBy, heldBack }: HandlerSummary): readonly string[] {
-  const notes = [blockedBy && `is blocked. ${blockedBy}`, heldBack && `${heldBackText(heldBack)}.`];
+export function handlerNotes({ name, blockedBy, stranded, heldBack }: HandlerSummary): readonly string[] {
+  const notes = [
+    blockedBy && `is blocked. ${blockedBy}`,
+    stranded && `${STRANDED}. ${stranded}`,
+    heldBack && `${heldBackText(heldBack)}.`,
+  ];
   return notes.flatMap((note) => (note ? visible(`${name} ${note}`) : []));
 }
 

@@ -187,9 +187,17 @@ export const handlers = commandSet("Show and control the functions that your Wor
   rm: command({
     about: "Delete the positions, state, timers and dead letters of a handler that is no longer in the code.",
     example: "old-invoicing",
-    takes: { name, yes },
-    async run({ name, yes }) {
+    takes: {
+      name,
+      uncovered: option(
+        "--uncovered",
+        "for a handler in the code: only in the logs that it no longer handles",
+      ),
+      yes,
+    },
+    async run({ name, uncovered, yes }) {
       const handler = connect().timberline.handler(name);
+      if (uncovered) return deleteUncovered(handler, yes);
       const { timers, deadLetters } = await handler.get();
       await askToConfirm(
         `This deletes the positions and state of ${name}, ${count(timers, "timer")}, ` +
@@ -202,11 +210,23 @@ export const handlers = commandSet("Show and control the functions that your Wor
   }),
 });
 
+async function deleteUncovered(handler: Handler, yes: true | undefined): Promise<void> {
+  const { name, pattern } = await handler.get();
+  if (pattern === null) throw misuse(`${name} is no longer in the code, so leave out --uncovered.`);
+  const where = `of ${name} in all logs outside ${pattern}`;
+  await askToConfirm(`This deletes the positions, state, timers and dead letters ${where}.`, yes);
+  await handler.delete({ uncovered: true });
+  await printOutput({ name, deleted: true }, () => `Deleted the data ${where}.`);
+}
+
 /** The only replay that a handler with state allows. The dry run refuses any other before we ask. */
 async function skip(handler: Handler, log: string, from: number, yes: true | undefined): Promise<void> {
   const { name } = handler;
   await handler.replay({ log, from, dryRun: true });
-  await askToConfirm(`${name} will skip to record ${from} of ${log}. ${SKIP_WARNING}`, yes);
+  let effect = `skip to record ${from} of ${log}. ${SKIP_WARNING}`;
+  for await (const { position } of handler.states({ log }))
+    if (position === from) effect = `apply the old calls of ${log} from record ${from} on, even failed ones.`;
+  await askToConfirm(`${name} will ${effect}`, yes);
   const size = await handler.replay({ log, from });
   await printOutput({ name, ...size }, () => `${name} continues at record ${from} of ${log}.`);
 }

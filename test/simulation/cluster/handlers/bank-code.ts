@@ -104,10 +104,12 @@ export class BankCode {
     const { name, version, isStrict } = traits;
     const scale = 10 ** version;
     const padding = " ".repeat(this.#features.includes("large values") ? 5_000 : 0);
+    const steps = Array.from({ length: version }, (_, from) => [from + 1, this.#step(from + 1, traits)]);
     const options = {
       ...bankOptions,
       state: { ...bankOptions.state, scale, padding },
-      ...(version > 0 && { version, migrate: this.#migration(traits) }),
+      version,
+      migrations: Object.fromEntries(steps),
       ...(isStrict && { schema: stricterSchema }),
       logs: accountLogs,
       maxBatchSize: this.#habits.maxBatchSize,
@@ -120,9 +122,9 @@ export class BankCode {
     return this.#inWorker;
   }
 
-  #migration({ version, failsToMigrate }: typeof firstTraits) {
-    return (state: StoredAccount, from: number): StoredAccount => {
-      state.balance *= 10 ** (version - from);
+  #step(version: number, { failsToMigrate }: typeof firstTraits) {
+    return (state: StoredAccount): StoredAccount => {
+      state.balance *= 10;
       this.#world.coverage.count(`bank: a migration ${failsToMigrate ? "throws" : "succeeds"}`);
       if (failsToMigrate) throw new Error("The migration has a bug.");
       return { ...state, scale: 10 ** version };

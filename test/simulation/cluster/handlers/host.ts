@@ -28,6 +28,8 @@ interface Deps {
 
 interface Instance extends Release {
   readonly runner: Runner;
+  /** The newest version that was deployed when the instance started. */
+  readonly startedUnder: number;
 }
 
 /** What `ObjectCalls` is in production: a node's way to its real runners, and to the real routing. */
@@ -75,7 +77,7 @@ export class SimulatedHandlerHost implements HandlerHost {
     const strikes = (fault: string): boolean => world.strikes(nemesis.runnerFaults, `a runner ${fault}`);
     await world.sleep(world.random.float() * (strikes("is late") ? 3_000 : 10));
     if (strikes("loses a call")) return pending.end({ kind: "lost" });
-    const { runner, version, code } = this.#instanceOf(invocation);
+    const { runner, version, code, startedUnder } = this.#instanceOf(invocation);
     const declared = strikes("has another version") ? [] : code;
     const handler = declared.find(({ name }) => name === invocation.handler);
     const refusal = runner.refusalOf(handler, invocation);
@@ -85,7 +87,7 @@ export class SimulatedHandlerHost implements HandlerHost {
       return this.#run(invocation, pending);
     }
     if (refusal !== null) return pending.end(refusal);
-    deployments.versions.check(version, invocation.jobs);
+    deployments.versions.check(startedUnder, invocation);
     // Reports share a stream. A late one delays those behind it, and none follows a lost one.
     let stream = Promise.resolve();
     await runner.invoke(handler, invocation.jobs, (report) => {
@@ -110,17 +112,18 @@ export class SimulatedHandlerHost implements HandlerHost {
     const runner = new Runner({
       env: {},
       version: release.version,
+      declarations: release.code,
       pool: world.plan.options.pool,
       after: world.after,
       now: () => Date.now(),
       outages: () => 0,
       logError: (line, thrown) => {
         world.say(() => `${line} ${thrown}`);
-        if (`${thrown}`.includes("Deploy the newer code"))
+        if (`${thrown}`.includes("Deploy forward"))
           world.coverage.count("handlers: old code met a newer state");
       },
     });
-    const instance = { ...release, runner };
+    const instance = { ...release, runner, startedUnder: deployments.newest.version };
     this.#runners.set(name, instance);
     return instance;
   }

@@ -1,11 +1,14 @@
-import type { Job, Report } from "../../../../src/handlers/rules/invocation.ts";
+import type { Invocation, Report } from "../../../../src/handlers/rules/invocation.ts";
 import { decodeRecords } from "../../../../src/log/records.ts";
 import { require } from "../../checks/finding.ts";
 
 const keysOf = (log: string, batch: Uint8Array): readonly string[] =>
   decodeRecords(batch).map(({ value }) => `${log} ${value}`);
 
-/** Knows which version of the code has written each record, and checks that no older one gets it. */
+/**
+ * Knows which version of the code has written each record. A runner may only get one if it knows of that
+ * version, and has restarted since its deployment. `test/handlers/deployments/` checks what it does then.
+ */
 export class VersionAudit {
   /** Whether the conditions of that promise have held so far. */
   isPromised = false;
@@ -27,11 +30,12 @@ export class VersionAudit {
   }
 
   /** A runner is about to run these jobs. Throws `Finding`. */
-  check(version: number, jobs: readonly Job[]): void {
+  check(startedUnder: number, { jobs, expected }: Invocation): void {
     if (!this.isPromised) return;
+    const version = Math.min(startedUnder, expected.version);
     for (const { log, batches } of jobs)
       for (const key of batches.flatMap(({ records }) => keysOf(log, records)))
-        require((this.#writers.get(key) ?? 0) <= version, "old code gets no new record", () =>
-          `version ${version} gets ${key} from version ${this.#writers.get(key)}`);
+        require((this.#writers.get(key) ?? 0) <= version, "old code restarts before a new record", () =>
+          `a runner that knows version ${version} gets ${key} from version ${this.#writers.get(key)}`);
   }
 }

@@ -1,0 +1,82 @@
+/** Reads and writes what logs have accepted for handlers: see `handlers/rules/accepted.ts`. */
+
+import type { MapChange } from "../../../base/map-change.ts";
+import { batchOf } from "../../../log/entry-codec.ts";
+import { logOfEntry } from "../../../log/state-machine/apply.ts";
+import { schema } from "../../../log/state-machine/schema.ts";
+import type { AppendCommand } from "../../../log/types.ts";
+import type { NewEntry } from "../../../node/layer/layer.ts";
+import { toIndex } from "../../../raft/types.ts";
+import {
+  type Accepted,
+  mayApplyCall,
+  nothingAccepted,
+  schemasIn,
+  tooNewError,
+  versionNeeded,
+  withRange,
+} from "../../rules/accepted.ts";
+import { calleeOf } from "../../rules/app-state.ts";
+import { sourceKeys } from "../../rules/keys.ts";
+import type { Cursors } from "../cursors/cursors.ts";
+import { readAppState } from "./app-state.ts";
+import type { HandlerMetadata } from "./metadata.ts";
+import type { HandlerStore } from "./store.ts";
+
+export const readAccepted = ({ store, handler }: Pick<Cursors, "store" | "handler">, log: string): Accepted =>
+  store.get(sourceKeys.accepted(handler, log)) ?? nothingAccepted;
+
+/**
+ * The changes that must be in the same entry as its records. They follow the writer's code and not the
+ * leader's, which may lack the handler or have another version of it.
+ */
+export function acceptedChanges(
+  store: HandlerMetadata,
+  { name, entry, schemas }: NewEntry,
+): readonly MapChange[] {
+  const batch = schemas && batchOf(entry);
+  if (!batch) return [];
+  const { start: from, timestamp } = entry;
+  const changed = new Map<string, Accepted>();
+  const latest = (handler: string): Accepted =>
+    changed.get(handler) ??
+    (entry.kind === "create" ? nothingAccepted : readAccepted({ store, handler }, name));
+
+  for (const { reader, version } of schemasIn(name, schemas))
+    changed.set(reader, withRange(latest(reader), { version, from, until: from + batch.count }));
+  const callee = calleeOf(batch.records);
+  if (callee !== undefined && !mayApplyCall(latest(callee), from))
+    changed.set(callee, { ...latest(callee), firstCall: from });
+
+  const index = toIndex(store.deps.indexes.last + 1);
+  return Array.from(changed, ([handler, accepted]) => {
+    const key = sourceKeys.accepted(handler, name);
+    const stored = { version: index, timestamp, due: null, value: key.encode(accepted) };
+    return schema.metadata(logOfEntry(entry, index)).at(key.key).put(stored);
+  });
+}
+
+/** Lets a handler apply the calls from `firstCall` on. Must be called in a transaction of the handler. */
+export function acceptOldCalls(cursors: Cursors, log: string, firstCall: number): void {
+  cursors.store.put(sourceKeys.accepted(cursors.handler, log), { ...readAccepted(cursors, log), firstCall });
+}
+
+/**
+ * Why a call must be refused after a rollback, or null. It would hang, and be applied days after its caller
+ * has given up. If the caller or this leader has the newer code, a runner may well have it too.
+ */
+export function whyRolledBack(store: HandlerStore, handler: string, call: AppendCommand): string | null {
+  const { name: log, schemas = [] } = call;
+  if (store.livingControl(handler) === null) return null;
+  const callerVersion = schemas.find(({ reader }) => reader === handler)?.version ?? 0;
+  const version = Math.max(callerVersion, store.declaration(handler)?.version ?? 0);
+  const cursors = store.cursorsOf(handler);
+
+  const state = cursors.progress.stateVersion > version ? readAppState(cursors, log)?.state : undefined;
+  if (state && state.version > version) return tooNewError(`The state of ${log}`, state.version, version);
+
+  const accepted = readAccepted(cursors, log);
+  const source = versionNeeded(accepted, 0, Infinity) > version && store.source(handler, log);
+  const needed = source ? versionNeeded(accepted, cursors.peek(source).position, source.tail) : 0;
+  return needed > version ? tooNewError(`A waiting record of ${log}`, needed, version) : null;
+}

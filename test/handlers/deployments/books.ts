@@ -1,0 +1,75 @@
+import { isDeepStrictEqual } from "node:util";
+import { Finding } from "../../simulation/checks/finding.ts";
+import { range } from "../rules/records.ts";
+import { type Account, type OnRun, type Order, STOCK, worthOf } from "./releases.ts";
+
+/** What the test knows about one log. */
+export interface Book {
+  readonly log: string;
+  /** The log's first record of its own. */
+  readonly start: number;
+  readonly orders: Map<number, Order>;
+  /** The records that an operator has chosen to go on without. */
+  readonly skipped: Set<number>;
+  /** The handler that has data for the log, if any. */
+  keeper: string | null;
+}
+
+/** The model: which balance each log must have, and which runs must never happen. */
+export class Books {
+  readonly all = new Map<string, Book>();
+  /** The handlers of the failed calls, by the ids of their orders. To any other they are ordinary records. */
+  readonly failed = new Map<number, string>();
+  /** The id of the order for which the function throws now. */
+  failing: number | null = null;
+  /** Whether an operator has deleted a handler's data. Retention may have trimmed anything since. */
+  mayHaveGaps = false;
+  /** The first wrong run. A runner would catch it if it were thrown. */
+  finding: Finding | null = null;
+
+  open(log: string, start = 0): Book {
+    const book = { log, start, orders: new Map(), skipped: new Set<number>(), keeper: null };
+    this.all.set(log, book);
+    return book;
+  }
+
+  readonly onRun: OnRun = (handler, log, { seq, json, jsonText = "" }) => {
+    const check = (holds: boolean, rule: string): void => {
+      if (!holds) this.finding ??= new Finding(rule, `${handler} got ${jsonText} at ${seq} of ${log}`);
+    };
+    const book = this.all.get(log);
+    if (book === undefined) return;
+    book.orders.set(seq, JSON.parse(jsonText));
+    check(isDeepStrictEqual(json, book.orders.get(seq)), "old code drops no field");
+    if (handler === "mailer") return;
+
+    book.keeper ??= handler;
+    check(book.keeper === handler, "no handler takes over another's log");
+    check(!this.hasFailed(json, handler), "a failed call is never applied");
+    if (json.id === this.failing) throw new TypeError("The function has a bug.");
+  };
+
+  hasFailed({ id }: Order, handler: string): boolean {
+    return this.failed.get(id) === handler;
+  }
+
+  /** The account after the records from `start` to `position`. One that nobody has seen makes it NaN. */
+  expected({ orders, skipped }: Book, handler: string, start: number, position: number): Account {
+    const applied = range(start, position)
+      .filter((seq) => !skipped.has(seq))
+      .map((seq) => orders.get(seq) ?? { id: 0, amount: Number.NaN })
+      .filter((order) => !this.hasFailed(order, handler));
+    const balance = applied.reduce((sum, order) => sum + worthOf(order), 0);
+    return { balance, sold: Math.min(STOCK, applied.length) };
+  }
+
+  /** An operator has deleted a handler's data in the logs that `isAffected`. */
+  forget(handler: string, isAffected: (log: string) => boolean): void {
+    this.mayHaveGaps ||= handler !== "mailer";
+    for (const book of this.all.values()) {
+      if (book.keeper !== handler || !isAffected(book.log)) continue;
+      book.keeper = null;
+      book.skipped.clear();
+    }
+  }
+}

@@ -1,0 +1,76 @@
+/** The cases of decision 63 that need more than one shard or a few logs, unlike `../deployments/`. */
+import { expect, it } from "vitest";
+import { doing } from "../../node/splitting.ts";
+import { range } from "../rules/records.ts";
+import { eachRecord } from "../runner/invoking.ts";
+import { appending, HandlerApp, minuteMs, nameIn } from "./handler-app.ts";
+
+const schemas = [{ reader: "bill", version: 1, pattern: "in/*" }];
+
+it("a newer record that shares its entry with older ones waits, and other logs don't", async () => {
+  const app = await new HandlerApp().deploy();
+  app.append("in/a", 0);
+  const commands = [appending("in/a", [1]), { ...appending("in/a", [2]), schemas }, appending("in/b", [3])];
+  app.ask({ kind: "commands", commands });
+  await app.pass(2 * minuteMs);
+  expect([app.read(), app.status()?.stranded]).toEqual([[0, 3], expect.stringContaining("Deploy forward")]);
+});
+
+it("after a long rollback, the first new record ends the backoff", async () => {
+  const app = await new HandlerApp({ nodes: 1 }).deploy();
+  app.ask({ ...doing(appending("in/a", [1])), schemas });
+  await app.pass(60 * minuteMs);
+  await app.deploy({ version: 1 });
+  await app.pass(3_000);
+  expect(app.read()).toEqual([]);
+  app.append("in/a", 2);
+  await app.pass(100);
+  expect(app.read()).toEqual([1, 2]);
+});
+
+it("a rollback holds up no log whose newer records were handled without a state", async () => {
+  const app = await new HandlerApp().deploy({ version: 1 });
+  app.ask({ ...doing(appending("in/a", [1])), schemas });
+  await app.deploy();
+  app.append("in/a", 2);
+  await app.untilIdle();
+  expect([app.read(), app.status()?.stranded]).toEqual([[1, 2], null]);
+});
+
+it("a timer takes its version to another shard, although it fires after a rollback", async () => {
+  const target = nameIn("main~8", "in/");
+  const app = new HandlerApp();
+  await app.deploy({ version: 1 }, (_, { emit }) => emit(target, { json: 2 }, { delay: "10m" }), null);
+  app.split();
+  app.append(nameIn("main", "in/"), 1);
+  await app.deploy();
+  await app.pass(11 * minuteMs);
+  expect([app.read(target), app.calls.length]).toEqual([[2], 1]);
+  expect(app.status("main~8")?.stranded).toContain(target);
+});
+
+it("uncovered data is deleted in steps, only under the right pattern, and nothing else with it", async () => {
+  const app = new HandlerApp({ nodes: 1 });
+  const reminding = (logs: string) =>
+    eachRecord(
+      ({ json }, { emit }) => {
+        for (const at of range(0, json === 1 ? 250 : 1)) emit("out", { json }, { delay: 86_400_000 + at });
+      },
+      { logs, state: {} },
+    );
+  await app.deployAll([reminding("in/*")]);
+  app.fill(range(0, 210));
+  await app.deployAll([reminding("in/10")]);
+  const step = (pattern: string) => JSON.stringify(app.operate({ kind: "delete-uncovered", pattern }));
+  expect(step("in/typo")).toContain("other-pattern");
+
+  let steps = 1;
+  for (; step("in/10").includes('"isDone":false'); steps += 1) {
+    expect(app.status()?.stranded).toContain("rm bill --uncovered");
+    if (steps === 1) app.restart();
+    await app.pass(5_000);
+  }
+  expect(steps).toBeGreaterThan(2);
+  expect(app.status()).toMatchObject({ stranded: null, timers: 1 });
+  expect(["in/1", "in/10", "in/99"].map((log) => app.keys("h:", log))).toEqual([[], ["h:bill state"], []]);
+});
