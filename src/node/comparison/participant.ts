@@ -65,8 +65,8 @@ export class Participant {
   }
 
   /**
-   * The first pass may have begun before the snapshot ended, but the second is this node's last chance. Suppose
-   * that it is always too slow for the first range. It would otherwise keep its shard busy for ever.
+   * The first pass may have begun before the snapshot ended, but the second is this node's last chance.
+   * Suppose that it is always too slow for the first range. It would otherwise keep its shard busy for ever.
    */
   #sawFastPass(pass: number): void {
     const consistentIndex = this.#store.consistentIndex;
