@@ -32,8 +32,8 @@ const begin = toTarget({
   fork: null,
 });
 
-function deploy(app: HandlerApp): Promise<HandlerApp> {
-  const options: object = { logs: "anna/in/*", state: {}, maxRetries: 0 };
+function deploy(app: HandlerApp, logs = "anna/in/*"): Promise<HandlerApp> {
+  const options: object = { logs, state: {}, maxRetries: 0 };
   return app.deploy(
     options,
     ({ json }, context) => {
@@ -61,11 +61,15 @@ async function withEachKind(): Promise<HandlerApp> {
 
 const mapOf = (app: HandlerApp, shard = "main") => storedMap(app.cluster.machine(app.leader(shard)).database);
 
-function storedKinds(app: HandlerApp, shard = "main"): readonly KindName[] {
+function storedCursor(app: HandlerApp, shard = "main") {
   const map = mapOf(app, shard);
   const id = new MapReads(map).incarnation(source)?.id;
+  return id === undefined ? null : mapKeys.cursors(id).at("bill").get(map);
+}
+
+function storedKinds(app: HandlerApp, shard = "main"): readonly KindName[] {
   return logKinds.filter((kind) => {
-    if (kind === "cursor") return id !== undefined && mapKeys.cursors(id).at("bill").get(map) !== null;
+    if (kind === "cursor") return storedCursor(app, shard) !== null;
     const { log, key } = keyFor(kind, "bill", source);
     return app.keys(key, log, shard).length > 0;
   });
@@ -119,6 +123,21 @@ it("the deletion of a handler leaves only the shard's own kinds", async () => {
   expect(app.operate({ kind: "delete" })).toMatchObject({ result: { isDone: true } });
   expect(storedKinds(app)).toEqual([]);
   expect(app.keys("").filter((key) => key.includes("bill"))).toEqual([]);
+  checkBookkeeping(mapOf(app));
+});
+
+it.each(["living", "deleted"])("the deletion of uncovered data clears a %s log", async (life) => {
+  const app = await withEachKind();
+  if (life === "deleted") app.do({ kind: "delete", name: source });
+  await deploy(app, "bert/*");
+
+  const deletion = { kind: "delete-uncovered", pattern: "bert/*" } as const;
+  expect(app.operate(deletion)).toMatchObject({ result: { isDone: true } });
+  await app.pass(10_000);
+
+  // A log that had work gets one more turn, which stores a new cursor.
+  expect(storedKinds(app).filter((kind) => kind !== "cursor")).toEqual([]);
+  expect(storedCursor(app)?.position ?? 0).toBe(0);
   checkBookkeeping(mapOf(app));
 });
 

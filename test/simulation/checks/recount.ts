@@ -48,6 +48,9 @@ function requireSame(what: string, ...lists: readonly (readonly unknown[])[]): v
 /** A key of `LAYER_LOG` that belongs to a log has that log's name as its third word. */
 const logOfKey = (key: string): string => key.split(" ")[2] ?? "";
 
+/** The only key that handlers keep in a log's metadata for free. */
+const isFree = (key: string): boolean => key.startsWith(LAYER_PREFIX) && key.endsWith(" accepted");
+
 function recountBytes(view: MapReads, heads: readonly LogHead[], slots: Slots): Map<string, number> {
   const sums = new Map<string, number>();
   const add = (name: string, bytes: number) => sums.set(name, (sums.get(name) ?? 0) + bytes);
@@ -58,7 +61,7 @@ function recountBytes(view: MapReads, heads: readonly LogHead[], slots: Slots): 
   for (const head of heads) {
     const { id, name } = head.incarnation;
     for (const [key, { value }] of schema.metadata(id).scan(view.map)) {
-      const ofHandler = LAYER_KEY_BYTES + key.length + value.length;
+      const ofHandler = isFree(key) ? 0 : LAYER_KEY_BYTES + key.length + value.length;
       const ofClient = ITEM_BYTES + (key === APP_SNAPSHOT_KEY ? value.length : 0);
       if (name === LAYER_LOG && isOwn(logOfKey(key))) add(logOfKey(key), ofHandler);
       if (name === ALIASES_LOG && hasSlot(slots, slotOf(key))) add(`${key}#alias`, ITEM_BYTES);

@@ -123,7 +123,8 @@ export class Cleanup {
     if (cursors.progress.scans.at(-1)?.pattern !== handler.pattern) return null;
 
     const after = this.#uncoveredTo.get(handler) ?? "";
-    const names = store.deps.logs.names({
+    // Deleted logs count too, because their timers and dead letters outlive them.
+    const names = store.deps.logs.knownNames({
       prefix: commonPrefix(control.formerPatterns),
       after,
       limit: PAGE_MAX,
