@@ -27,17 +27,7 @@ export const HASHES = "SHA256SUMS";
 export const pathOf = (name: string): string => join(import.meta.dirname, "files", name);
 export const bytesOf = (kind: Kind): Uint8Array => new Uint8Array(readFileSync(pathOf(names[kind])));
 
-/** What the source has renamed since the files were made. These labels are neither stored nor sent. */
-const renamed = {
-  '"erasures":': '"vacuums":',
-  '"erasureDueAt":': '"vacuumDueAt":',
-};
-
-export function linesOf(name: string): string[] {
-  let text = readFileSync(pathOf(name), "utf8");
-  for (const [before, now] of Object.entries(renamed)) text = text.replaceAll(before, now);
-  return text.trimEnd().split("\n");
-}
+export const linesOf = (name: string): string[] => readFileSync(pathOf(name), "utf8").trimEnd().split("\n");
 
 /** The file that says what a golden file means. */
 export const decodedName = (kind: Kind): string => `${names[kind]}.decoded`;

@@ -180,7 +180,13 @@ const requests: Exchanges<Request, Answer> = {
     { kind: "provisional", index, answer: deleted, durable },
   ],
   commands: [
-    { commands: [command], id: "b", after: "a" },
+    {
+      commands: [command],
+      id: "b",
+      after: "a",
+      version: 1,
+      schemas: [{ reader: "h", version: 2, pattern: "*" }],
+    },
     { kind: "outcomes", answers: [deleted] },
   ],
   query: [
@@ -244,7 +250,7 @@ const invocation: Invocation = {
   handler,
   runner: 1,
   expected,
-  jobs: [{ ...job, accepted, state: appState }],
+  jobs: [{ ...job, accepted, emitsMax: 4, state: appState }],
 };
 const schemas = [{ reader: handler, version: 2 }];
 const output = { log: name, seq: 1, count: 1, records: data, isJson: true, schemas };
