@@ -172,12 +172,12 @@ export type Holders = string | readonly [tenant: string, handler: string, ...log
 const listOf = (holders: Holders) => (typeof holders === "string" ? ([holders] as const) : holders);
 
 /**
- * Permits (for requests, sockets, runners or bytes) that are shared by one rule: nobody takes more than they
+ * Permits (for requests, sockets, timers or bytes) that are shared by one rule: nobody takes more than they
  * leave free. So a tenant that is alone gets half. However much the others hold, the next one can take half
  * of the rest. Switches share their buffers this way (Choudhury and Hahne, "Dynamic queue length
  * thresholds", 1998).
  *
- * Suppose that the jobs of a thousand tenants hang in one handler. So what that handler holds must stay free
+ * Suppose that the calls of a thousand tenants hang in one handler. So what that handler holds must stay free
  * too, for the others. It counts only up to an eighth of the pool. Otherwise two tenants could close a
  * handler to all the rest.
  */
