@@ -1,7 +1,16 @@
 import { isDeepStrictEqual } from "node:util";
 import { Finding } from "../../simulation/checks/finding.ts";
 import { range } from "../rules/records.ts";
-import { type Account, type OnRun, type Order, STOCK, worthOf } from "./releases.ts";
+import {
+  type Account,
+  keeperOf,
+  type OnRun,
+  type Order,
+  type Release,
+  refundIdOf,
+  STOCK,
+  worthOf,
+} from "./releases.ts";
 
 /** What the test knows about one log. */
 export interface Book {
@@ -9,6 +18,10 @@ export interface Book {
   /** The log's first record of its own. */
   readonly start: number;
   readonly orders: Map<number, Order>;
+  /** For each handler, the ids of the orders that were accepted under one of its versions. */
+  readonly versioned: Map<string, Set<number>>;
+  /** The orders as the keeper has got them. One without a version may have lost a field. */
+  readonly asHandled: Map<number, Order>;
   /** The records that an operator has chosen to go on without. */
   readonly skipped: Set<number>;
   /** The handler that has data for the log, if any. */
@@ -28,22 +41,40 @@ export class Books {
   finding: Finding | null = null;
 
   open(log: string, start = 0): Book {
-    const book = { log, start, orders: new Map(), skipped: new Set<number>(), keeper: null };
+    const book = {
+      log,
+      start,
+      orders: new Map(),
+      versioned: new Map(),
+      asHandled: new Map(),
+      skipped: new Set<number>(),
+      keeper: null,
+    };
     this.all.set(log, book);
     return book;
   }
 
-  readonly onRun: OnRun = (handler, log, { seq, json, jsonText = "" }) => {
+  /** A release accepts or emits an order. It can only give it a version for the handlers that it has. */
+  accept(release: Release, log: string, id: number): void {
+    const versioned = this.all.get(log)?.versioned;
+    for (const handler of [keeperOf(release, log), release.hasMailer && "mailer"])
+      if (handler) versioned?.set(handler, new Set(versioned.get(handler)).add(id));
+  }
+
+  readonly onRun: OnRun = (handler, log, { seq, json, jsonText = "" }, release) => {
     const check = (holds: boolean, rule: string): void => {
       if (!holds) this.finding ??= new Finding(rule, `${handler} got ${jsonText} at ${seq} of ${log}`);
     };
     const book = this.all.get(log);
     if (book === undefined) return;
     book.orders.set(seq, JSON.parse(jsonText));
-    check(isDeepStrictEqual(json, book.orders.get(seq)), "old code drops no field");
+    if (book.versioned.get(handler)?.has(json.id))
+      check(isDeepStrictEqual(json, book.orders.get(seq)), "old code drops no field");
     if (handler === "mailer") return;
 
     book.keeper ??= handler;
+    book.asHandled.set(seq, json);
+    if (json.refundTo !== undefined) this.accept(release, json.refundTo, refundIdOf(json, release));
     check(book.keeper === handler, "no handler takes over another's log");
     check(!this.hasFailed(json, handler), "a failed call is never applied");
     if (json.id === this.failing) throw new TypeError("The function has a bug.");
@@ -54,10 +85,10 @@ export class Books {
   }
 
   /** The account after the records from `start` to `position`. One that nobody has seen makes it NaN. */
-  expected({ orders, skipped }: Book, handler: string, start: number, position: number): Account {
+  expected({ orders, asHandled, skipped }: Book, handler: string, start: number, position: number): Account {
     const applied = range(start, position)
       .filter((seq) => !skipped.has(seq))
-      .map((seq) => orders.get(seq) ?? { id: 0, amount: Number.NaN })
+      .map((seq) => asHandled.get(seq) ?? orders.get(seq) ?? { id: 0, amount: Number.NaN })
       .filter((order) => !this.hasFailed(order, handler));
     const balance = applied.reduce((sum, order) => sum + worthOf(order), 0);
     return { balance, sold: Math.min(STOCK, applied.length) };
@@ -67,7 +98,9 @@ export class Books {
   forget(handler: string, isAffected: (log: string) => boolean): void {
     this.mayHaveGaps ||= handler !== "mailer";
     for (const book of this.all.values()) {
-      if (book.keeper !== handler || !isAffected(book.log)) continue;
+      if (!isAffected(book.log)) continue;
+      book.versioned.delete(handler);
+      if (book.keeper !== handler) continue;
       book.keeper = null;
       book.skipped.clear();
     }

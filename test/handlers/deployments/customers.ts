@@ -6,12 +6,13 @@ import type { Book } from "./books.ts";
 import { accountIn, keeperOf, type Order, type Release, refundIn } from "./releases.ts";
 import { logPath, type Shop } from "./shop.ts";
 
-function drawOrder(shop: Shop, { version }: Release): Order {
+function drawOrder(shop: Shop, release: Release, { log }: Book): Order {
   const { random, events } = shop;
+  shop.books.accept(release, log, events.length);
   return {
     id: events.length,
     amount: random.between(1, 99),
-    ...(random.chance(0.5) && refundIn(version)),
+    ...(random.chance(0.5) && refundIn(release.version)),
     ...(random.chance(0.2) && { refundTo: shop.anyBook().log }),
   };
 }
@@ -19,7 +20,7 @@ function drawOrder(shop: Shop, { version }: Release): Order {
 export async function append(shop: Shop, book = shop.anyBook()): Promise<void> {
   const release = shop.random.pick(shop.running);
   const length = shop.random.between(1, 3);
-  const records = Array.from({ length }, () => ({ json: drawOrder(shop, release) }));
+  const records = Array.from({ length }, () => ({ json: drawOrder(shop, release, book) }));
   shop.note("append", book.log, release.uploadedAt, records);
   const { problem } = await shop.send(release, "POST", `${logPath(book.log)}/records`, { records });
   require(problem === null, "appends are accepted", () => `${book.log}: ${problem}`);
@@ -45,7 +46,7 @@ export async function call(shop: Shop, mustFail = false, book = shop.anyBook()):
   const handler = keeperOf(release, book.log);
   if (handler === undefined) return;
   const prospect = prospectOf(shop, book, release);
-  const json = drawOrder(shop, release);
+  const json = drawOrder(shop, release, book);
   const isFailing = mustFail && prospect === "runs";
 
   shop.books.failing = isFailing ? json.id : null;

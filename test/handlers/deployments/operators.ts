@@ -45,6 +45,7 @@ export async function addField(shop: Shop): Promise<void> {
   if (prospectOf(shop, book, old) !== "runs") return;
   const release = shop.upload({ hasTips: true });
   shop.offer(release, old);
+  books.accept(release, book.log, 0);
   const records = [{ json: { id: 0, amount: 1, tip: 1 } }];
   await shop.send(release, "POST", `${logPath(book.log)}/records`, { records });
   await shop.app.pass(30_000);
@@ -114,6 +115,11 @@ export async function exportAndImport(shop: Shop): Promise<void> {
 export async function restoreBackup(shop: Shop): Promise<void> {
   shop.note("restore");
   await shop.app.pass(1_000);
+  // A backup has nothing of a handler that no leader has seen yet.
+  const known = shop.app.keys("control ");
+  for (const { versioned } of shop.books.all.values())
+    for (const handler of versioned.keys())
+      if (!known.includes(`control ${handler}`)) versioned.delete(handler);
   await shop.moveToNewCluster();
 }
 
@@ -125,7 +131,7 @@ export async function deleteUncovered(shop: Shop): Promise<void> {
     if (status === "blocked") continue;
     const isRemoved = status === "removed";
     shop.note(isRemoved ? "rm" : "rm --uncovered", name);
-    books.forget(name, (log) => keeperOf(current, log) !== name);
+    books.forget(name, (log) => isRemoved || (name !== "mailer" && keeperOf(current, log) !== name));
     const { json } = await shop.send(
       current,
       "DELETE",

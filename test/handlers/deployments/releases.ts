@@ -54,11 +54,14 @@ export interface Account {
 }
 
 /** Called at the start of each run. It may throw, as the function would. */
-export type OnRun = (handler: string, log: string, record: HandlerRecord<Order>) => void;
+export type OnRun = (handler: string, log: string, record: HandlerRecord<Order>, release: Release) => void;
 
 type State = Record<string, number | undefined>;
 
 export const refundIn = (version: number) => ({ [`refund${version}`]: true }) as const;
+
+/** An order that is handled again, as after `handlers rm`, may emit its refund under another release. */
+export const refundIdOf = ({ id }: Order, { uploadedAt }: Release): number => -(1_000 * id + uploadedAt);
 
 export function worthOf(order: Order): number {
   const isRefund = range(0, VERSION_MAX + 1).some((version) => order[`refund${version}`]);
@@ -101,20 +104,21 @@ export function codeOf(release: Release, onRun: OnRun): readonly Definition[] {
   };
   const keepers = Object.entries(layouts[layout]).map(([name, logs]) => {
     const run = (record: HandlerRecord<Order>, context: HandlerContext): void => {
-      onRun(name, context.log, record);
-      applyOrder(record.json, context, version);
+      onRun(name, context.log, record, release);
+      applyOrder(record.json, context, release);
     };
     return define(name, { ...options, logs }, { form: "record", run });
   });
   if (!hasMailer) return keepers;
 
   const run = (records: readonly HandlerRecord<Order>[], { log }: HandlerContext): void => {
-    for (const record of records) onRun("mailer", log, record);
+    for (const record of records) onRun("mailer", log, record, release);
   };
   return [...keepers, define("mailer", { logs: "shop/*/*", schema, version }, { form: "batch", run })];
 }
 
-function applyOrder(order: Order, context: HandlerContext, version: number): void {
+function applyOrder(order: Order, context: HandlerContext, release: Release): void {
+  const { version } = release;
   const state = context.state as State;
   state[`balance${version}`] = Number(state[`balance${version}`]) + worthOf(order) * 10 ** version;
 
@@ -125,6 +129,6 @@ function applyOrder(order: Order, context: HandlerContext, version: number): voi
   }
 
   if (order.refundTo === undefined) return;
-  const json = { id: -order.id, amount: order.amount, ...refundIn(version) };
+  const json = { id: refundIdOf(order, release), amount: order.amount, ...refundIn(version) };
   context.emit(order.refundTo, { json }, order.id % 2 === 0 ? { delay: "20s" } : undefined);
 }

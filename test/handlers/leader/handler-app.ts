@@ -294,12 +294,12 @@ export class HandlerApp {
     invocation: Invocation,
     send: (report: Report) => void,
     signal?: AbortSignal,
-  ) {
+  ): Promise<void> {
     const { runner, handler } = this.#runnerOf(machine, invocation);
     // The function must not run inside the node's cycle.
     await null;
     const fault = this.runnerFault ?? runner.refusalOf(handler, invocation);
-    if (fault === "restart") throw new Error("a runner has missed its restart");
+    if (fault === "restart") return this.#invoke(machine, invocation, send, signal);
     if (fault === null) await runner.invoke(handler, invocation.jobs, send, signal);
     else send(invocation.jobs.map((_, at) => [at, fault]));
   }

@@ -16,6 +16,13 @@ it("a newer record that shares its entry with older ones waits, and other logs d
   expect([app.read(), app.status()?.stranded]).toEqual([[0, 3], expect.stringContaining("Deploy forward")]);
 });
 
+it("a newer record waits although the code that accepted it had a mistyped pattern", async () => {
+  const app = await new HandlerApp().deploy();
+  app.ask({ ...doing(appending("in/a", [1])), schemas: [{ reader: "bill", version: 1, pattern: "ni/*" }] });
+  await app.pass(1_000);
+  expect([app.read("in/a"), app.read()]).toEqual([[1], []]);
+});
+
 it("after a long rollback, the first new record ends the backoff", async () => {
   const app = await new HandlerApp({ nodes: 1 }).deploy();
   app.ask({ ...doing(appending("in/a", [1])), schemas });

@@ -16,6 +16,7 @@ import {
   versionNeeded,
   withRange,
 } from "../../rules/accepted.ts";
+import { mayHaveData } from "../../rules/admission.ts";
 import { calleeOf } from "../../rules/app-state.ts";
 import { sourceKeys } from "../../rules/keys.ts";
 import type { Cursors } from "../cursors/cursors.ts";
@@ -42,7 +43,12 @@ export function acceptedChanges(
     changed.get(handler) ??
     (entry.kind === "create" ? nothingAccepted : readAccepted({ store, handler }, name));
 
-  for (const { reader, version } of schemasIn(name, schemas))
+  // Suppose that one release raises the version and mistypes the pattern. Its rollback gets these records.
+  const ofStoredData = schemas.filter(({ reader }) => {
+    const control = store.livingControl(reader);
+    return control !== null && mayHaveData(control.value, name);
+  });
+  for (const { reader, version } of [...schemasIn(name, schemas), ...ofStoredData])
     changed.set(reader, withRange(latest(reader), { version, from, until: from + batch.count }));
   const callee = calleeOf(batch.records);
   if (callee !== undefined && !mayApplyCall(latest(callee), from))
