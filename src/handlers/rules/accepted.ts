@@ -69,6 +69,12 @@ export const tooNewError = (subject: string, needed: number, present: number): s
 export const needsNewerCode = ({ error, attempts }: Pick<RetryState, "error" | "attempts">): boolean =>
   attempts === 0 && error.endsWith(DEPLOY_FORWARD);
 
+/** How each error of a migration begins. */
+export const THE_MIGRATION = "The migration";
+
+export const failsToMigrate = ({ error, attempts }: RetryState): boolean =>
+  attempts === 0 && error.startsWith(THE_MIGRATION);
+
 export const oldCallError = (seq: number): string =>
   `Record ${seq} is a call from before an import or \`handlers rm\`, and may have failed then. To skip it, ` +
   `replay this log from ${seq + 1}. To apply it and all later calls, replay this log from ${seq}.`;

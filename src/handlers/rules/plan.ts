@@ -8,7 +8,6 @@
 import { isInForce } from "../../log/metadata.ts";
 import { slotOfLog } from "../../log/slot.ts";
 import type { Incarnation } from "../../log/view.ts";
-import { needsNewerCode } from "./accepted.ts";
 import { PARKED } from "./due.ts";
 import type { Declaration } from "./invocation.ts";
 import { matchesGlob } from "./pattern.ts";
@@ -88,22 +87,11 @@ export function waitOf(cursor: Cursor, control: Control): Delay | null {
   return retry && (retry.backoff ?? PARKED);
 }
 
-/** How often new records can make a log look for newer code. */
-const NEW_CODE_CHECK_MS = 3_000;
-
-/**
- * Suppose that a rollback lasts a day, so a log's backoff has grown to an hour. After the next deployment,
- * its callers must not wait that long. So the turn that a new record causes ignores such a backoff.
- */
-const mayHaveNewCode = ({ retry }: Cursor, delay: Delay, now: number): boolean =>
-  retry?.backoff === delay && needsNewerCode(retry) && now - retry.at >= NEW_CODE_CHECK_MS;
-
 export function nextStep(cursor: Cursor, control: Control, records: Available, now: number): PlannedStep {
   const { position, notBefore, suspects, replay } = cursor;
   if (!hasWork(cursor, records.tail)) return { kind: "idle" };
   const delay = waitOf(cursor, control);
-  if (delay !== null && isInForce(delay, now) && !mayHaveNewCode(cursor, delay, now))
-    return { kind: "wait", delay };
+  if (delay !== null && isInForce(delay, now)) return { kind: "wait", delay };
   if (cursor.outbox !== null) return { kind: "deliver" };
   if (cursor.redrives.length > 0) return { kind: "redrive" };
   if (replay !== null && position >= replay.until) return { kind: "end-replay" };

@@ -20,6 +20,44 @@ it("tenants that have timed out can't fill the pool again with new logs", async 
   expect(app.read()).toEqual(["healthy"]);
 });
 
+it.each([
+  { maxConcurrency: 2, tenants: 1 },
+  { maxConcurrency: 4, tenants: 2 },
+])("a quick failure does not count as a hang after a sleep: %j", async ({ maxConcurrency, tenants }) => {
+  const app = new HandlerApp({ nodes: 1 });
+  const options = { logs, maxConcurrency, retryDelay: 20_000, timeout: 2 * minuteMs };
+  await app.deploy(options, async ({ json }, { attempts }) => {
+    if (json === "hang") await app.io(3 * minuteMs);
+    else if (attempts === 1) throw new Error("503");
+  });
+  for (const tenant of range(0, tenants)) app.append(`in/${tenant}/0`, "hang");
+  await app.until(() => app.calls.length === 2 * tenants, 3 * minuteMs);
+  app.append("in/good/0", "healthy");
+  await app.untilAsleep();
+  expect(app.read()).toEqual([]);
+  await app.pass(28_000);
+  expect(app.read()).toEqual(["healthy"]);
+});
+
+it.each<[string, (app: HandlerApp) => void]>([
+  ["trims a log", (app) => app.do({ kind: "trim", name: "in/ann/not/handled", before: 1 })],
+  ["gets a higher limit", (app) => limitAnn(app, { bytes: 1_000_000 })],
+])("a new record does not wait for the next check, once a full tenant %s", async (_, makeRoom) => {
+  const app = await new HandlerApp({ nodes: 1 }).deploy({ logs });
+  limitAnn(app, { bytes: 10_000 });
+  app.append("in/ann/not/handled", "x".repeat(300_000));
+  app.append("in/ann/0", 1);
+  await app.pass(180 * minuteMs);
+  app.append("in/ann/0", 2);
+  await app.untilAsleep();
+  expect(app.read()).toEqual([]);
+
+  makeRoom(app);
+  app.append("in/ann/0", 3);
+  await app.pass(1_000);
+  expect(app.read()).toEqual([1, 2, 3]);
+});
+
 /** Ann may append once a second. A number emits that many records. */
 async function limited(): Promise<HandlerApp> {
   const app = await new HandlerApp({ nodes: 1 }).deploy(

@@ -35,6 +35,38 @@ it("after a long rollback, the first new record ends the backoff", async () => {
   expect(app.read()).toEqual([1, 2]);
 });
 
+it("a log that needs newer code keeps its backoff, however long it queues for a turn", async () => {
+  const app = new HandlerApp({ nodes: 1 });
+  await app.deploy({ maxConcurrency: 1 }, () => app.io(4_000));
+  app.ask({ ...doing(appending("in/a", [1])), schemas });
+  await app.pass(20 * minuteMs);
+  app.append("in/busy", ...range(0, 10));
+  app.invocations.length = 0;
+  app.append("in/a", 2);
+  await app.pass(minuteMs);
+  expect(app.read()).toEqual(range(0, 10));
+  expect(app.invocations.filter(({ jobs }) => jobs[0]?.log === "in/a")).toHaveLength(1);
+});
+
+it.each([
+  ["lacks a step", { 2: () => ({ sum: 0 }) }],
+  ["throws", { 1: () => JSON.parse("{"), 2: () => ({ sum: 0 }) }],
+  ["omits a field", { 1: () => ({}), 2: () => ({}) }],
+])("after a fix for a migration that %s, the first new record ends the backoff", async (_, migrations) => {
+  const app = await new HandlerApp({ nodes: 1 }).deploy({ state: {} });
+  app.append("in/a", 1);
+  const options = { state: { sum: 0 }, version: 2 };
+  await app.deploy({ ...options, migrations });
+  app.append("in/a", 2);
+  await app.pass(60 * minuteMs);
+  await app.deploy({ ...options, migrations: { 1: () => ({}), 2: () => ({ sum: 0 }) } });
+  await app.pass(3_000);
+  expect(app.read()).toEqual([1]);
+  app.append("in/a", 3);
+  await app.pass(100);
+  expect(app.read()).toEqual([1, 2, 3]);
+});
+
 it("a rollback holds up no log whose newer records were handled without a state", async () => {
   const app = await new HandlerApp().deploy({ version: 1 });
   app.ask({ ...doing(appending("in/a", [1])), schemas });

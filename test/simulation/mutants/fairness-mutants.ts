@@ -95,6 +95,22 @@ export const fairnessMutants: readonly TestedMutant[] = [
       fault: "false",
     },
   ]),
+  ...foundBy("rare-cases", "after a sleep", [
+    {
+      name: "fairness: a quick failure counts as a hang once its cursor has left memory",
+      file: "src/handlers/leader/cursors/cursors.ts",
+      original: "this.#notHung.delete(log)",
+      fault: "false",
+    },
+  ]),
+  ...foundBy("rare-cases", "the next check", [
+    {
+      name: "fairness: a new record waits for bytes that are free",
+      file: `${turns}/early-retry.ts`,
+      original: "hasBytesAgain(turn) || ",
+      fault: "",
+    },
+  ]),
   ...foundBy("rare-cases", "an eviction", [
     {
       name: "fairness: an eviction forgives a tenant's debt",

@@ -91,4 +91,12 @@ export const mixedCodeMutants: readonly TestedMutant[] = [
     tests: "test/handlers/leader/mixed-code.test.ts",
     named: "shares its entry",
   },
+  {
+    name: "mixed code: a log that has queued ignores its backoff",
+    file: "src/handlers/leader/turns/early-retry.ts",
+    original: "hasNewRecord && ",
+    fault: "",
+    tests: "test/handlers/leader/mixed-code.test.ts",
+    named: "keeps its backoff",
+  },
 ];

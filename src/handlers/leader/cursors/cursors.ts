@@ -59,6 +59,8 @@ export class Cursors {
   #progress: HandlerProgress;
   /** The cursors whose keys may have to change. */
   readonly #unsettled = new Set<LoadedCursor>();
+  /** The failing logs that have left memory without having hung, oldest first. */
+  readonly #notHung = new Set<string>();
   /** The bytes of the large cursors in memory, and of those that the next transaction will write. */
   #loadedBytes = 0;
   #unsavedBytes = 0;
@@ -166,6 +168,7 @@ export class Cursors {
     if (!this.loaded.has(log)) {
       this.unprocessed.delete(log);
       this.loaded.set(log, item);
+      if (this.#notHung.delete(log)) item.hasHung = false;
       this.#weigh(item);
     }
     item.isLeaving = false;
@@ -257,6 +260,11 @@ export class Cursors {
     this.#unsettled.delete(item);
     this.queue.remove(item.log);
     if (item.pending !== null) this.due.add(item.pending.due);
+
+    // The shard sleeps while other jobs hang. This log's retry must not then wait for their timeouts.
+    if (item.cursor.retry === null || item.hasHung) return;
+    const [oldest = ""] = this.#notHung.add(item.log);
+    if (this.#notHung.size > this.store.deps.options.discovery.queuedMax) this.#notHung.delete(oldest);
   }
 
   /**

@@ -44,7 +44,7 @@ export class LoadedCursor {
   recordMs: number | null = null;
   /** Whether there was no memory for its last job. The log gets its next turn once there is. */
   wasTooLarge = false;
-  /** Whether its last job has hung. That is not stored, so any failure from before the load counts. */
+  /** Whether its last job has hung. That is not stored, so a failure counts if nobody remembers it. */
   hasHung: boolean;
 
   constructor(log: string, cursor: Cursor, pending: Pending | null) {

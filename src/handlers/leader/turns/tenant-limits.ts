@@ -40,6 +40,10 @@ export function* admitJob(turn: TurnContext, source: HandlerSource): Coroutine<n
   return 0;
 }
 
+/** Whether a log waits for bytes that its tenant may have by now. */
+export const hasBytesAgain = ({ item: { log, cursor }, deps }: TurnContext): boolean =>
+  cursor.retry?.error === BEYOND_BYTES && deps.quotas.allowance(log) !== "full";
+
 /**
  * A full tenant is checked ever more rarely. The intervals are powers of two, and have no jitter. So all its
  * logs come due together, and the shard can sleep in between.

@@ -35,6 +35,7 @@ import { readAccepted } from "../metadata/accepted.ts";
 import { failedCallsIn, readAppState } from "../metadata/app-state.ts";
 import { hasLetter, lettersIn } from "../metadata/letters.ts";
 import { deliver } from "../outputs/delivery.ts";
+import { mayRetryEarly } from "./early-retry.ts";
 import { admitJob } from "./tenant-limits.ts";
 import type { Coroutine, TurnContext } from "./turn-context.ts";
 import type { TurnEnd } from "./work-queue.ts";
@@ -65,7 +66,8 @@ export function* takeTurn(turn: TurnContext, source: HandlerSource | null): Coro
   if (source === null) return "idle";
   try {
     const records = { earliest: source.incarnation.state.earliest, tail: item.tail };
-    const delay = yield* work(turn, source, nextStep(item.cursor, source.control, records, deps.host.now()));
+    const cursor = mayRetryEarly(turn, source) ? { ...item.cursor, retry: null } : item.cursor;
+    const delay = yield* work(turn, source, nextStep(cursor, source.control, records, deps.host.now()));
     return delay ?? (item.isIdle ? "idle" : "again");
   } catch (error) {
     // Starting over is safe, because a turn reads before it writes.

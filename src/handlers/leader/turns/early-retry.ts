@@ -1,0 +1,29 @@
+/**
+ * Ends a backoff whose cause may be gone. Suppose that a log has waited a day for a deployment or for its
+ * tenant's bytes, so it is hardly ever retried. Once that is repaired, a new call must not wait for so long.
+ */
+
+import { failsToMigrate, needsNewerCode } from "../../rules/accepted.ts";
+import type { HandlerSource } from "../../rules/position.ts";
+import { hasBytesAgain } from "./tenant-limits.ts";
+import type { TurnContext } from "./turn-context.ts";
+
+/** How often new records can make a log look for newer code. */
+const NEW_CODE_CHECK_MS = 3_000;
+
+export function mayRetryEarly(turn: TurnContext, source: HandlerSource): boolean {
+  if (!turn.item.cursor.retry?.backoff) return false;
+  return hasBytesAgain(turn) || mayHaveNewCode(turn, source);
+}
+
+/**
+ * Only a job can tell, so this needs a new record. Each failure is followed by another turn. If a thousand
+ * such logs queue for theirs, the time alone would let them retry without end.
+ */
+function mayHaveNewCode({ item, deps }: TurnContext, { incarnation }: HandlerSource): boolean {
+  const { retry } = item.cursor;
+  if (retry === null || !(needsNewerCode(retry) || failsToMigrate(retry))) return false;
+
+  const hasNewRecord = item.tail > 0 && deps.logs.tail(incarnation.id).timestamp > retry.at;
+  return hasNewRecord && deps.host.now() - retry.at >= NEW_CODE_CHECK_MS;
+}
