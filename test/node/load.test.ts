@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { encodeRecords } from "../../src/log/records.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { Answer, FailureReason, Request } from "../../src/protocol/transport/requests.ts";
 import { toIndex } from "../../src/raft/types.ts";
@@ -62,7 +63,7 @@ describe("what is in flight in a node", () => {
   it("counts the records that come with a new log, and metadata entries", () => {
     const leader = leading();
     const bytes = new Uint8Array(100_000);
-    const batch = { count: 1, records: bytes };
+    const batch = { count: 1, records: encodeRecords([{ format: "binary", headers: [], value: bytes }]) };
     const metadata = { kind: "metadata", name: "a", key: "k", value: bytes, expectedVersion: null } as const;
     leader.send({ kind: "command", command: createCommand("b", { batch }) });
     expect(load(leader)?.queuedBytes).toBeGreaterThan(100_000);

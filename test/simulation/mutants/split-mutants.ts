@@ -128,7 +128,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: "src/store/row-header.ts",
     original: " && crc32c(data) === dataChecksum",
     fault: "",
-    seed: 123,
+    seed: 159,
   },
   {
     name: "decay: the checksums of pages and headers are not checked",

@@ -100,7 +100,8 @@ describe("problems", () => {
 
   test("are each tested", async () => {
     const folder = join(import.meta.dirname, "../..");
-    const tests = ["worker/api", "worker/http", "routing", "node/sessions"].flatMap((layer) =>
+    const layers = ["worker/api", "worker/http", "backup/api", "handlers/api", "routing", "node/sessions"];
+    const tests = layers.flatMap((layer) =>
       readdirSync(join(folder, layer), { recursive: true, encoding: "utf8" }).map((file) =>
         join(folder, layer, file),
       ),
