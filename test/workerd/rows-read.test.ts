@@ -4,6 +4,7 @@ import type { HandlerHost } from "../../src/handlers/leader/host.ts";
 import { handlerLayer } from "../../src/handlers/leader/layer.ts";
 import { endOfJob } from "../../src/handlers/rules/results.ts";
 import { CONSUMER_PREFIX, noLimits } from "../../src/log/metadata.ts";
+import { encodeRecords } from "../../src/log/records.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
 import { MapReads } from "../../src/log/state-machine/reads.ts";
 import { type Command, toSeq } from "../../src/log/types.ts";
@@ -227,7 +228,8 @@ it("a lone append after an eviction does not read the logs that are not due", ()
     const logs = range(0, 300).map((at) => `acme/${at}`);
     const ask = (commands: readonly Command[]) => cluster.ask({ kind: "commands", commands });
     const brief = { ...plainSettings, retention: { ...keepAll, ageMs: 1 } };
-    const batch = { count: 1, records: new Uint8Array(16_000) };
+    const records = encodeRecords([{ format: "binary", headers: [], value: new Uint8Array(16_000) }]);
+    const batch = { count: 1, records };
     ask(logs.map((log) => createCommand(log, { settings: brief, batch })));
     ask(logs.map((log) => createCommand(log, { settings, existing: "set" })));
     cluster.checkpoint();
