@@ -82,6 +82,8 @@ export const ballastBytesMax = (reserveBytes: number): number =>
 
 /** How often an exhausted node checks whether the platform has space again. */
 const RETRY_MS = 60_000;
+/** It checks at once when it has freed this share of its data. */
+const RETRY_SHARE = 1 / 16;
 
 /**
  * Keeps a node working if the platform has no more space before the node reaches its own limit. The node then
@@ -140,10 +142,7 @@ export class BallastKeeper {
     const held = this.#held ?? 0;
     const shrinks = held > 2 * Math.max(wanted, dataBytes) && this.#mayShrink(dataBytes, isAsleep);
     if (held >= wanted && !shrinks) return false;
-    const refused = this.#refused;
-    const isProbablyStillFull =
-      refused !== null && now < refused.at + RETRY_MS && dataBytes > refused.dataBytes - wanted;
-    if (isProbablyStillFull) return false;
+    if (this.#isProbablyStillFull(dataBytes, wanted, now)) return false;
     this.#ballast.take(wanted);
     this.#held = this.#ballast.read();
     this.#refused = this.#held === null ? { at: now, dataBytes } : null;
@@ -151,6 +150,15 @@ export class BallastKeeper {
     this.#hasRegrown ||= this.#hasShrunk && !shrinks;
     if (!shrinks) this.#peakBytes = dataBytes;
     return true;
+  }
+
+  #isProbablyStillFull(dataBytes: number, wanted: number, now: number): boolean {
+    const refused = this.#refused;
+    if (refused === null || now >= refused.at + RETRY_MS) return false;
+
+    // A small shard's ballast is larger than its data, so no deletion could free as much as `wanted`.
+    const freedBytes = refused.dataBytes - dataBytes;
+    return freedBytes < Math.min(wanted, refused.dataBytes * RETRY_SHARE);
   }
 
   /**

@@ -43,3 +43,17 @@ test("ballast shrinks with the data, but waits for a sleep if the data keeps ris
   review(0.25, 0, true);
   expect(sizes().at(-1)).toBe(0.5);
 });
+
+test.each([0.125, 0.4, 1, 3, 20])(
+  "a node that was full with %s MiB tries again once it has freed a tenth, and not for a few bytes",
+  (dataMib) => {
+    const database = new NodeDatabase();
+    begun(storageOn(database));
+    const keeper = new BallastKeeper(new Ballast(database.sql, true), 4 * MIB);
+    const isExhaustedWith = (share: number): boolean => {
+      keeper.review(share * dataMib * MIB, 0, 0, false);
+      return keeper.isInUse;
+    };
+    expect([1, 0.99, 0.9].map(isExhaustedWith)).toEqual([true, true, false]);
+  },
+);

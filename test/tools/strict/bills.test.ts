@@ -158,8 +158,11 @@ test.each([
     const grow = () => append(log, "x".repeat(bytes));
     let acknowledged = 0;
     while ((await grow()).status === 200) acknowledged += 1;
-    await untilStatus(grow, 507);
-    await expect.poll(health, polling).toMatch(/^Cloudflare has no more storage for .* Delete or trim logs/);
+    // A full node compacts its log, which may make room for a few more records.
+    await vi.waitFor(async () => {
+      expect((await grow()).status).toBe(507);
+      expect(await health()).toMatch(/^Cloudflare has no more storage for .* Delete or trim logs/);
+    }, polling);
     await vi.waitFor(async () => {
       const { body } = await send(url, "GET", `/v1/logs/${log}/records?from=${acknowledged - 1}&limit=1`);
       expect(body).toMatchObject({ records: [{ seq: acknowledged - 1 }] });
