@@ -170,8 +170,10 @@ export class Machine extends BaseMachine<Disk> {
         if (!isSalvage && !["failure", "bootstrap", "joined", "decommission"].includes(answer.kind))
           this.#checkStarted("gives an answer");
         // A follower may be the first to commit a write, answer it, and then fail in a checkpoint.
+        // If it lacks memory, it has not even applied that write.
+        const commitIndex = node.deps?.raft.state.commitIndex ?? 0;
         if (answer.kind === "outcome")
-          this.#checks.push(() => this.#wire.oracle.committed(this, readable ?? 0));
+          this.#checks.push(() => this.#wire.oracle.committed(this, commitIndex));
         this.#checks.push(() => check(answer, readable));
         this.leave(() => {
           this.#wire.oracle.left(this, answer);
