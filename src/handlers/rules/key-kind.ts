@@ -23,7 +23,7 @@ export type AnyKeyKind<Value = object> = KeyKind<Value, RestoreFrame>;
  */
 type RestoreFrame = "as-control" | "as-cursor";
 
-/** One key for the shard, or for each handler. No erasure visits it, so it must hold no customer's data. */
+/** One key for the shard, or for each handler. Erasures skip it, so it must hold no customer's data. */
 interface Shared {
   /** A handler's keys go when that handler is deleted. So do its keys for each log. */
   readonly owner: "shard" | "handler";
