@@ -31,6 +31,7 @@ export const tooLong = [
   "test/handlers/deployments/*",
   "test/handlers/leader/many-logs.test.ts",
   "test/routing/{later-members,lost-nodes,split-names}.test.ts",
+  "test/simulation/mutants/stale-names.test.ts",
   "test/worker/http/{cached-reader,held-bytes}.test.ts",
   "test/worker/streams/verbatim-json.test.ts",
 ];

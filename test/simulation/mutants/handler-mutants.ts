@@ -62,7 +62,7 @@ export const handlerMutants: readonly HandlerMutant[] = [
     name: "handlers: each leader makes other ids",
     file: "src/handlers/leader/turns/turn.ts",
     original: "secret: secretOf(source.control, source.incarnation),",
-    fault: "secret: secretOf(source.control, source.incarnation) + turn.deps.raft.state.currentTerm,",
+    fault: "secret: secretOf(source.control, source.incarnation) + turn.deps.indexes.termStart,",
   },
   {
     name: "handlers: records are handled before they are committed",
@@ -190,7 +190,7 @@ export const handlerMutants: readonly HandlerMutant[] = [
   {
     name: "handlers: old code gets new records",
     file: "src/handlers/runner/rollout.ts",
-    original: "version < expected.version",
+    original: "this.#version < expected.version",
     fault: "false",
     needs: feature("deployments"),
   },

@@ -238,7 +238,7 @@ export const logMutants: readonly Mutant[] = [
     suits: isLively,
     file: "src/log/state-machine/derived.ts",
     original: "return entry.trims ?",
-    fault: "return false ?",
+    fault: "return Boolean(0) ?",
   },
   {
     name: "a late command changes a log that began after it",

@@ -33,9 +33,15 @@ export class MutatedCopy {
     symlinkSync(join(root, "node_modules"), join(this.directory, "node_modules"));
   }
 
-  /** Throws if a fault's text is not there exactly once. */
-  checkApplies({ name, file, original }: Mutant): void {
-    if (this.#source(file).split(original).length !== 2)
+  /** Whether the text of an edit is there exactly once. */
+  applies({ file, original }: Edit): boolean {
+    return this.#source(file).split(original).length === 2;
+  }
+
+  /** Throws if a fault does not apply. */
+  checkApplies(mutant: Mutant): void {
+    const { name, file } = mutant;
+    if (!this.applies(mutant))
       throw new Error(`mutant "${name}" does not apply any more: its text is not in ${file} exactly once`);
   }
 

@@ -47,7 +47,7 @@ export const snapshotMutants: readonly Mutant[] = [
     name: "snapshot, rule 3: half a map goes on by AppendEntries",
     file: "src/raft/receive.ts",
     original: "if (state.incomingSnapshot === null) onAppendEntries(",
-    fault: "if (true) onAppendEntries(",
+    fault: "if (Boolean(1)) onAppendEntries(",
   },
   {
     name: "snapshot, rule 3: a restart forgets the snapshot",
