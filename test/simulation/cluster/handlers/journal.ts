@@ -50,7 +50,8 @@ export class Journal {
   /** After a restore, the letters that the old cluster has had. Some were closed before the backup. */
   readonly earlierLetters: readonly Letter[];
   readonly #inputs = new Map<string, { readonly id: string; readonly attempts: Attempt[] }>();
-  readonly #ids = new Set<string>();
+  /** The record that has had each id last. */
+  readonly #ids = new Map<string, Required<Selection>>();
   /** The cluster that this one was restored from. */
   #original: Oracle | null = null;
 
@@ -84,14 +85,26 @@ export class Journal {
     const oracles = hadLetter ? [this.oracle, this.#original] : [this.oracle];
     const isCommitted = oracles.some((one) => one?.history(log).some((version) => holds(version, record)));
     require(isCommitted, "handlers get only committed records", () => key);
-    require(this.#inputs.has(key) || !this.#ids.has(id), "ids are unique", () => key);
+    const other = this.#inputs.has(key) ? undefined : this.#ids.get(id);
+    const isUnique = other === undefined || (other.log === log && this.#isRedelivered(log, other.seq, seq));
+    require(isUnique, "ids are unique", () => key);
     const input = this.#inputs.get(key) ?? { id, attempts: [] };
     require(input.id === id, "ids are stable", () => `${key} had ${input.id}, and now has ${id}`);
     const attempt: Attempt = { log, seq, beganAt, outputs: [], hasSucceeded: false };
     input.attempts.push(attempt);
     this.#inputs.set(key, input);
-    this.#ids.add(id);
+    this.#ids.set(id, { log, seq });
     return attempt;
+  }
+
+  /**
+   * Whether two incarnations of a log have the same output at these positions. Suppose that the answer to a
+   * delivery is lost, and the target is deleted and created again. The retry is stored, with the same id.
+   */
+  #isRedelivered(log: string, seq: number, otherSeq: number): boolean {
+    const history = this.oracle.history(log);
+    const [one, other] = [seq, otherSeq].map((at) => history.find(({ records }) => at < records.length));
+    return one?.log !== other?.log && one?.records[seq] === other?.records[otherSeq];
   }
 
   attempts(log: string, seq: number): readonly Attempt[] {
