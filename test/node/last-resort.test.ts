@@ -75,8 +75,9 @@ describe("a node whose storage has ended before its limit", () => {
     expect(ask(append())).toMatchObject({ outcome: { kind: "appended" } });
   });
 
-  it("has kept room for a large checkpoint, which must be written before a deletion frees anything", () => {
-    const { ask, pass, stored } = refused(1_000_000_000, 1_600, 100_000);
+  // A checkpoint must be written before a deletion frees anything. It copies small batches, but no blobs.
+  it.each([7_000, 100_000])("has kept room for a large checkpoint of batches with %i bytes", (bytes) => {
+    const { ask, pass, stored } = refused(1_000_000_000, 1_600, bytes);
     ask({ kind: "command", command: { kind: "trim", name: "a", before: stored } });
     pass(1_000);
     expect(ask(append())).toMatchObject({ outcome: { kind: "appended", start: stored } });

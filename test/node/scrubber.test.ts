@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { defaultStoreOptions } from "../../src/base/store-options.ts";
+import { Comparison } from "../../src/node/comparison/comparison.ts";
 import { AFTER_KEYS } from "../../src/store/map/keys.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { ids, run, shardWith, times } from "./compacting.ts";
@@ -8,6 +9,12 @@ import { atIndex, damageRows, extraByte, lostRow, type Which } from "./database/
 import { options } from "./leader.ts";
 
 beforeEach(() => void vi.spyOn(console, "error").mockClear().mockReturnValue());
+
+// The comparison of replicas reads the disk too, and would hide a scrubber that finds nothing.
+beforeEach(() => {
+  const rounds = vi.spyOn(Comparison.prototype, "beforeReplication").mockReturnValue();
+  return () => rounds.mockRestore();
+});
 
 /** A damaged node is soon replaced and emptied, so only the Worker's log still tells what it found. */
 function expectFound(what: string): void {

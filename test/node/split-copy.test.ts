@@ -80,7 +80,11 @@ test("a scan goes on where it was, after restarts at both ends", () => {
 });
 
 test("a new node that pulls more entries than fit into memory writes checkpoints meanwhile", () => {
-  const cluster = filled({ ...patient, store: { ...options.store, pageBytes: 32_768 } });
+  // Blobs take no memory, so these batches stand for many small ones.
+  const cluster = filled({
+    ...patient,
+    store: { ...options.store, pageBytes: 32_768, blobBytesMin: Infinity },
+  });
   scanWithoutThird(cluster);
   cluster.isolate(...newNodes);
   for (let count = 0; count < 40; count += 1)
