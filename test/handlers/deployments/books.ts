@@ -1,5 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
+import type { Letter } from "../../../src/handlers/rules/letters.ts";
 import { Finding } from "../../simulation/checks/finding.ts";
+import { covering } from "../../simulation/cluster/handlers/journal.ts";
 import { range } from "../rules/records.ts";
 import {
   type Account,
@@ -24,6 +26,8 @@ export interface Book {
   readonly asHandled: Map<number, Order>;
   /** The records that an operator has chosen to go on without. */
   readonly skipped: Set<number>;
+  /** The dead letters that forced trims have left to handlers which wait to take the log over. */
+  readonly forcedGaps: Map<string, readonly Letter[]>;
   /** The handler that has data for the log, if any. */
   keeper: string | null;
 }
@@ -48,6 +52,7 @@ export class Books {
       versioned: new Map(),
       asHandled: new Map(),
       skipped: new Set<number>(),
+      forcedGaps: new Map(),
       keeper: null,
     };
     this.all.set(log, book);
@@ -85,9 +90,11 @@ export class Books {
   }
 
   /** The account after the records from `start` to `position`. One that nobody has seen makes it NaN. */
-  expected({ orders, asHandled, skipped }: Book, handler: string, start: number, position: number): Account {
+  expected(book: Book, handler: string, start: number, position: number): Account {
+    const { log, orders, asHandled, skipped } = book;
+    const gaps = book.forcedGaps.get(handler) ?? [];
     const applied = range(start, position)
-      .filter((seq) => !skipped.has(seq))
+      .filter((seq) => !skipped.has(seq) && covering(gaps, log, seq).length === 0)
       .map((seq) => asHandled.get(seq) ?? orders.get(seq) ?? { id: 0, amount: Number.NaN })
       .filter((order) => !this.hasFailed(order, handler));
     const balance = applied.reduce((sum, order) => sum + worthOf(order), 0);
@@ -100,6 +107,7 @@ export class Books {
     for (const book of this.all.values()) {
       if (!isAffected(book.log)) continue;
       book.versioned.delete(handler);
+      book.forcedGaps.delete(handler);
       if (book.keeper !== handler) continue;
       book.keeper = null;
       book.skipped.clear();

@@ -82,7 +82,11 @@ export async function trim(shop: Shop): Promise<void> {
   const force = shop.random.chance(0.5);
   const { problem } = await shop.send(shop.current, "POST", `${logPath(book.log)}/trim`, { before, force });
   shop.note(`trim: ${problem ?? "done"}`, book.log, before, force);
-  if (force && earliest < before) for (const seq of range(stored.position, before)) book.skipped.add(seq);
+  if (!force || earliest >= before) return;
+  for (const seq of range(stored.position, before)) book.skipped.add(seq);
+  // A handler that waits for the keeper's data to go has needed these records too.
+  for (const handler of new Set(Object.values(layouts).flatMap(Object.keys)))
+    if (handler !== book.keeper) book.forcedGaps.set(handler, shop.gapLetters(handler, book));
 }
 
 export async function fork(shop: Shop): Promise<void> {

@@ -2,6 +2,7 @@ import { camelCased } from "../../../src/client/errors.ts";
 import type { HandlerStatus } from "../../../src/client/handler-status.ts";
 import { declarations } from "../../../src/handlers/isolate/declarations.ts";
 import { schemasOf } from "../../../src/handlers/rules/accepted.ts";
+import type { Letter } from "../../../src/handlers/rules/letters.ts";
 import type { Definition } from "../../../src/handlers/runner/definition.ts";
 import { clipBatch } from "../../../src/log/records.ts";
 import { asking } from "../../node/splitting.ts";
@@ -112,6 +113,14 @@ export class Shop {
   stored(handler: string, { log: name }: Book) {
     const answer = this.app.ask({ kind: "state", handler, name });
     return answer.kind === "state" ? answer : null;
+  }
+
+  /** A handler's dead letters for trimmed records of a log. */
+  gapLetters(handler: string, { log }: Book): readonly Letter[] {
+    const operation = { kind: "letters", log, seq: null, after: null, limit: 500 } as const;
+    const answer = this.app.ask({ kind: "handler", handler, operation });
+    if (answer.kind !== "handler" || !answer.result || !("letters" in answer.result)) return [];
+    return answer.result.letters.filter(({ error }) => error.includes("trimmed"));
   }
 
   #codeOf(release: Release): readonly Definition[] {
