@@ -58,3 +58,18 @@ it("a batch leaves the same values, usage and due keys as an entry for each put"
   });
   fc.assert(agrees);
 });
+
+it("each key is in the index by due time just once, and only if its last put says so", () => {
+  const isIndexed = fc.property(fc.array(put), (puts) => {
+    const machine = withLogs();
+    for (const one of puts) proposeAlone(machine, one);
+    const lastPuts = new Map(puts.map((one) => [`${one.name} ${one.key}`, one]));
+    const expected = [...lastPuts.values()].flatMap(({ key, due }) => (due === null ? [] : `${due} ${key}`));
+    const indexed = Array.from(
+      schema.due().scan(machine.map),
+      ([id, { key }]) => `${id.split(" ")[0]} ${key}`,
+    );
+    expect(indexed.sort()).toEqual(expected.sort());
+  });
+  fc.assert(isIndexed);
+});

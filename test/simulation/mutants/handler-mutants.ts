@@ -202,12 +202,6 @@ export const handlerMutants: readonly HandlerMutant[] = [
     needs: feature("clock leaps"),
   },
   {
-    name: "state machine: a key that is written again keeps its old due key",
-    file: "src/log/state-machine/derived.ts",
-    original: "old !== null && old.due !== null",
-    fault: "false",
-  },
-  {
     name: "handlers: a pass does not wait for the entries before its pattern",
     file: "src/handlers/leader/cursors/discovery.ts",
     original: "this.#deps.indexes.applied < this.#adoptedAt &&",
