@@ -69,6 +69,8 @@ describe("a follower catches up from the log", () => {
     for (const _ of range(0, 25)) {
       random.pick(events)();
       cluster.pass(random.pick([0, 10, 1_000]));
+      // Nodes that crash just after a wake have no alarm yet. The next request to their object sets it.
+      for (const id of [1, 2]) cluster.node(id).keepAlarm();
       cluster.until(() => cluster.leader() !== null);
       run(cluster, appendTo("b"));
     }
