@@ -343,6 +343,23 @@ it.each([true, false])(
   },
 );
 
+it("a leader that is deposed and re-elected during an upload does not use that object", () => {
+  const bucket = new MemoryBucket();
+  const uploads = vi.spyOn(bucket, "put");
+  const hanging = vi.spyOn(bucket, "settle").mockReturnValue(false);
+  const cluster = new ScriptedCluster({ options: { sleepAfterMs: 0, archive }, archive: bucket });
+  for (const command of [createCommand("a"), ...batches("a", 20)])
+    cluster.ask(1, { kind: "command", command });
+  cluster.until(() => uploads.mock.calls.length > 0);
+  cluster.makeLeader(2);
+  cluster.makeLeader(1);
+  hanging.mockRestore();
+  cluster.pass(10_000);
+  const { logs, raft } = cluster.node(1).deps ?? expect.fail("no member");
+  const { id } = logs.incarnation("a") ?? expect.fail("no log");
+  expect(logs.segments(id, 0, Infinity)[0]?.term).toBe(raft.state.currentTerm);
+});
+
 it("segments that Raft keeps refusing don't keep the shard awake", ({ onTestFinished }) => {
   const options = { sleepAfterMs: 4 * archive.retryMs, archive };
   const cluster = new ScriptedCluster({ options, archive: new MemoryBucket() });
