@@ -84,7 +84,8 @@ export async function trim(shop: Shop): Promise<void> {
   shop.note(`trim: ${problem ?? "done"}`, book.log, before, force);
   if (!force || earliest >= before) return;
   for (const seq of range(stored.position, before)) book.skipped.add(seq);
-  // A handler that waits for the keeper's data to go has needed these records too.
+  // Suppose that `seats` is blocked until the data of `booking` is deleted. The trim passes it too, and
+  // leaves it a dead letter. When it takes the log over, its balance lacks these records.
   for (const handler of new Set(Object.values(layouts).flatMap(Object.keys)))
     if (handler !== book.keeper) book.forcedGaps.set(handler, shop.gapLetters(handler, book));
 }

@@ -68,4 +68,12 @@ export const testedCleanupMutants: readonly TestedMutant[] = [
     tests: "test/node/tenants.test.ts",
     named: "count many logs in parts",
   },
+  {
+    name: "state machine: a key that is written again keeps its old due key",
+    file: "src/log/state-machine/derived.ts",
+    original: "old !== null && old.due !== null",
+    fault: "false",
+    tests: "test/log/state-machine/metadata-batch.test.ts",
+    named: "just once",
+  },
 ];

@@ -44,12 +44,4 @@ export const keyMutants: readonly TestedMutant[] = [
     tests: "test/handlers/leader/erasure.test.ts",
     named: "creates no erased log",
   },
-  {
-    name: "state machine: a key that is written again keeps its old due key",
-    file: "src/log/state-machine/derived.ts",
-    original: "old !== null && old.due !== null",
-    fault: "false",
-    tests: "test/log/state-machine/metadata-batch.test.ts",
-    named: "just once",
-  },
 ];
