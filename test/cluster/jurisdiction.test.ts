@@ -1,10 +1,10 @@
-import { globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { shardsIn } from "../../src/wording/members.ts";
 import { Program } from "../tools/cli/program.ts";
+import { databaseText } from "./database-files.ts";
 import { type LocalCluster, useCluster } from "./local-cluster.ts";
 
 const entryPoint = fileURLToPath(new URL("worker/worker.ts", import.meta.url));
@@ -63,8 +63,7 @@ describe("a Worker with a jurisdiction", () => {
 
   /** The jurisdictions of the objects whose files have the secret. */
   function locationsOfSecret(): readonly string[] {
-    const has = (id: string) =>
-      globSync(`${local.directory}/**/${id}.sqlite*`).some((file) => readFileSync(file).includes(secret));
+    const has = (id: string) => databaseText(local.directory, id).includes(secret);
     return [...new Set([...objects].flatMap(([id, { jurisdiction }]) => (has(id) ? [jurisdiction] : [])))];
   }
 

@@ -32,7 +32,8 @@ async function fill(): Promise<void> {
 function holding(className: string): number {
   const files = globSync(join(cluster.directory, `data/do/timberline-${className}/*.sqlite`));
   return files.filter((file) => {
-    using database = new DatabaseSync(file, { readOnly: true });
+    // SQLite locks the file of an object while the runtime evicts it.
+    using database = new DatabaseSync(file, { readOnly: true, timeout: 10_000 });
     const tables = database.prepare("SELECT name FROM sqlite_master WHERE name IN ('node', '_cf_KV')").all();
     return tables.some(({ name }) => database.prepare(`SELECT 1 FROM ${name}`).get() !== undefined);
   }).length;

@@ -1,5 +1,4 @@
 import { once } from "node:events";
-import { globSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { fileURLToPath } from "node:url";
@@ -7,6 +6,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { Timberline } from "../../../src/client/index.ts";
 import { slotOf } from "../../../src/log/slot.ts";
 import { limits, plans } from "../../../src/tools/strict/rules.ts";
+import { databaseText } from "../../cluster/database-files.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { Socket } from "../../cluster/sockets.ts";
 import { range } from "../../handlers/rules/records.ts";
@@ -158,10 +158,7 @@ test("no client can append as the producer of a handler's outputs", async () => 
   const source = logOf(nameIn(1 - shardOf("versions"), "relay/"));
   const relay = () => outputsOf("versions", 1, () => source.append({ json: [] }));
   const before = await relay();
-  const files = globSync(`${cluster.directory}/**/*.sqlite{,-wal}`).map((file) =>
-    readFileSync(file, "latin1"),
-  );
-  const [stolen = ""] = /handler relay [\w-]+\.\d+\.\d+/.exec(files.join()) ?? [];
+  const [stolen = ""] = /handler relay [\w-]+\.\d+\.\d+/.exec(databaseText(cluster.directory)) ?? [];
   expect(stolen).not.toBe("");
 
   const epoch = 2 ** 50;
