@@ -4,6 +4,7 @@ import { type AppendOptions, sortedId } from "./appending.ts";
 import {
   aBoolean,
   aDuration,
+  aName,
   anId,
   anObject,
   aSignal,
@@ -23,10 +24,16 @@ export interface CallOptions extends Signalled, Pick<AppendOptions, "create"> {
   /**
    * An idempotency key, in visible ASCII without commas. A repeat with the same record gets the first
    * result for at least a day, and is not applied again. Another record or handler gets `batch-mismatch`.
-   * All callers of a log share its ids.
+   * Each caller has its own ids in each log.
    * @default a random id
    */
   readonly id?: string | undefined;
+  /**
+   * The user for whom your own code makes the call, in 1 to 255 characters. The handler gets it as `caller`.
+   * Throws `forbidden` unless the token has `read`, `append` and `admin` on all logs.
+   * @default the subject of the token, if it has one
+   */
+  readonly caller?: string | undefined;
   /**
    * Starts the log again, from the initial state, if it was deleted, was erased or has expired. The old
    * log's settings and ids are gone, so pass the settings, or `true` for the defaults. A log under a new name
@@ -58,7 +65,11 @@ export interface DeclaredHandler<
   State = unknown,
   Result = unknown,
   Param extends string = string,
+  Call = unknown,
+  Visible = unknown,
 > {
+  /** The types of what the option `expose` lets users send and see. It has no value at run time. */
+  readonly "~exposed"?: { readonly record: Call; readonly state: Visible };
   /** The name under which the handler is declared. */
   readonly name: string;
   /**
@@ -83,9 +94,16 @@ export interface DeclaredHandler<
 
 /** The types of a `DeclaredHandler`. Any other type makes them `unknown`. */
 export type TypesOf<Declared> =
-  Declared extends DeclaredHandler<infer In, infer State, infer Result, infer _Param>
-    ? { record: In; state: State; result: Result }
-    : { record: unknown; state: unknown; result: unknown };
+  Declared extends DeclaredHandler<
+    infer In,
+    infer State,
+    infer Result,
+    infer _Param,
+    infer Call,
+    infer Visible
+  >
+    ? { record: In; state: State; result: Result; exposedRecord: Call; exposedState: Visible }
+    : { record: unknown; state: unknown; result: unknown; exposedRecord: unknown; exposedState: unknown };
 
 /** One attempt of a call, with the values that its HTTP request would have. */
 export interface DirectCall {
@@ -93,7 +111,11 @@ export interface DirectCall {
   readonly log: string;
   /** The path below `/v1/`. */
   readonly path: string;
-  readonly query: { readonly wait: number; readonly create: boolean | undefined };
+  readonly query: {
+    readonly wait: number;
+    readonly create: boolean | undefined;
+    readonly caller: string | undefined;
+  };
   readonly idempotencyKey: string;
   readonly body: string;
 }
@@ -118,6 +140,7 @@ const RESTARTS_MAX = 5;
 
 const callRules = {
   id: anId,
+  caller: aName,
   create: aBoolean,
   recreate: either(aBoolean, anObject),
   timeout: aDuration,
@@ -136,7 +159,7 @@ export async function sendCall(
   record: RecordInput,
   options: CallOptions,
 ): Promise<unknown> {
-  const { id = sortedId(), timeout = "1m", signal } = checkedOptions(options, callRules);
+  const { id = sortedId(), timeout = "1m", caller, signal } = checkedOptions(options, callRules);
   const { create = connection.options.createsLogs, recreate = false } = options;
   const history = { isUncertain: false };
   const { [directCalls]: serve }: OwnOptions = connection.options;
@@ -152,7 +175,7 @@ export async function sendCall(
   let isMissing = false;
   for (;;) {
     const waitMs = history.isUncertain ? LATER_WAIT_MS : FIRST_WAIT_MS;
-    const query = { wait: Math.ceil(Math.min(leftMs, waitMs)), create: !recreate && create };
+    const query = { wait: Math.ceil(Math.min(leftMs, waitMs)), create: !recreate && create, caller };
     const retryForMs = Math.min(leftMs, connection.options.retryForMs ?? leftMs);
     const direct = serve && (() => serve({ handler, log, path, query, idempotencyKey, body }));
     try {

@@ -141,8 +141,8 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
 
   /**
    * Appends a record, and returns the function's result once it is committed. The record is applied at most
-   * once, however often the client retries. The token needs `call` on the log, and also `read` on all logs
-   * unless the handler's option `expose` has `"call"`.
+   * once, however often the client retries. The token needs `call` on the log. A user can only send what
+   * the handler's option `expose` allows.
    *
    * Throws `invalid-value` if the record does not fit the handler's schema, and `call-failed` if the handler
    * gave up. Neither changes the state, but a failed function's requests to other services may have taken
@@ -162,7 +162,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
   /**
    * Returns a log's state, which includes every call that was answered before. An unused name has the
    * initial state. A log that was deleted or has expired throws `log-not-found`, as it does for a call.
-   * If the handler's option `expose` has `"state"`, `read` on this log is enough.
+   * With `read` on all logs you get the whole state, and with `state` only the fields in `expose`.
    * @example const { state, position } = await client.handler("ledger").state("accounts/anna");
    */
   async state(log: string | LogDefinition, options: Signalled = {}): Promise<StateAtPosition<State>> {

@@ -165,7 +165,7 @@ function groupedBy(paths: readonly Path[], labelOf: (path: Path) => unknown): Pa
 /** Chooses the text for a key that only the input or only the output has. Undefined leaves the key out. */
 type Edit = (path: Path, given: string | undefined, added?: string) => string | undefined;
 
-const isNested = (value: unknown): value is Readonly<Record<string, unknown>> =>
+export const isNested = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === "object" && value !== null;
 
 /** A place in a value. As a string, it would repeat a hostile, long key for each key below it. */

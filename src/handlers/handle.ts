@@ -32,11 +32,13 @@ export function handle<
   Result = unknown,
   Param extends string = string,
   In = Json,
+  Call = In,
+  Field extends keyof State & string = keyof State & string,
 >(
   name: string,
-  options: HandlerOptions<Json, Param, State, In>,
+  options: HandlerOptions<Json, Param, State, In, Call, Field>,
   run: (record: HandlerRecord<Json>, context: HandlerContext<Bindings, Param, NoInfer<State>>) => Result,
-): DeclaredHandler<In, State, Awaited<Result>, Param> {
+): DeclaredHandler<In, State, Awaited<Result>, Param, Call, Pick<State, Field>> {
   register(define(name, options, { form: "record", run }));
   return declaredHandler(client, name, options.logs);
 }
@@ -58,14 +60,16 @@ export function handleBatch<
   Result = unknown,
   Param extends string = string,
   In = Json,
+  Call = In,
+  Field extends keyof State & string = keyof State & string,
 >(
   name: string,
-  options: HandlerOptions<Json, Param, State, In>,
+  options: HandlerOptions<Json, Param, State, In, Call, Field>,
   run: (
     records: readonly HandlerRecord<Json>[],
     context: HandlerContext<Bindings, Param, NoInfer<State>>,
   ) => Result,
-): DeclaredHandler<In, State, Awaited<Result>, Param> {
+): DeclaredHandler<In, State, Awaited<Result>, Param, Call, Pick<State, Field>> {
   register(define(name, options, { form: "batch", run }));
   return declaredHandler(client, name, options.logs);
 }

@@ -8,4 +8,5 @@ export type {
   HandlerRecord,
 } from "./runner/definition.ts";
 export { NonRetryableError, RetryAfterError } from "./runner/errors.ts";
+export type { Exposure } from "./runner/expose.ts";
 export { TimberlineRunner } from "./runner/timberline-runner.ts";

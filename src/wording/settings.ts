@@ -60,6 +60,7 @@ export function trimmedText(consumers: readonly ConsumerState[], earliest: numbe
 export interface TokenClaims {
   readonly actions: readonly string[];
   readonly prefix: string;
+  readonly subject?: string | undefined;
   /** In milliseconds since the epoch, or null if the token never expires. */
   readonly expiresAt: number | null;
   readonly limits?: Partial<Limits>;
@@ -70,21 +71,23 @@ export interface TokenClaims {
  * if the token has no such claims, as with an admin token.
  */
 export function signedPermissions(token: string): TokenClaims | null {
-  const { exp, actions, prefix, limits } = claimsOf(token);
+  const { exp, sub, actions, prefix, limits } = claimsOf(token);
   if (!Array.isArray(actions) || typeof prefix !== "string") return null;
   return {
     actions,
     prefix,
+    ...(typeof sub === "string" && { subject: sub }),
     expiresAt: exp === undefined ? null : exp * 1_000,
     ...(limits !== undefined && { limits: camelCased<object>(Object(limits)) }),
   };
 }
 
-export function permissionsText({ actions, prefix, expiresAt, limits = {} }: TokenClaims): string {
+export function permissionsText({ actions, prefix, subject, expiresAt, limits = {} }: TokenClaims): string {
   const logs = prefix === "" ? "all logs" : `logs whose names begin with "${prefix}"`;
   const end = expiresAt === null ? "It never expires." : expiryText(expiresAt);
   const limited = limitsText(limits);
-  return `Allows ${actions.join(", ") || "nothing"}, on ${logs}. ${limited && `Limits: ${limited}. `}${end}`;
+  const user = subject === undefined ? "" : `, as ${JSON.stringify(subject)}`;
+  return `Allows ${actions.join(", ") || "nothing"}, on ${logs}${user}. ${limited && `Limits: ${limited}. `}${end}`;
 }
 
 function expiryText(at: number): string {

@@ -1,6 +1,5 @@
 // Tells an operator what became of the calls in a log, and which of its records a handler emitted.
 
-import { CALL_HEADER } from "../../log/limits.ts";
 import { clipBatch, decodeRecords } from "../../log/records.ts";
 import { logName, naturalParameter } from "../../protocol/http/parameters.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
@@ -10,6 +9,7 @@ import type { PageResult } from "../../protocol/transport/requests.ts";
 import { ask, found, notOlderThan, type RequestContext } from "../../routing/context.ts";
 import { json, noLog, queryWith, route } from "../../worker/http/api-route.ts";
 import { declarations } from "../isolate/declarations.ts";
+import { callIn } from "../rules/call-header.ts";
 import { handles } from "../rules/plan.ts";
 import { inquire, nullIfUnknown } from "./operations.ts";
 
@@ -84,7 +84,7 @@ function recordsIn({ batches, from, next }: PageResult) {
   for (const { start, records } of batches.map((batch) => clipBatch(batch, from, next)))
     for (const [at, { headers, emittedBy }] of decodeRecords(records).entries()) {
       const seq = start + at;
-      const called = headers.find(([name]) => name === CALL_HEADER)?.[1];
+      const called = callIn(headers)?.handler;
       if (called !== undefined) calls.set(called, [...(calls.get(called) ?? []), seq]);
       if (emittedBy !== undefined) emitted.push({ seq, handler: emittedBy, status: "emitted", detail: null });
     }

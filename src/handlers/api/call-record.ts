@@ -1,14 +1,16 @@
 // Turns the body of a call into the record that is appended.
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { describeIssues, storedText } from "../../client/schema.ts";
+import { comparableText } from "../../client/json-text.ts";
+import { describeIssues, isNested, storedText } from "../../client/schema.ts";
 import { fingerprintOf } from "../../log/fingerprint.ts";
-import { CALL_HEADER, HEADERS_MAX } from "../../log/limits.ts";
+import { HEADERS_MAX } from "../../log/limits.ts";
 import type { RawRecord } from "../../log/records.ts";
 import { decodeText } from "../../protocol/http/parse-json.ts";
 import { ProblemError, shortened } from "../../protocol/http/problem.ts";
 import { packBatch, withinLimits } from "../../protocol/records/append-body.ts";
 import type { SentBatch } from "../../protocol/records/json-batch.ts";
+import { type CallParties, callHeader } from "../rules/call-header.ts";
 
 /** The most issues that a problem lists. */
 const ISSUES_MAX = 20;
@@ -21,25 +23,32 @@ interface CallBatch extends SentBatch {
   readonly rejection: ProblemError | null;
 }
 
+interface CallSchemas {
+  /** The handler's own schema. */
+  readonly schema?: StandardSchemaV1 | undefined;
+  /** The schema in `expose`, if the caller is a user. */
+  readonly exposed?: StandardSchemaV1 | null;
+}
+
 /**
- * Checks a record against the schema. Throws the problems `invalid-body` and `too-large`.
+ * Checks a record against its schemas. Throws the problems `invalid-body` and `too-large`.
  *
  * The fingerprint covers the handler's name and the record as it was sent. A schema may add a random default,
  * and a retry would otherwise look like another record.
  */
 export async function callBatch(
   given: RawRecord,
-  handler: string,
-  schema: StandardSchemaV1 | undefined,
+  parties: CallParties,
+  { schema, exposed }: CallSchemas,
 ): Promise<CallBatch> {
   if (given.headers.length === HEADERS_MAX)
     throw new ProblemError("invalid-body", `A call can have at most ${HEADERS_MAX - 1} headers.`);
-  const record: RawRecord = { ...given, headers: [...given.headers, [CALL_HEADER, handler]] };
+  const record: RawRecord = { ...given, headers: [...given.headers, callHeader(parties)] };
   const sent = packBatch(withinLimits([record]));
   const fingerprint = fingerprintOf(sent.records);
   try {
-    const fitted = schema === undefined ? record : await fittedTo(schema, record);
-    const batch = fitted === record ? sent : packBatch(withinLimits([fitted]));
+    const { value } = await (exposed ? fittedForUser(exposed, schema, given) : fittedTo(schema, given));
+    const batch = value === given.value ? sent : packBatch(withinLimits([{ ...record, value }]));
     return { ...batch, fingerprint, rejection: null };
   } catch (error) {
     if (!(error instanceof ProblemError)) throw error;
@@ -47,14 +56,51 @@ export async function callBatch(
   }
 }
 
-/** The record as a client with this schema would append it. */
-async function fittedTo(schema: StandardSchemaV1, record: RawRecord): Promise<RawRecord> {
-  const text = record.format === "json" ? decodeText(record.value) : undefined;
+interface Fitted {
+  /** The value as a client with the schema would append it. */
+  readonly value: Uint8Array;
+  /** What the schema made of it, if there is one. */
+  readonly output?: unknown;
+}
+
+async function fittedTo(schema: StandardSchemaV1 | undefined, { format, value }: RawRecord): Promise<Fitted> {
+  if (schema === undefined) return { value };
+  const text = format === "json" ? decodeText(value) : undefined;
   const validate = async () => schema["~standard"].validate(text && JSON.parse(text));
   const result = await validate().catch(() => ({ issues: [{ message: "The schema threw an error" }] }));
   if (result.issues !== undefined) throw invalidValue(result.issues);
   const stored = text && (await storedText(schema, { text, output: result.value, isVerbatim: false }));
-  return stored === text ? record : { ...record, value: utf8.encode(stored) };
+  return { value: stored === text ? value : utf8.encode(stored), output: result.value };
+}
+
+/**
+ * Lets nothing through that `exposed` has not seen. That schema comes first, because the issues of the
+ * handler's own would name its internal commands.
+ */
+async function fittedForUser(
+  exposed: StandardSchemaV1,
+  schema: StandardSchemaV1 | undefined,
+  record: RawRecord,
+): Promise<Fitted> {
+  if (record.format !== "json" || record.headers.length > 0)
+    throw invalidValue([{ message: "A user's call must be a JSON value without headers" }]);
+  const allowed = await fittedTo(exposed, record);
+  const fitted = await fittedTo(schema, { ...record, value: allowed.value });
+  const sent: unknown = JSON.parse(decodeText(allowed.value));
+  if (arrivesAsAllowed(sent, allowed.output, schema ? fitted.output : sent)) return fitted;
+  throw invalidValue([{ message: "The schema in expose changes this value, unlike the handler's own" }]);
+}
+
+/**
+ * Whether the exposed schema has either left each part of a value alone, or changed it as the handler's does.
+ *
+ * A log stores the input of a schema. Suppose that the exposed one has `type: z.literal("bid").catch("bid")`.
+ * It accepts "paid" by turning it into "bid", but the handler would get "paid".
+ */
+function arrivesAsAllowed(sent: unknown, allowed: unknown, handled: unknown): boolean {
+  if (sent === allowed) return true;
+  if (!isNested(sent) || !isNested(allowed)) return comparableText(allowed) === comparableText(handled);
+  return Object.keys(sent).every((key) => arrivesAsAllowed(sent[key], allowed[key], Object(handled)[key]));
 }
 
 function invalidValue(all: readonly StandardSchemaV1.Issue[]): ProblemError {

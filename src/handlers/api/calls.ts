@@ -24,7 +24,9 @@ import { endingWithRequest } from "../../worker/http/request-context.ts";
 import { declarations, type WorkerDeclaration } from "../isolate/declarations.ts";
 import { whyNotCall } from "../isolate/running-handler.ts";
 import { handles } from "../rules/plan.ts";
+import { seesHandlers } from "../wire/exposure.ts";
 import { callBatch } from "./call-record.ts";
+import { CALLER_RULE, type Caller, callerOf, isCallerName, producerIdOf } from "./caller.ts";
 import { handlerNotFound, handlerParams } from "./operations.ts";
 
 const DEFAULT_WAIT_MS = 10_000;
@@ -39,12 +41,23 @@ export const callQuery = queryWith({
     .enum(["true", "false"])
     .default("true")
     .meta({ description: "Whether the call may create the log, which needs `admin`.", default: "true" }),
+  caller: z
+    .string()
+    .refine(isCallerName, CALLER_RULE)
+    .optional()
+    .meta({
+      description:
+        "What the handler gets as `caller`, in place of the token's subject. It needs `read`, `append` and " +
+        "`admin` on all logs.",
+    }),
 });
 
 export const callHeaders = z.object({
   "idempotency-key": idempotencyKey.meta({
     type: "string",
-    description: "The call's id. The default is a random one, which you never learn if the response is lost.",
+    description:
+      "The call's id. Each caller has its own ids. The default is a random one, which you never learn if " +
+      "the response is lost.",
   }),
 });
 
@@ -56,16 +69,14 @@ const callOutput = z
   })
   .meta({ ...z.named("CallResult"), example: { seq: 7, duplicate: false, result: { paid: true } } });
 
-export const exposure = (use: string): string =>
-  `Unless the handler's option \`expose\` has \`"${use}"\`, the token must also allow \`read\` on all logs.`;
-
 /** `POST /v1/handlers/{handler}/logs/{log}/calls`. */
 export const callHandler = route({
   summary: "Append a record, and wait for the handler's result",
   description:
     "Responds once the result is committed. A repeat with the same `Idempotency-Key` and record gets the " +
     "same result for at least a day, and is not applied again. To start a deleted or expired log again, " +
-    `create it first. ${exposure("call")}`,
+    "create it first. The record must be a JSON value without headers that fits the handler's " +
+    "`expose.call`, unless the token also allows `read` and `append` on all logs.",
   allows: "call",
   problems: [
     ...noWrite,
@@ -77,7 +88,6 @@ export const callHandler = route({
     "invalid-value",
     "log-closed",
     "content-type-mismatch",
-    "stale-producer-epoch",
     "batch-mismatch",
     "batch-trimmed",
     "too-large",
@@ -135,13 +145,15 @@ export async function performCall({
   context,
 }: CallRequest): Promise<CallSuccess> {
   const { handler, log } = params;
-  const declaration = findDeclaration("call", params, grant);
+  const caller = callerOf(grant, log, query.caller);
+  const declaration = findDeclaration(params, caller.isUser ? "call" : null);
   const isHandled = !(declaration instanceof ProblemError);
   const nesting = whyNotCall();
   if (nesting !== null) throw new ProblemError("nested-call", nesting);
 
   const id = headers["idempotency-key"] ?? sortedId();
-  const batch = await callBatch(await record(), handler, isHandled ? declaration.schema : undefined);
+  const schemas = isHandled ? schemasFor(caller, declaration) : {};
+  const batch = await callBatch(await record(), { handler, caller: caller.name }, schemas);
   // Suppose that a deposit is applied, its answer is lost, and a stricter schema is deployed. If the repeat
   // were refused, its caller would deposit again. So the log is asked whether it has the record already.
   const rejection = isHandled ? batch.rejection : declaration;
@@ -152,7 +164,7 @@ export async function performCall({
     ...(isAdmin && query.create === "true" && { creates: "typed" }),
     expectedSeq: rejection === null ? null : UNREACHABLE_SEQ,
     contentType: batch.contentType,
-    producer: { id, epoch: 0, seq: 0, fingerprint: batch.fingerprint },
+    producer: { id: producerIdOf(caller, id), epoch: 0, seq: 0, fingerprint: batch.fingerprint },
   });
   const { api, call, shard } = await context(query.wait + query.timeout_ms);
   const terms = isHandled && { call: { handler, waitMs: query.wait } };
@@ -171,34 +183,32 @@ export async function performCall({
   return successOf(outcome, result);
 }
 
-/** Such a token can already see each handler's errors and dead letters. */
-export const seesHandlers = (grant: Grant): boolean => allows(grant, "read", "");
-
-/** Throws `forbidden` and `not-found`. */
-export function declarationFor(...request: Parameters<typeof findDeclaration>): WorkerDeclaration {
-  const found = findDeclaration(...request);
-  if (found instanceof ProblemError) throw found;
-  return found;
-}
-
 /**
- * Returns the problem `not-found` if no such handler has the log. Throws `forbidden`.
+ * Returns the problem `not-found` if no such handler has the log. Throws `forbidden` if the request needs a
+ * part of `expose` that the handler lacks. So a user can't tell a private handler from a missing one.
  *
  * Suppose that a handler is `(order) => payments.charge(order)`, and customers append to its logs. Its author
  * never meant to return anything. So a customer may only call a handler that says so.
  */
-function findDeclaration(
-  use: "call" | "state",
+export function findDeclaration(
   { handler, log }: z.output<typeof handlerLogParams>,
-  grant: Grant,
+  needed: keyof WorkerDeclaration["expose"] | null,
 ): WorkerDeclaration | ProblemError {
   const declaration = declarations.find(({ name }) => name === handler);
-  if (!seesHandlers(grant) && !declaration?.expose.includes(use))
-    throw new ProblemError("forbidden", exposure(use));
+  if (needed !== null && !declaration?.expose[needed]) {
+    const actions = needed === "call" ? '"read" and "append"' : '"read"';
+    const detail = `Unless the handler has the option expose.${needed}, the token needs ${actions} on all logs.`;
+    throw new ProblemError("forbidden", detail);
+  }
   if (declaration === undefined) return handlerNotFound(handler);
   if (handles(declaration, log)) return declaration;
   return new ProblemError("not-found", `${handler} handles ${declaration.pattern}, and not ${log}.`);
 }
+
+const schemasFor = ({ isUser }: Caller, { schema, expose }: WorkerDeclaration) => ({
+  schema,
+  exposed: isUser ? expose.call : null,
+});
 
 const howToAsk = (id: string): string => `To get the outcome, repeat the call with the id ${id}.`;
 

@@ -26,7 +26,11 @@ export async function serveDirectCall(
     line = beginLogLine(worker.env);
     const { text, index } = await performCall({
       grant: everything,
-      query: validated(callQuery, "query", { wait: `${query.wait}`, create: query.create?.toString() }),
+      query: validated(callQuery, "query", {
+        ...query,
+        wait: `${query.wait}`,
+        create: query.create?.toString(),
+      }),
       params: validated(handlerLogParams, "path", { handler, log }),
       headers: validated(callHeaders, "header", { "idempotency-key": idempotencyKey }),
       record: () => readRecord(mediaTypes.json, async (bytesMax) => ownBody(body, bytesMax)),

@@ -3,18 +3,23 @@
 
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
-import { assertAllowed } from "../../protocol/auth/grant.ts";
+import type { Context } from "hono";
+import { assertAllowed, type Grant } from "../../protocol/auth/grant.ts";
 import { logName } from "../../protocol/http/parameters.ts";
 import { ProblemError, shortened } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { execute, inEachShard } from "../../routing/context.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
+import { authenticate } from "../../worker/auth/auth.ts";
+import { credentialInHeader } from "../../worker/auth/credential.ts";
 import { json, queryWith, route } from "../../worker/http/api-route.ts";
 import { cursorOutput, listQuery } from "../../worker/http/query-and-headers.ts";
+import type { AppEnv } from "../../worker/http/request-context.ts";
 import { declarations, type StateShape, type WorkerDeclaration } from "../isolate/declarations.ts";
 import { STATE_BYTES_MAX, type StoredState } from "../rules/app-state.ts";
+import { seesHandlers, visibleFields, visibleState } from "../wire/exposure.ts";
 import type { StateOfLog } from "../wire/requests.ts";
-import { declarationFor, exposure, handlerLogParams, seesHandlers } from "./calls.ts";
+import { findDeclaration, handlerLogParams } from "./calls.ts";
 import {
   askLeader,
   describeHandler,
@@ -47,14 +52,17 @@ export const getHandlerState = route({
     "The state includes every call that was answered before this request. A name that was never used has " +
     "the initial state, at position 0. A deleted or expired log is refused, as it is for a call. " +
     "The read renews the log's time to live. " +
-    exposure("state"),
-  allows: "read",
+    "The action `state` gives the fields in the handler's `expose.state`. `read` on all logs gives all.",
+  allows: stateReader,
+  security: [{ bearer: ["state"] }, { bearer: ["read"] }],
   problems: ["not-found", "log-not-found", "log-gone", "log-incomplete", "handler-blocked"],
   params: handlerLogParams,
   responses: { 200: json("The committed state.", stateOutput) },
   async handle({ c, params, grant, context }) {
     const { handler, log: name } = params;
-    const shape = shapeOf(declarationFor("state", params, grant));
+    const declaration = declarationFor(params, grant);
+    const shape = shapeOf(declaration);
+    const fields = visibleFields(grant, name, declaration.expose.state) ?? [];
     const ctx = await context();
     const request = { kind: "state", handler, name } as const;
     const answer = await withoutDoubt(ctx, askLeader(ctx, request));
@@ -63,11 +71,25 @@ export const getHandlerState = route({
     if (isRenewalDue) await execute(ctx, { kind: "renew", name, touch: true });
 
     const { state, unmigrated } = migrated(answer.state, shape);
-    if (unmigrated === null) return c.json({ state, position, ...(start > 0 && { start }) });
+    if (unmigrated === null)
+      return c.json({ state: visibleState(state ?? {}, fields), position, ...(start > 0 && { start }) });
     const cause = seesHandlers(grant) ? ` ${unmigrated.error}` : "";
     throw new ProblemError("handler-blocked", `The deployed code can't use the state of ${name}.${cause}`);
   },
 });
+
+async function stateReader(c: Context<AppEnv>): Promise<Grant> {
+  const grant = await authenticate(c, credentialInHeader(c));
+  if (!seesHandlers(grant)) assertAllowed(grant, "state", c.req.param("log") ?? "");
+  return grant;
+}
+
+/** Throws `forbidden` and `not-found`. */
+function declarationFor(params: z.output<typeof handlerLogParams>, grant: Grant): WorkerDeclaration {
+  const found = findDeclaration(params, seesHandlers(grant) ? null : "state");
+  if (found instanceof ProblemError) throw found;
+  return found;
+}
 
 const revision = z.string().max(100).describe("Names this state, as the deployed code sees it.");
 
@@ -197,7 +219,7 @@ export const setHandlerState = route({
     assertAllowed(grant, "admin", "");
     assertAllowed(grant, "read", "");
     const { handler, log: name } = params;
-    const shape = shapeOf(declarationFor("state", params, grant));
+    const shape = shapeOf(declarationFor(params, grant));
     const state = { ...shape.initial, json: checkedJson(body.state, shape) };
     const suffix = suffixOf(shape);
     if (!body.revision.endsWith(suffix)) throw stateChanged(name);

@@ -15,7 +15,8 @@ export interface StateShape {
 export interface WorkerDeclaration extends Declaration {
   readonly schema: StandardSchemaV1 | undefined;
   readonly stateShape: StateShape | null;
-  readonly expose: readonly ("call" | "state")[];
+  /** What users may send, and which fields they may see. Null if they may not call, or not read. */
+  readonly expose: { readonly call: StandardSchemaV1 | null; readonly state: readonly string[] | null };
 }
 
 /**

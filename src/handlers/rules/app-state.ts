@@ -3,8 +3,9 @@
  *
  * Both are metadata of that log itself. So they move with it in a split, and end with it.
  */
-import { CALL_HEADER } from "../../log/limits.ts";
+
 import { BatchReader } from "../../log/records.ts";
+import { callIn } from "./call-header.ts";
 
 /** The largest state and the largest result, in bytes of JSON. */
 export const STATE_BYTES_MAX = 131_072;
@@ -46,7 +47,7 @@ export type CallResult = { readonly seq: number; readonly at: number } & (
 export function calleeOf(batch: Uint8Array): string | undefined {
   const reader = new BatchReader(batch);
   const headers = reader.left === 1 && reader.next() ? reader.headers() : [];
-  return headers.find(([name]) => name === CALL_HEADER)?.[1];
+  return callIn(headers)?.handler;
 }
 
 export const isCallTo = (handler: string, batch: Uint8Array): boolean => calleeOf(batch) === handler;

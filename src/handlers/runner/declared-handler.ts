@@ -5,11 +5,11 @@ import { whyNotCall } from "../isolate/running-handler.ts";
 import type { HandlerOptions } from "./definition.ts";
 
 /** The object that `handle` returns. It sends its requests through `client`. */
-export function declaredHandler<In, State, Result, Param extends string>(
+export function declaredHandler<In, State, Result, Param extends string, Call, Visible>(
   client: Timberline,
   name: string,
   logs: HandlerOptions["logs"],
-): DeclaredHandler<In, State, Result, Param> {
+): DeclaredHandler<In, State, Result, Param, Call, Visible> {
   const handler = client.handler<DeclaredHandler<In, State, Result>>(name);
   return {
     name,

@@ -10,7 +10,6 @@ import {
   aDuration,
   aFunction,
   anAmount,
-  anArray,
   anObject,
   aSchema,
   aString,
@@ -24,6 +23,7 @@ import { type Duration, toMs } from "../../client/options.ts";
 import { BATCH_RECORDS_MAX } from "../../log/limits.ts";
 import type { WorkerDeclaration } from "../isolate/declarations.ts";
 import { handlerNamePattern } from "../rules/state.ts";
+import { checkExposure, type Exposure } from "./expose.ts";
 import { type Migrations, stateShapeOf } from "./migration.ts";
 import { stateJson } from "./state.ts";
 
@@ -33,6 +33,8 @@ export interface HandlerOptions<
   Param extends string = string,
   State = object | undefined,
   In = unknown,
+  Call = unknown,
+  Field extends string = string,
 > {
   /**
    * The logs to handle. Pass a log's name, a pattern such as `orders/*`, or a log or family from `defineLog`,
@@ -74,11 +76,13 @@ export interface HandlerOptions<
    */
   readonly migrations?: Migrations;
   /**
-   * What your users' tokens may do. With `"call"`, a token with the action `call` can call the handler in
-   * its logs, and sees the results. With `"state"`, one that may read a log can read its state.
-   * @default both need a token that may read all logs
+   * What your users may send to the handler, and see of its state.
+   * @default nothing
+   * @example
+   * const expose = { call: z.int().positive(), state: ["high"] } as const;
+   * handle("auction", { logs: "lots/*", state: { high: 0, reserve: 50 }, expose }, () => {});
    */
-  readonly expose?: readonly ("call" | "state")[];
+  readonly expose?: Exposure<Call, Field>;
   /**
    * The maximum number of records whose results are committed together, up to 1,000. A handler never waits
    * for a batch to fill up.
@@ -132,6 +136,12 @@ export interface HandlerRecord<Json = unknown> extends LogRecord<Json> {
    * @example if (json === "expire" && emittedBy === "checkout") state.status = "cancelled";
    */
   readonly emittedBy: string | null;
+  /**
+   * Who made the call: the subject of the token, or the `caller` that your own code has named. No user can
+   * forge it. It is null if the call had neither, and for appended records, outputs and timers.
+   * @example if (caller !== null) state.leader = caller;
+   */
+  readonly caller: string | null;
 }
 
 /** When an emitted record is appended: after a `delay` or `at` a time, up to a year ahead. */
@@ -214,7 +224,7 @@ const optionRules = {
   state: notNull,
   version: aCount,
   migrations: anObject,
-  expose: anArray,
+  expose: anObject,
   maxBatchSize: anAmount,
   maxConcurrency: anAmount,
   maxRetries: anAmount,
@@ -232,6 +242,7 @@ function checkTypes(name: string, options: HandlerOptions, run: unknown): void {
     checkedValue("the third argument", run, aFunction);
     if (options.state !== undefined) stateJson(options.state);
     checkMigration(options);
+    checkExposure(options.expose ?? {}, options.state);
   } catch (error) {
     throw new TypeError(`The handler "${name}": ${(error as Error).message}`);
   }
@@ -280,9 +291,7 @@ export function define(
   const isDate = from instanceof Date && from.getTime() > 0;
   check(isDate || from === "earliest" || from === "tail", 'from must be "earliest", "tail" or a fixed Date');
   check(onFailure === "dead-letter" || onFailure === "stop", 'onFailure must be "dead-letter" or "stop"');
-  const { expose = [], version = 0, migrations = {} } = options;
-  const isExposable = expose.every((use) => use === "call" || use === "state");
-  check(isExposable, 'expose can only have "call" and "state"');
+  const { expose = {}, version = 0, migrations = {} } = options;
   const batchSize = options.maxBatchSize ?? (form === "batch" ? 100 : BATCH_RECORDS_MAX);
   return {
     name,
@@ -298,7 +307,7 @@ export function define(
     form,
     schema,
     allowLoops,
-    expose,
+    expose: { call: expose.call ?? null, state: expose.state ?? null },
     failsFast: options.maxRetries === undefined && onFailure !== "stop",
     hasState: state !== undefined,
     stateShape: state === undefined ? null : stateShapeOf(state, version, migrations),

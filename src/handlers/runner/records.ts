@@ -6,6 +6,7 @@ import { applySchema, describeIssues, storedText } from "../../client/schema.ts"
 import { CALL_HEADER } from "../../log/limits.ts";
 import { decodeRecords, type RawRecord } from "../../log/records.ts";
 import { mayApplyCall, oldCallError, tooNewError, versionNeeded } from "../rules/accepted.ts";
+import { callIn } from "../rules/call-header.ts";
 import type { Declaration, Job, RecordFailure } from "../rules/invocation.ts";
 import type { HandlerRecord } from "./definition.ts";
 import { NonRetryableError, OldCodeError } from "./errors.ts";
@@ -31,7 +32,7 @@ export function* jobRecords(job: Job, handler: string): Generator<JobRecord> {
       yield {
         record: recordOf(raw, seq, timestamp, key),
         key,
-        wantsResult: raw.headers.some(([name, value]) => name === CALL_HEADER && value === handler),
+        wantsResult: callIn(raw.headers)?.handler === handler,
       };
     }
 }
@@ -46,6 +47,7 @@ function recordOf(raw: RawRecord, seq: number, timestamp: number, key: () => str
     seq,
     timestamp,
     emittedBy,
+    caller: callIn(headers)?.caller ?? null,
     headers: Object.fromEntries(headers.filter(([name]) => name !== CALL_HEADER)),
     json: undefined as unknown,
   };

@@ -1,5 +1,6 @@
 import type { TenantLimits } from "../../log/metadata.ts";
 import * as z from "../http/zod.ts";
+import { everything } from "./grant.ts";
 
 const limit = (min: number, description: string) =>
   z.int().min(min).nullable().default(null).meta({ description });
@@ -34,7 +35,7 @@ export const limitsIn = ({
 
 /** The permissions in a signed token. */
 export const claims = z.object({
-  actions: z.array(z.enum(["read", "append", "call", "admin"])),
+  actions: z.array(z.enum(everything.actions)),
   prefix: z.string(),
   limits: limitsSchema.transform(limitsIn).exactOptional(),
 });

@@ -7,12 +7,15 @@ import { ProblemError } from "../http/problem.ts";
 /** What a caller may do. Return this from your own `authorize` function. */
 export interface Permissions {
   /**
-   * `append` also closes and fences logs, and moves consumers. `call` calls a log's handlers. `admin`
-   * creates, trims and deletes logs, and manages the cluster. No action includes another.
+   * `append` also closes and fences logs, and moves consumers. `call` and `state` give what a handler's
+   * option `expose` lists. `admin` creates, trims and deletes logs, and manages the cluster. No action
+   * includes another.
    */
-  readonly actions: readonly ("read" | "append" | "call" | "admin")[];
+  readonly actions: readonly ("read" | "append" | "call" | "state" | "admin")[];
   /** The permissions apply to logs whose names begin with this prefix. Use `""` for all logs. */
   readonly prefix: string;
+  /** The user's id, of 1 to 255 characters. A handler gets it as the `caller` of the user's calls. */
+  readonly subject?: string | undefined;
   /**
    * When the permissions expire, in ms since the epoch. Sessions and event streams end at that time. By
    * default, or with null, they never expire.
@@ -25,11 +28,14 @@ export interface Permissions {
 export type Action = Permissions["actions"][number];
 
 /** The permissions of a caller: `actions`, on logs whose name begins with `prefix`. */
-export type Grant = Required<Omit<Permissions, "limits">> & { readonly limits?: TenantLimits };
+export interface Grant extends Permissions {
+  readonly expiresAt: number | null;
+  readonly limits?: TenantLimits;
+}
 
 /** The permissions of an administrator. */
 export const everything: Grant = {
-  actions: ["read", "append", "call", "admin"],
+  actions: ["read", "append", "call", "state", "admin"],
   prefix: "",
   expiresAt: null,
 };

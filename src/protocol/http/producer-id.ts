@@ -15,5 +15,14 @@ export function isProducerId(value: unknown): boolean {
 export const isEmitProducerId = (id: string): boolean =>
   /^(handler|timer) [\w.-]{1,64} [\w.]{1,64}$/.test(id);
 
-/** Whether a log can have this producer. Only a restore or an import accepts both kinds of id. */
-export const isStoredProducerId = (id: string): boolean => isProducerId(id) || isEmitProducerId(id);
+/**
+ * The producer id of a call. `owner` is a digest of its caller, or empty. A client's id has no comma, so no
+ * append can take a call's id. The id comes first, so that ids which sort by time stay on the same pages.
+ */
+export const callProducerId = (id: string, owner: string): string => `${id},${owner}`;
+
+const isCallProducerId = (id: string): boolean => isProducerId(/^([^,]+),[\w+/]{0,64}$/.exec(id)?.[1]);
+
+/** Whether a log can have this producer. Only a restore or an import accepts all kinds of id. */
+export const isStoredProducerId = (id: string): boolean =>
+  isProducerId(id) || isEmitProducerId(id) || isCallProducerId(id);

@@ -71,10 +71,10 @@ function grantBySite(permissions: Permissions | null): Grant {
       "The site's `authorize` does not know the caller. The only other way to authenticate here is " +
         "the secret TIMBERLINE_ADMIN_TOKEN.",
     );
-  const { actions, prefix, expiresAt = null, limits } = permissions;
-  if (limits === undefined) return { actions, prefix, expiresAt };
+  const { actions, prefix, subject, expiresAt = null, limits } = permissions;
+  if (limits === undefined) return { actions, prefix, subject, expiresAt };
   const { appendsPerSecond = null, bytes = null, logs = null } = limits;
-  return { actions, prefix, expiresAt, limits: { appendsPerSecond, bytes, logs } };
+  return { actions, prefix, subject, expiresAt, limits: { appendsPerSecond, bytes, logs } };
 }
 
 /** If no tokens are configured, only a local cluster serves requests. Throws `misconfigured`. */
@@ -94,7 +94,7 @@ async function isAdminToken(token: string, env: Env): Promise<boolean> {
 }
 
 async function grantOf(token: string, env: Env, keysUrl: string | null): Promise<Grant> {
-  const { exp, ...payload } = await verified(token, env, keysUrl);
+  const { exp, sub: subject, ...payload } = await verified(token, env, keysUrl);
   const claim = env.TIMBERLINE_JWT_CLAIM || null;
   const { claims } = await import("../../protocol/auth/claims.ts");
   const parsed = claims.safeParse(claim === null ? payload : payload[claim]);
@@ -103,12 +103,11 @@ async function grantOf(token: string, env: Env, keysUrl: string | null): Promise
       "The claim `limits` accepts only the whole numbers appends_per_second, bytes and logs.",
     );
   if (!parsed.success) {
+    const known = everything.actions.join(", ");
     const where = claim === null ? "" : ` in "${claim}"`;
-    throw unauthorized(
-      `The token lacks the claims \`actions\` (a list of read, append, call, admin) and \`prefix\`${where}.`,
-    );
+    throw unauthorized(`The token lacks the claims \`actions\` (a list of ${known}) and \`prefix\`${where}.`);
   }
-  return { ...parsed.data, expiresAt: exp === undefined ? null : (exp + CLOCK_TOLERANCE_S) * 1_000 };
+  return { ...parsed.data, subject, expiresAt: exp === undefined ? null : (exp + CLOCK_TOLERANCE_S) * 1_000 };
 }
 
 /** A token in a URL must expire soon, because others may find the URL later. */

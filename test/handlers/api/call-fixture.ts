@@ -20,8 +20,8 @@ export async function setUp(options: Partial<HandlerOptions> = {}, ...others: re
   });
   await app.deployAll(definitions);
   const api = new Harness({ TIMBERLINE_ADMIN_TOKEN: "secret" }, new ScriptedNodes(app.cluster));
-  const as = (actions: readonly Action[], prefix: string) =>
-    api.within("", { authorize: () => ({ actions, prefix }) });
+  const as = (actions: readonly Action[], prefix: string, subject?: string) =>
+    api.within("", { authorize: () => ({ actions, prefix, subject }) });
   const admin = as(["read", "append", "call", "admin"], "");
   const client = new Timberline({
     url,

@@ -152,30 +152,32 @@ test("the metrics count and time each answer to a call, but not as an append", a
 });
 
 describe("tokens", () => {
+  const anything = { call: z.unknown(), state: ["sum"] };
+
   test.each<[("call" | "state")[], Action[], string, number[]]>([
-    [[], ["read", "call"], "", [200, 200]],
-    [[], ["call"], "", [403, 403]],
-    [[], ["read", "call", "admin"], "in/", [403, 403]],
-    [["call"], ["read", "call"], "in/", [200, 403]],
+    [[], ["read", "append", "call"], "", [200, 200]],
+    [[], ["read", "call"], "", [403, 200]],
+    [[], ["append", "call", "state"], "", [403, 403]],
+    [[], ["read", "append", "call", "state", "admin"], "in/", [403, 403]],
+    [["call"], ["state", "call"], "in/", [200, 403]],
+    [["state"], ["state", "call"], "in/", [403, 200]],
     [["call", "state"], ["call"], "in/", [200, 403]],
-    [["call", "state"], ["read", "append", "admin"], "in/", [403, 200]],
-    [["call", "state"], ["read", "call"], "in/b", [403, 403]],
-  ])(
-    "with expose %j, %j on %j gets %j for a call and the state",
-    async (expose, actions, prefix, statuses) => {
-      const { app, as } = await setUp({ expose });
-      await app.add(1);
-      const api = as(actions, prefix);
-      const answers = [
-        await api.sendJson("POST", `${path}/calls`, { json: 1 }),
-        await api.send("GET", `${path}/state`),
-      ];
-      expect(answers.map(({ status }) => status)).toEqual(statuses);
-    },
-  );
+    [["call", "state"], ["state"], "in/", [403, 200]],
+    [["call", "state"], ["read", "append", "admin"], "in/", [403, 403]],
+    [["call", "state"], ["read", "call", "state"], "in/b", [403, 403]],
+  ])("with expose %j, %j on %j gets %j for a call and the state", async (uses, actions, prefix, statuses) => {
+    const { app, as } = await setUp({ expose: Object.fromEntries(uses.map((use) => [use, anything[use]])) });
+    await app.add(1);
+    const api = as(actions, prefix);
+    const answers = [
+      await api.sendJson("POST", `${path}/calls`, { json: 1 }),
+      await api.send("GET", `${path}/state`),
+    ];
+    expect(answers.map(({ status }) => status)).toEqual(statuses);
+  });
 
   test("the action call allows nothing else", async () => {
-    const { app, as } = await setUp({ expose: ["call", "state"] });
+    const { app, as } = await setUp({ expose: anything });
     await app.add(1);
     const user = as(["call"], "in/");
     const log = "/v1/logs/in%2Fa";
@@ -194,7 +196,7 @@ describe("tokens", () => {
   });
 
   test("a tenant creates no log without admin, and does not see the handler's error", async () => {
-    const { app, as, call } = await setUp({ expose: ["call"] });
+    const { app, as, call } = await setUp({ expose: anything });
     const asTenant = () => as(["read", "call"], "in/").sendJson("POST", `${path}/calls`, { json: 5 });
     app.broken.add(5);
     expect(await asTenant()).toMatchObject(problem(404, "log-not-found"));

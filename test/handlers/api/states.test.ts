@@ -61,10 +61,14 @@ describe("a migration", () => {
     const { app, as, bill } = await withFive();
     await deploy(
       app,
-      app.definition({ version: 1, migrations: { 1: () => JSON.parse("secret") }, expose: ["state"] }),
+      app.definition({
+        version: 1,
+        migrations: { 1: () => JSON.parse("secret") },
+        expose: { state: ["sum"] },
+      }),
     );
     await app.add(2);
-    const refused = await as(["read"], "in/").send("GET", `${path}/state`);
+    const refused = await as(["state"], "in/").send("GET", `${path}/state`);
     expect([refused.status, refused.json.detail]).toEqual([409, expect.not.stringContaining("secret")]);
     await expect(bill.replay({ log: "in/a", from: 2 })).rejects.toHaveProperty("problem.kind", "conflict");
     const { state, unmigrated, revision } = await listed(bill);
@@ -106,7 +110,7 @@ describe("the list", () => {
 
   test("refuses what would look like an empty list, and a tenant's token", async () => {
     const { api, as } = await setUp(
-      { expose: ["state"] },
+      { expose: { state: ["sum"] } },
       other(() => {}),
     );
     const list = (rest: string, by = api) => by.send("GET", `/v1/handlers/${rest}`);
@@ -183,7 +187,7 @@ describe("setting a state", () => {
   });
 
   test("writes nothing for bad input, or without admin on all logs", async () => {
-    const { app, api, as, bill, revision } = await withFive({ expose: ["state"] });
+    const { app, api, as, bill, revision } = await withFive({ expose: { state: ["sum"] } });
     const { entries } = app;
     const put = (body: object, by = api, to = path) => by.sendJson("PUT", `${to}/state`, body);
     const valid = { state: { sum: 20 }, revision };

@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from "vitest";
+import * as z from "zod";
 import { RESULT_MEMORY_MS } from "../../../src/handlers/rules/app-state.ts";
 import type { HandlerOptions } from "../../../src/handlers/runner/definition.ts";
 import { RetryAfterError } from "../../../src/handlers/runner/errors.ts";
@@ -172,7 +173,7 @@ describe("if the function keeps throwing", () => {
   });
 
   it("an append keeps its retries, even if users may call", async () => {
-    const app = await failing({ expose: ["call"] });
+    const app = await failing({ expose: { call: z.int() } });
     app.append("in/a", 13, 1);
     await app.pass(20_000);
     expect([app.calls.length, app.letters()]).toEqual([5, []]);

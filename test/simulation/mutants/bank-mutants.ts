@@ -12,7 +12,7 @@ export const bankMutants: readonly HandlerMutant[] = [
   {
     name: "bank: a retried call is appended again",
     file: "src/handlers/api/calls.ts",
-    original: "producer: { id, epoch",
+    original: "producer: { id: producerIdOf(caller, id), epoch",
     fault: "producer: { id: crypto.randomUUID(), epoch",
   },
   {

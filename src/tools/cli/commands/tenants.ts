@@ -1,5 +1,6 @@
 import { SignJWT } from "jose/jwt/sign";
 import { type Limits, limitsJson, type Tenant } from "../../../client/cluster.ts";
+import { everything } from "../../../protocol/auth/grant.ts";
 import {
   limitsText,
   permissionsText,
@@ -97,8 +98,9 @@ export const token = commandSet("Create and inspect signed tokens.", {
     about: "Create a token, signed with the deployment's TIMBERLINE_JWT_SECRET.",
     example: "read append --prefix orders/ --expires 30d",
     takes: {
-      actions: argument("<actions...>", "the actions to allow", ["read", "append", "call", "admin"]),
+      actions: argument("<actions...>", "the actions to allow", everything.actions),
       prefix: option("--prefix <PREFIX>", "restrict the token to logs with this prefix"),
+      subject: option("--subject <ID>", "the user's id, which handlers get as the `caller` of a call"),
       expires: option(
         "--expires <TIME>",
         "how long the token is valid, such as 1h or 30d, or `never`",
@@ -110,17 +112,18 @@ export const token = commandSet("Create and inspect signed tokens.", {
       stdin: option("--secret-stdin", "read the secret from standard input instead of TIMBERLINE_JWT_SECRET"),
       ...limitOptions,
     },
-    async run({ actions, prefix = "", expires, issuer, audience, stdin, ...options }) {
+    async run({ actions, prefix = "", subject, expires, issuer, audience, stdin, ...options }) {
       const key = await keyFrom(stdin);
       const expiresAt = Number.isFinite(expires) ? Date.now() + expires : null;
       const limits = limitsOf(options);
       const claims = { actions, prefix, ...(limits && { limits: limitsJson(limits) }) };
       const token = new SignJWT(claims).setProtectedHeader({ alg: "HS256" }).setIssuedAt();
       if (expiresAt !== null) token.setExpirationTime(new Date(expiresAt));
+      if (subject !== undefined) token.setSubject(subject);
       if (issuer !== undefined) token.setIssuer(issuer);
       if (audience !== undefined) token.setAudience(audience);
       const signed = await token.sign(key);
-      const permissions = { actions, prefix, expiresAt, ...(limits && { limits }) };
+      const permissions = { actions, prefix, subject, expiresAt, ...(limits && { limits }) };
       // Standard output has only the token, so a shell can capture it.
       if (!globalOptions.json) say(permissionsText(permissions));
       await printOutput({ token: signed, ...permissions }, () => signed);

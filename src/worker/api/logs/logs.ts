@@ -169,7 +169,7 @@ const logsOutput = z
     prefix: z.string().describe("The prefix that was used to filter the list."),
     actions: z
       .array(z.string())
-      .describe("What the caller may do with these logs: `read`, `append`, `call` or `admin`."),
+      .describe("What the caller may do with these logs: `read`, `append`, `call`, `state` or `admin`."),
     cursor: z
       .string()
       .nullable()

@@ -32,7 +32,7 @@ export const openSession = route({
     "`#/components/schemas/SessionClientMessage` from the client, a " +
     "`#/components/schemas/SessionServerMessage` from the node.",
   allows: grantOf,
-  security: [{ bearer: ["read", "append"] }],
+  security: [{ bearer: ["read", "append", "state"] }],
   problems: ["upgrade-required"],
   query: z.strictObject({ log: sessionLog, ...accessTokenQuery }),
   responses: { 101: { description: "The session has begun." } },
@@ -71,10 +71,10 @@ async function locate(ctx: RequestContext, log: string | null): Promise<LogLocat
   return ask(ctx, query, newest);
 }
 
-/** A token that may neither read nor append can't open a session. */
+/** A session needs an action that it can serve. It makes no calls, so its socket stores no subject. */
 async function grantOf(c: Context<AppEnv>): Promise<Grant> {
-  const grant = await authenticate(c, credentialOfReader(c, false));
-  const action = grant.actions.find((one) => one === "read" || one === "append") ?? "read";
+  const { subject: _, ...grant } = await authenticate(c, credentialOfReader(c, false));
+  const action = grant.actions.find((one) => one === "read" || one === "append" || one === "state") ?? "read";
   assertAllowed(grant, action, grant.prefix);
   if (grant.prefix.length <= LOG_NAME_LENGTH_MAX) return grant;
   throw new ProblemError("forbidden", "No log's name begins with the token's prefix.");

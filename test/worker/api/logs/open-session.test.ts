@@ -5,7 +5,7 @@ import { Harness, problem, withLog } from "../harness.ts";
 
 const secret = "a secret of a good length, for tests";
 const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
-const everything = { actions: ["read", "append", "call", "admin"], prefix: "", expiresAt: null };
+const everything = { actions: ["read", "append", "call", "state", "admin"], prefix: "", expiresAt: null };
 
 let api: Harness;
 beforeEach(async () => {

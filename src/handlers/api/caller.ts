@@ -1,0 +1,50 @@
+// Who makes a call, how far they are trusted, and which call ids are theirs (decision 66).
+
+import { utf8ToBytes } from "@noble/hashes/utils.js";
+import { fingerprintOf } from "../../log/fingerprint.ts";
+import { allows, type Grant } from "../../protocol/auth/grant.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
+import { callProducerId } from "../../protocol/http/producer-id.ts";
+import { seesHandlers } from "../wire/exposure.ts";
+
+/** OpenID Connect has the same limit for a subject. */
+const NAME_LENGTH_MAX = 255;
+
+export const CALLER_RULE = `must be a string of 1 to ${NAME_LENGTH_MAX} Unicode characters`;
+
+/** UTF-8 can't hold half of a surrogate pair, so two such names could become the same. */
+export const isCallerName = (name: unknown): boolean =>
+  typeof name === "string" && name !== "" && name.length <= NAME_LENGTH_MAX && name.isWellFormed();
+
+export interface Caller {
+  /** What the handler gets as `caller`. */
+  readonly name: string | null;
+  /**
+   * Whether the option `expose` binds the caller. It binds all but those who could append any record and
+   * look up any result anyway. So a site that lets its users read everything does not let them send "paid".
+   */
+  readonly isUser: boolean;
+}
+
+/** `named` is the caller that the request asks for. Throws the problem `forbidden`. */
+export function callerOf(grant: Grant, log: string, named: string | undefined): Caller {
+  const isUser = !(seesHandlers(grant) && allows(grant, "append", log));
+  // Such an administrator could also restore a backup with any caller in it.
+  if (named !== undefined && (isUser || !allows(grant, "admin", "")))
+    throw new ProblemError("forbidden", 'Naming a caller needs "read", "append" and "admin" on all logs.');
+  const name = named ?? grant.subject ?? null;
+  if (name === null || isCallerName(name)) return { name, isUser };
+  throw new ProblemError("forbidden", `To make a call, the token's subject ${CALLER_RULE}.`);
+}
+
+/**
+ * The producer id under which the log remembers a caller's call.
+ *
+ * Suppose that the Worker charges Anna, with the id `charge-7` and her as the caller. If she shared its ids,
+ * she could use that one first and never pay, or repeat the call to read its result. So a user's ids are
+ * apart even from those that are used in her name.
+ */
+export function producerIdOf({ name, isUser }: Caller, id: string): string {
+  if (name === null && !isUser) return callProducerId(id, "");
+  return callProducerId(id, fingerprintOf(utf8ToBytes(JSON.stringify([name, isUser]))));
+}
