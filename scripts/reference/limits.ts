@@ -1,5 +1,7 @@
 import { RESULT_BYTES_MAX, STATE_BYTES_MAX } from "../../src/handlers/rules/app-state.ts";
 import { LETTER_COPY_BYTES_MAX } from "../../src/handlers/rules/letters.ts";
+import { TIMER_NAMES_MAX, TIMER_RECORD_BYTES_MAX } from "../../src/handlers/rules/named-timers.ts";
+import { INTERVAL_MS_MIN } from "../../src/handlers/rules/schedule.ts";
 import { EMIT_LOGS_MAX, TIMER_MS_MAX } from "../../src/handlers/runner/outputs.ts";
 import {
   APP_SNAPSHOT_BYTES_MAX,
@@ -89,6 +91,9 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ["total size of those records", mebibytes(BATCH_BYTES_MAX), emitThrows],
     ["logs that one run of the function emits to", count(EMIT_LOGS_MAX), emitThrows],
     ["delay of [a timer](state.md#timers)", `${TIMER_MS_MAX / 86_400_000} days`, emitThrows],
+    ["[named timers](state.md#named-timers) of a handler in one log", count(TIMER_NAMES_MAX), recordFails],
+    ["a named timer's record", `${TIMER_RECORD_BYTES_MAX / 1_024} KiB`, recordFails],
+    ["shortest interval of a repeating timer", `${INTERVAL_MS_MIN / 1_000} s`, recordFails],
     ["a log's [state](state.md#state), as JSON", `${STATE_BYTES_MAX / 1_024} KiB`, recordFails],
     ["a call's [result](state.md#calls), as JSON", `${RESULT_BYTES_MAX / 1_024} KiB`, recordFails],
     [

@@ -60,7 +60,7 @@ export interface PendingOutput {
   readonly records: readonly Omit<LogRecord, "seq" | "timestamp">[];
 }
 
-/** An output that was emitted with `delay` or `at`, and is still waiting. */
+/** A timer from `emit` or `setTimer` that is still waiting. */
 export interface WaitingTimer {
   /** The log whose record set the timer. */
   readonly log: string;
@@ -68,6 +68,12 @@ export interface WaitingTimer {
   readonly seq: number;
   /** When the output is appended, in milliseconds since the epoch. */
   readonly dueAt: number;
+  /** The name from `setTimer`, or null for a timer from `emit`. */
+  readonly name: string | null;
+  /** The interval at which the timer repeats, in milliseconds, if it has one. */
+  readonly everyMs: number | null;
+  /** The cron pattern by which the timer repeats, if it has one. */
+  readonly cron: string | null;
   /** What is appended then. */
   readonly output: PendingOutput;
 }
@@ -284,8 +290,8 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
    */
   async *timers(options: TimerOptions = {}): AsyncGenerator<WaitingTimer, void, undefined> {
     for await (const text of this.#list("timers", "timers", options)) {
-      const { log, seq, due_at: dueAt } = JSON.parse(text);
-      yield { log, seq, dueAt, output: await outputIn(text) };
+      const { log, seq, due_at: dueAt, name, every_ms: everyMs, cron } = JSON.parse(text);
+      yield { log, seq, dueAt, name, everyMs, cron, output: await outputIn(text) };
     }
   }
 

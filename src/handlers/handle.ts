@@ -3,7 +3,14 @@
 import type { DeclaredHandler } from "../client/calls.ts";
 import { client } from "../entry/own-client.ts";
 import { declaredHandler } from "./runner/declared-handler.ts";
-import { define, type HandlerContext, type HandlerOptions, type HandlerRecord } from "./runner/definition.ts";
+import {
+  type BatchContext,
+  type Definition,
+  define,
+  type HandlerContext,
+  type HandlerOptions,
+  type HandlerRecord,
+} from "./runner/definition.ts";
 import { register } from "./runner/registry.ts";
 
 /**
@@ -37,9 +44,12 @@ export function handle<
 >(
   name: string,
   options: HandlerOptions<Json, Param, State, In, Call, Field>,
-  run: (record: HandlerRecord<Json>, context: HandlerContext<Bindings, Param, NoInfer<State>>) => Result,
+  run: (
+    record: HandlerRecord<Json>,
+    context: HandlerContext<Bindings, Param, NoInfer<State>, NoInfer<In>>,
+  ) => Result,
 ): DeclaredHandler<In, State, Awaited<Result>, Param, Call, Pick<State, Field>> {
-  register(define(name, options, { form: "record", run }));
+  register(define(name, options, { form: "record", run: run as Definition["run"] }));
   return declaredHandler(client, name, options.logs);
 }
 
@@ -67,9 +77,9 @@ export function handleBatch<
   options: HandlerOptions<Json, Param, State, In, Call, Field>,
   run: (
     records: readonly HandlerRecord<Json>[],
-    context: HandlerContext<Bindings, Param, NoInfer<State>>,
+    context: BatchContext<Bindings, Param, NoInfer<State>>,
   ) => Result,
 ): DeclaredHandler<In, State, Awaited<Result>, Param, Call, Pick<State, Field>> {
-  register(define(name, options, { form: "batch", run }));
+  register(define(name, options, { form: "batch", run: run as Definition["run"] }));
   return declaredHandler(client, name, options.logs);
 }

@@ -2,6 +2,7 @@
 
 export { handle, handleBatch } from "./handle.ts";
 export type {
+  BatchContext,
   EmitOptions,
   HandlerContext,
   HandlerOptions,
@@ -9,4 +10,5 @@ export type {
 } from "./runner/definition.ts";
 export { NonRetryableError, RetryAfterError } from "./runner/errors.ts";
 export type { Exposure } from "./runner/expose.ts";
+export type { TimerSchedule } from "./runner/named-timers.ts";
 export { TimberlineRunner } from "./runner/timberline-runner.ts";

@@ -1,10 +1,10 @@
 /** Descriptions of handlers, shared by the CLI and the dashboard. */
 
 import type { StateAtPosition } from "../client/calls.ts";
-import type { DeadLetter, ReplayCount } from "../client/handler.ts";
+import type { DeadLetter, ReplayCount, WaitingTimer } from "../client/handler.ts";
 import type { HeldBack, OverdueTimer, SlowLog } from "../client/handler-status.ts";
 import type { UnmigratedState } from "../client/states.ts";
-import { count, rounded, span, visible } from "./text.ts";
+import { count, exactSpan, rounded, span, visible } from "./text.ts";
 
 /** The first line of an error. The stack follows it. */
 export const errorSummary = (error: string): string => visible(error.split("\n", 1)[0] ?? "");
@@ -57,3 +57,9 @@ export const heldBackText = ({ log, records, refusesAppends }: HeldBack): string
 /** The rest of a sentence that starts with the handler, without the full stop. */
 export const overdueTimerText = ({ log, lateMs }: OverdueTimer): string =>
   `has a timer of ${log} that is ${span(lateMs)} overdue`;
+
+/** How a timer repeats, or an empty text if it does not. */
+export function scheduleText({ everyMs, cron }: WaitingTimer): string {
+  if (cron !== null) return `at ${cron} (UTC)`;
+  return everyMs === null ? "" : `every ${exactSpan(everyMs)}`;
+}

@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 import { isProblem } from "../../client/errors.ts";
 import type { PendingOutput, WaitingTimer } from "../../client/handler.ts";
-import { stateCaption } from "../../wording/handlers.ts";
+import { scheduleText, stateCaption } from "../../wording/handlers.ts";
 import { count, visibleLines } from "../../wording/text.ts";
 import { useQuery } from "../hooks.ts";
 import { LogLink } from "../logs/names.tsx";
@@ -72,11 +72,15 @@ function nullIfStateless(error: unknown): null {
   throw error;
 }
 
-function TimerItem({ of: { log, seq, dueAt, output } }: { readonly of: WaitingTimer }) {
+function TimerItem({ of: timer }: { readonly of: WaitingTimer }) {
+  const { log, seq, dueAt, name, output } = timer;
+  const schedule = scheduleText(timer);
   return (
     <div>
       <p class="state">
-        Due <Time at={dueAt} /> for <LogLink to={output.log} />, set by{" "}
+        {name !== null && <strong>{name}</strong>}
+        {name === null ? "Due" : " is due"} <Time at={dueAt} /> for <LogLink to={output.log} />
+        {schedule && ` and repeats ${schedule}`}, set by{" "}
         <a href={recordHref(log, seq)}>
           record {seq.toLocaleString("en")} of {log}
         </a>

@@ -14,7 +14,9 @@ import { inEachShard, type RequestContext } from "../../routing/context.ts";
 import { RESULT_BYTES_MAX, STATE_BYTES_MAX } from "../rules/app-state.ts";
 import { type RestoredKind, restoredKinds } from "../rules/key-table.ts";
 import { LETTER_COPY_BYTES_MAX } from "../rules/letters.ts";
+import { TIMER_NAMES_MAX, timerNamePattern } from "../rules/named-timers.ts";
 import { STEP_VALUES_MAX } from "../rules/restore.ts";
+import { INTERVAL_MS_MIN } from "../rules/schedule.ts";
 import { type Control, handlerNamePattern } from "../rules/state.ts";
 import { wrapRequest } from "../wire/envelope.ts";
 
@@ -117,13 +119,34 @@ const letter = z.strictObject({
   replayedAt: timeSchema.optional(),
 });
 
-const timer = z.strictObject({
-  handler,
-  log: logName,
-  createdAt: timeSchema,
-  id: z.string().regex(/^[\w.]{1,64}$/),
-  at: z.number().min(0).max(EXPIRES_AT_MAX),
-  output,
+const timerId = z.string().regex(/^[\w.]{1,64}$/);
+const timerName = z.string().regex(timerNamePattern);
+const dueTime = z.number().min(0).max(EXPIRES_AT_MAX);
+
+/** The leader checks a cron pattern whenever it uses one. */
+const schedule = z
+  .strictObject({ everyMs: z.int().min(INTERVAL_MS_MIN).max(EXPIRES_AT_MAX) })
+  .or(z.strictObject({ cron: z.string() }));
+
+const timer = z
+  .strictObject({
+    handler,
+    log: logName,
+    createdAt: timeSchema,
+    id: timerId,
+    at: dueTime,
+    output,
+    name: timerName.optional(),
+    repeat: z.strictObject({ schedule, tick: dueTime }).optional(),
+  })
+  .refine((one) => one.name === undefined || one.output.log === one.log);
+
+const listedTimer = z.strictObject({
+  name: timerName,
+  generation: z.string().max(64),
+  lastTick: dueTime.nullable(),
+  timerId: timerId.nullable(),
+  firedSeq: seq.nullable(),
 });
 
 const result = z
@@ -139,6 +162,7 @@ const accepted = z.strictObject({
 const valueInputs: Readonly<Record<RestoredKind, z.ZodType>> = {
   accepted,
   state: z.strictObject({ state, revision: natural }),
+  names: z.strictObject({ timers: z.array(listedTimer).max(TIMER_NAMES_MAX) }),
   result,
   timer,
   letter,

@@ -24,6 +24,9 @@ const example = {
   log: "orders/17",
   seq: 0,
   due_at: 1767312000000,
+  name: "expiry",
+  every_ms: null,
+  cron: null,
   output: { log: "orders/17", records: [{ headers: {}, json: { type: "expire" } }] },
 };
 
@@ -32,6 +35,9 @@ export const timerOutput = z
     log: z.string().describe("The log whose record set the timer."),
     seq: z.int().min(0).describe("That record's sequence number."),
     due_at: z.int().describe("When the output is appended, in ms since the epoch."),
+    name: z.string().nullable().describe("The name from `setTimer`, or null for a timer from `emit`."),
+    every_ms: z.int().min(0).nullable().describe("The interval at which the timer repeats, if it has one."),
+    cron: z.string().nullable().describe("The cron pattern by which the timer repeats, if it has one."),
     output: emittedOutput,
   })
   .meta({ ...z.named("Timer"), example });
@@ -40,9 +46,11 @@ const timersOutput = z
   .object({ timers: z.array(timerOutput), cursor: cursorOutput })
   .meta({ ...z.named("Timers"), example: { timers: [example], cursor: null } });
 
-const timerJson = ({ log, at, output }: Timer): string =>
-  `{"log":${JSON.stringify(log)},"seq":${output.seq},"due_at":${Math.ceil(at)},` +
-  `"output":${outputJson(output)}}`;
+function timerJson({ log, at, output, name, repeat }: Timer): string {
+  const { everyMs, cron } = { everyMs: null, cron: null, ...repeat?.schedule };
+  const fields = { log, seq: output.seq, due_at: Math.ceil(at), name: name ?? null, every_ms: everyMs, cron };
+  return `${JSON.stringify(fields).slice(0, -1)},"output":${outputJson(output)}}`;
+}
 
 const timersQuery = queryWith({
   log: ofLog,

@@ -19,6 +19,7 @@ import type { ShardIndex } from "../../log/types.ts";
 import type { Accepted, VersionRange } from "./accepted.ts";
 import type { AppState, CallResult, StoredState } from "./app-state.ts";
 import type { Letter } from "./letters.ts";
+import type { TimerName, TimerNames } from "./named-timers.ts";
 import type {
   Control,
   Cursor,
@@ -30,6 +31,7 @@ import type {
   Outbox,
   Output,
   Pending,
+  Repeat,
   Replay,
   RetryState,
   RunningReplay,
@@ -53,6 +55,8 @@ const outputFields = {
 };
 const output = objectOf<Output>(outputFields);
 
+const schedule = eitherObject("cron", objectOf({ cron: toText }), objectOf({ everyMs: toNatural }));
+
 export const timer = objectOf<Timer>({
   handler: toText,
   log: toText,
@@ -60,7 +64,19 @@ export const timer = objectOf<Timer>({
   id: toText,
   at: toNumber,
   output,
+  name: optional(toText),
+  repeat: optional(objectOf<Repeat>({ schedule, tick: toNumber })),
 });
+
+const timerName = objectOf<TimerName>({
+  name: toText,
+  generation: toText,
+  lastTick: nullable(toNumber),
+  timerId: nullable(toText),
+  firedSeq: nullable(toNatural),
+});
+
+export const timerNames = objectOf<TimerNames>({ timers: listOf(timerName) });
 
 export const letter = objectOf<Letter>({
   log: toText,
@@ -131,6 +147,7 @@ export const progress = objectOf<HandlerProgress>({
     waiting: toNatural,
   }),
   stateVersion: toNatural,
+  hasNamedTimers: optional(toBoolean),
   lastFailedCall: optional(objectOf({ log: toRaftIndex, seq: toNatural, at: toNumber })),
   slots: toNatural,
 });

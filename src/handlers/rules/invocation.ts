@@ -7,7 +7,8 @@
 import type { StoredBatch } from "../../log/types.ts";
 import type { Accepted } from "./accepted.ts";
 import type { StoredState } from "./app-state.ts";
-import type { Output } from "./state.ts";
+import type { LiveTimer } from "./named-timers.ts";
+import type { Output, Timer } from "./state.ts";
 
 /**
  * What the leader needs to know about a handler in the Worker's code. See `HandlerOptions` for the fields.
@@ -78,6 +79,8 @@ export interface Job {
   readonly secret: string;
   /** The log's state, or null for the initial one. */
   readonly state: StoredState | null;
+  /** The log's named timers, if it has any. */
+  readonly liveTimers?: readonly LiveTimer[];
 }
 
 /** Copies a job's records out of the page or message that they lie in, which it would keep in memory. */
@@ -107,6 +110,8 @@ export interface Handled {
   readonly outputs: readonly Output[];
   /** What they emitted for later. */
   readonly timers: readonly NewTimer[];
+  /** All named timers after the completed records, if any has changed. The new ones are in `timers`. */
+  readonly liveTimers?: readonly LiveTimer[];
   /** The state after the completed records. Null if it is unchanged. */
   readonly state: StoredState | null;
   /** What the function returned for the completed records that are calls: JSON, or null for `undefined`. */
@@ -136,7 +141,7 @@ export interface RecordFailure {
   readonly delayMs: number | null;
 }
 
-export interface NewTimer {
+export interface NewTimer extends Pick<Timer, "name" | "repeat"> {
   readonly output: Output;
   /** A delay counts from the commit, on the leader's clock. It may be negative. */
   readonly due: { at: number } | { delayMs: number };

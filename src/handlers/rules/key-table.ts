@@ -13,6 +13,7 @@ import type { AppState, CallResult } from "./app-state.ts";
 import * as codecs from "./codecs.ts";
 import type { AnyKeyKind, BackedUpLog, KeyKind, RestoreRules } from "./key-kind.ts";
 import { type Letter, letterId } from "./letters.ts";
+import type { TimerNames } from "./named-timers.ts";
 import {
   type Control,
   type Delay,
@@ -104,6 +105,18 @@ export const keyTable = {
     // A position must never be stored without its state.
     restore: { when: "with-cursor", idOf: () => null, replaces: () => true },
   } satisfies KeyKind<AppState>,
+
+  /** The named timers that are set. A copy gets no timers, so it needs no names. */
+  names: {
+    codec: codecs.timerNames,
+    owner: "log",
+    deletion: "removes",
+    erasure: "removes",
+    split: "moves",
+    usage: "charged",
+    backup: { takes: (_, { incarnation, isCopy }) => !incarnation.deleted && !isCopy },
+    restore: { when: "with-cursor", idOf: () => null },
+  } satisfies KeyKind<TimerNames>,
 
   result: {
     codec: codecs.callResult,

@@ -43,6 +43,7 @@ export const handlerKeys = {
 /** The keys in a source log. They move with it in a split, and end with it. */
 export const sourceKeys = {
   accepted: (handler: string, log: string) => keyFor("accepted", handler, log),
+  names: (handler: string, log: string) => keyFor("names", handler, log),
   /** The results of calls. The newest lies next to the state, so the two usually share a page. */
   results: (handler: string, log: string) => familyFor("result", handler, log),
   /** Each is in the index by due time, which is how it expires. */

@@ -35,7 +35,7 @@ export interface ResultContext {
 }
 
 /** What is committed together for one log. */
-export interface JobEffects extends Pick<Handled, "outputs" | "timers" | "state"> {
+export interface JobEffects extends Pick<Handled, "outputs" | "timers" | "liveTimers" | "state"> {
   readonly cursor: Cursor;
   readonly letters: readonly LetterChange[];
   readonly results: readonly CallResult[];
@@ -46,8 +46,10 @@ export function onlyCursor(cursor: Cursor): JobEffects {
   return { cursor, outputs: [], timers: [], letters: [], state: null, results: [] };
 }
 
-export const isOnlyCursor = ({ outputs, timers, letters, state, results }: JobEffects): boolean =>
-  state === null && outputs.length + timers.length + letters.length + results.length === 0;
+export const isOnlyCursor = ({ outputs, timers, liveTimers, letters, state, results }: JobEffects): boolean =>
+  liveTimers === undefined &&
+  state === null &&
+  outputs.length + timers.length + letters.length + results.length === 0;
 
 const BACKOFF_MS_MAX = 3_600_000;
 
@@ -90,7 +92,7 @@ function movedTo(cursor: Cursor, position: number): Cursor {
 }
 
 export function afterJob(before: Cursor, job: Job, handled: Handled, context: ResultContext): JobEffects {
-  const { next, outputs, timers, state, failure } = handled;
+  const { next, outputs, timers, liveTimers, state, failure } = handled;
   const givenUp = [...handled.skipped];
   let cursor = { ...movedTo(before, next), lostCalls: 0 };
   if (failure !== null) {
@@ -113,7 +115,7 @@ export function afterJob(before: Cursor, job: Job, handled: Handled, context: Re
   const results = [...handled.results, ...failedCalls]
     .map((result) => ({ ...result, at: context.now }))
     .sort((a, b) => a.seq - b.seq);
-  return { cursor, outputs, timers, letters, state, results };
+  return { cursor, outputs, timers, letters, state, results, ...(liveTimers && { liveTimers }) };
 }
 
 /** How often a batch is retried as a whole. Most failures pass, and have nothing to do with one record. */
@@ -224,7 +226,9 @@ export function afterLostCall(before: Cursor, job: Job, context: ResultContext):
   return effects.cursor.position === before.position ? onlyCursor({ ...effects.cursor, lostCalls }) : effects;
 }
 
-export type RedriveResult = Pick<Handled, "outputs" | "timers" | "state"> | { readonly error: string };
+export type RedriveResult =
+  | Pick<Handled, "outputs" | "timers" | "liveTimers" | "state">
+  | { readonly error: string };
 
 /**
  * Handles the result of a redrive, which is an operator's retry of a dead letter. A success closes the
@@ -239,8 +243,16 @@ export function afterRedrive(before: Cursor, letter: Letter, result: RedriveResu
     const failed = { ...letter, error: result.error, attempts: letter.attempts + 1, failedAt: now };
     return { ...onlyCursor(cursor), letters: [opening(failed)] };
   }
-  const { outputs, timers, state } = result;
-  return { cursor, outputs, timers, state, letters: [[id, null]], results: [] };
+  const { outputs, timers, liveTimers, state } = result;
+  return {
+    cursor,
+    outputs,
+    timers,
+    state,
+    letters: [[id, null]],
+    results: [],
+    ...(liveTimers && { liveTimers }),
+  };
 }
 
 export const endOfJob = ({ batches }: Pick<Job, "batches">): number =>

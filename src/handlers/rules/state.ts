@@ -51,6 +51,8 @@ export interface HandlerProgress {
   readonly counts: KeyCounts;
   /** The highest version of any state that was stored. */
   readonly stateVersion: number;
+  /** Set for good with the first named timer. Until then, no job has to look for any. */
+  readonly hasNamedTimers?: boolean;
   /**
    * Where the newest failed call is, for operators. Its error stays in its log's results, so that an erasure
    * has nothing to remove here. Backups leave this out.
@@ -228,9 +230,20 @@ export interface Timer {
   /** The output is not appended before this time. */
   readonly at: number;
   readonly output: Output;
+  /** See `named-timers.ts`. Only a timer with a name can repeat. */
+  readonly name?: string;
+  readonly repeat?: Repeat;
 }
 
-export const timerId = ({ log, id }: Timer): string => `${log} ${id}`;
+export type Schedule = { readonly everyMs: number } | { readonly cron: string };
+
+export interface Repeat {
+  readonly schedule: Schedule;
+  /** The scheduled time of the waiting tick. Unlike `Timer.at`, no restore or operator changes it. */
+  readonly tick: number;
+}
+
+export const timerId = ({ log, id }: Pick<Timer, "log" | "id">): string => `${log} ${id}`;
 
 /** The newest code that has written to the shard, and when it first did. A restore leaves this out. */
 export interface NewestVersion {

@@ -25,6 +25,7 @@ import type { WorkerDeclaration } from "../isolate/declarations.ts";
 import { handlerNamePattern } from "../rules/state.ts";
 import { checkExposure, type Exposure } from "./expose.ts";
 import { type Migrations, stateShapeOf } from "./migration.ts";
+import type { TimerSchedule } from "./named-timers.ts";
 import { stateJson } from "./state.ts";
 
 /** Which records a handler receives, and what happens when it fails. */
@@ -142,6 +143,8 @@ export interface HandlerRecord<Json = unknown> extends LogRecord<Json> {
    * @example if (caller !== null) state.leader = caller;
    */
   readonly caller: string | null;
+  /** For a tick of this handler's repeating timer: its scheduled time, in ms since the epoch. */
+  readonly scheduledAt?: number;
 }
 
 /** When an emitted record is appended: after a `delay` or `at` a time, up to a year ahead. */
@@ -164,15 +167,20 @@ export type EmitOptions =
     };
 
 /** The second argument of a handler's function. */
-export interface HandlerContext<Bindings = unknown, Param extends string = string, State = unknown> {
+export interface HandlerContext<
+  Bindings = unknown,
+  Param extends string = string,
+  State = unknown,
+  Own = unknown,
+> {
   /**
    * Appends a record to any log, exactly once and in order, if the function succeeds. The log is created if
    * its name is new. A log from `defineLog` only accepts values that fit its schema. Throws
    * `NonRetryableError` for an invalid record, or if one run of the function exceeds 1,000 records, 1 MiB or
    * 100 logs.
    *
-   * With `options` it sets a timer: the record is appended once, and never early. A timer can't be cancelled,
-   * so check the state when its record arrives. Invalid options fail the record without retries.
+   * With `options` it sets a timer: the record is appended once, and never early. For a timer that you can
+   * move or cancel, use `setTimer`. Invalid options fail the record without retries.
    * @example
    * emit("invoices", { json: { total: 12 } });
    * emit("reminders", { json: { invoice: 7 } }, { delay: "1d" });
@@ -182,6 +190,21 @@ export interface HandlerContext<Bindings = unknown, Param extends string = strin
     record: RecordInput<NoInfer<In>>,
     options?: EmitOptions,
   ) => void;
+  /**
+   * Sets a timer that appends a record to this log, once or repeatedly. It replaces any timer of that name,
+   * and the handler then never gets the old one's record, even if that is already in the log. The change is
+   * committed with the state, so the handler needs the option `state`.
+   *
+   * Throws `NonRetryableError` if an argument is invalid, or if the log already has 32 other named timers.
+   * @param name up to 64 letters, digits and `._:~-`
+   * @param record up to 4 KiB. It must fit the handler's schema
+   * @example
+   * setTimer("close", { json: { type: "close" } }, { delay: "30s" });
+   * setTimer("report", { json: { type: "report" } }, { cron: "0 9 * * MON" });
+   */
+  setTimer(name: string, record: RecordInput<Own>, schedule: TimerSchedule): void;
+  /** Cancels the timer of this name, if there is one. The handler gets no further record from it. */
+  cancelTimer(name: string): void;
   /**
    * This log's state, if the handler has the option `state`. Change it in place. It is committed together
    * with the position and the outputs, so a run that throws or times out changes nothing. The record fails
@@ -203,6 +226,12 @@ export interface HandlerContext<Bindings = unknown, Param extends string = strin
   /** The Worker's bindings. */
   readonly env: Bindings;
 }
+
+/** The second argument of the function of `handleBatch`, which has no named timers. */
+export type BatchContext<Bindings = unknown, Param extends string = string, State = unknown> = Omit<
+  HandlerContext<Bindings, Param, State>,
+  "setTimer" | "cancelTimer"
+>;
 
 /** A handler with its function. */
 export interface Definition extends WorkerDeclaration {

@@ -13,6 +13,7 @@ import { toBase64 } from "../../client/codec.ts";
 import { fingerprintOf } from "../../log/fingerprint.ts";
 import type { RawRecord } from "../../log/records.ts";
 import type { Job } from "../rules/invocation.ts";
+import { untaggedId } from "../rules/named-timers.ts";
 
 const utf8 = new TextEncoder();
 const sign = (key: string, text: string): Uint8Array => hmac(sha256, utf8.encode(key), utf8.encode(text));
@@ -31,12 +32,19 @@ type Identity = Pick<RawRecord, "outputId"> & { readonly seq: number; readonly t
  */
 export function recordKey({ log, secret }: Job, handler: string, record: Identity): string {
   const { outputId, seq, timestamp } = record;
-  if (outputId !== undefined) return bytesToHex(sign(outputId, `${handler} ${log}`));
+  if (outputId !== undefined) return bytesToHex(sign(untaggedId(outputId), `${handler} ${log}`));
   return bytesToHex(sign(secret, `${log} ${seq} ${timestamp}`));
 }
 
 /** An id shows only half of its key. So whoever learns it still can't derive the ids of the outputs. */
 export const recordId = (key: string): string => key.slice(0, 32);
+
+/**
+ * A tick's id follows from this and its scheduled time. Suppose that a call after the backup set a daily
+ * timer again. The restored log never gets that call, so the id must not depend on who set the timer.
+ */
+export const repeatingTimerId = ({ log, secret }: Job, name: string): string =>
+  toBase64(sign(secret, `${log} timer ${name}`)).slice(0, OUTPUT_ID_LENGTH);
 
 interface Cause {
   readonly key: () => string;

@@ -2,8 +2,8 @@
  * Runs a handler's function with the next records of one log.
  *
  * Invariants:
- * - Records are handled in order. Each one before the reported `next` has succeeded, is omitted, or is in
- *   `skipped`.
+ * - Records are handled in order. Each one before the reported `next` has succeeded, is omitted, is in
+ *   `skipped`, or comes from a timer that was replaced or cancelled.
  * - A run's outputs, timers, state and result count together, and only if it succeeded in time. Otherwise
  *   its retry would apply them twice.
  */
@@ -22,10 +22,12 @@ import {
   SLICE_STATE_BYTES,
   TIME_SLICE_MS,
 } from "../rules/invocation.ts";
+import { isLive } from "../rules/named-timers.ts";
 import { handles } from "../rules/plan.ts";
 import type { Definition, HandlerContext } from "./definition.ts";
 import { failureOf, OldCodeError, RetryAfterError } from "./errors.ts";
 import { OutputIds } from "./ids.ts";
+import { type JobTimers, RunTimers } from "./named-timers.ts";
 import { dueOf, invalid, Outputs, targetOf } from "./outputs.ts";
 import { type JobRecord, jobRecords, obstacleOf, validate } from "./records.ts";
 import type { Rollout } from "./rollout.ts";
@@ -84,6 +86,13 @@ interface Thrown {
   readonly wasOutage: boolean;
 }
 
+/** What one run of the function has done so far. */
+interface Scope {
+  readonly emitted: Outputs;
+  readonly named: RunTimers;
+  isOver: boolean;
+}
+
 export class RunningJob {
   readonly #handler: Definition;
   readonly #job: Job;
@@ -92,6 +101,7 @@ export class RunningJob {
   readonly #watchdog: Watchdog;
   readonly #outputs: Outputs;
   #state: JobState | null = null;
+  #timers: JobTimers;
   readonly #results: Handled["results"][number][] = [];
   readonly #skipped: Handled["skipped"][number][] = [];
   readonly #running: { readonly handler: string; isOver: boolean };
@@ -107,6 +117,7 @@ export class RunningJob {
     this.#deps = deps;
     this.#watchdog = new Watchdog({ ...deps, after: deps.host.after, timeoutMs: handler.timeoutMs });
     this.#outputs = new Outputs(handler.name, schemasOf(deps.host.declarations));
+    this.#timers = { live: job.liveTimers ?? [], added: [] };
     this.#running = { handler: handler.name, isOver: false };
     this.#params = handler.paramsOf(job.log);
     this.#first = job.batches[0]?.start ?? 0;
@@ -116,11 +127,14 @@ export class RunningJob {
   /** The approximate size of what the job has to report so far. */
   get bytes(): number {
     const errors = this.#skipped.reduce((sum, { error }) => sum + error.length, 0);
-    return this.#outputs.bytes + this.#resultBytes + byteLength(this.#state?.changed?.json ?? "") + errors;
+    const timers = this.#timers.added.reduce((sum, { output }) => sum + output.records.length, 0);
+    const outputs = this.#outputs.bytes + timers;
+    return outputs + this.#resultBytes + byteLength(this.#state?.changed?.json ?? "") + errors;
   }
 
   async run(): Promise<Handled> {
     const { version } = this.#deps.host;
+    const timersBefore = this.#timers;
     try {
       if (this.#loadState()) await runAs(this.#running, () => this.#handleAll());
     } finally {
@@ -132,7 +146,8 @@ export class RunningJob {
       kind: "handled",
       next: this.#next,
       outputs: this.#outputs.toBatches(),
-      timers: this.#outputs.toTimers(),
+      timers: [...this.#outputs.toTimers(), ...this.#timers.added],
+      ...(this.#timers !== timersBefore && { liveTimers: this.#timers.live }),
       state: this.#state?.changed ?? null,
       results: this.#results,
       skipped: this.#skipped,
@@ -174,7 +189,8 @@ export class RunningJob {
     const batch: JobRecord[] = [];
     for (const input of jobRecords(this.#job, name)) {
       const { record, wantsResult } = input;
-      const isOmitted = omitted.has(record.seq);
+      const isStale = input.timer !== null && !isLive(input.timer, this.#timers.live);
+      const isOmitted = isStale || omitted.has(record.seq);
       const obstacle = isOmitted ? null : obstacleOf(input, this.#job, this.#handler);
       if (form === "batch" && !wantsResult && !isOmitted && obstacle === null) {
         if (await this.#collect(input, batch)) continue;
@@ -226,8 +242,9 @@ export class RunningJob {
     const count = records.length;
     // Nobody waits for a call that a replay repeats, so it is retried like any other record.
     const failsFast = wantsResult && this.#handler.failsFast && this.#job.replayedAt === undefined;
-    const scope = { emitted: new Outputs(this.#handler.name), isOver: false };
-    const context = this.#contextOf(scope, new OutputIds(records, this.#job));
+    const ids = new OutputIds(records, this.#job);
+    const scope = this.#scopeOf(records, ids);
+    const context = this.#contextOf(scope, ids);
     this.#copiedBytes += this.#state?.json.length ?? 0;
     this.#deps.slice.copiedBytes += this.#state?.json.length ?? 0;
     const run = (input: unknown) => runAs(this.#running, () => this.#handler.run(input, context));
@@ -243,11 +260,19 @@ export class RunningJob {
     scope.isOver = true;
     if (thrown !== null) return this.#fail(thrown, count, failsFast);
     if (this.#job.emits) this.#outputs.addAll(scope.emitted);
+    this.#timers = scope.named.timers;
     this.#next += count;
     return this.#hasRoom;
   }
 
-  #contextOf(scope: { readonly emitted: Outputs; readonly isOver: boolean }, ids: OutputIds): HandlerContext {
+  #scopeOf([first]: readonly JobRecord[], ids: OutputIds): Scope {
+    const handler = this.#handler;
+    const input = handler.form === "record" ? first : undefined;
+    const named = new RunTimers(this.#timers, { handler, job: this.#job, host: this.#deps.host, ids, input });
+    return { emitted: new Outputs(handler.name), named, isOver: false };
+  }
+
+  #contextOf(scope: Scope, ids: OutputIds): HandlerContext {
     const { host } = this.#deps;
     const handler = this.#handler;
     const seq = this.#next;
@@ -259,6 +284,14 @@ export class RunningJob {
         if (due === null && typeof log === "string" && !handler.allowLoops && handles(handler, log))
           throw invalid(`the handler would get its own output in ${log}. Set allowLoops if you want that`);
         scope.emitted.add({ log, due, seq }, record, ids, schema);
+      },
+      setTimer: (name, record, schedule) => {
+        if (scope.isOver) throw this.#lateOutput(seq);
+        scope.named.set(name, record, schedule);
+      },
+      cancelTimer: (name) => {
+        if (scope.isOver) throw this.#lateOutput(seq);
+        scope.named.cancel(name);
       },
       state: this.#state?.copy(),
       log: this.#job.log,

@@ -89,8 +89,7 @@ export class Outputs {
   add(envelope: Envelope, input: RecordInput, ids: OutputIds, schema?: StandardSchemaV1): void {
     const { log, due } = envelope;
     if (!isLogName(log)) throw invalid(`${JSON.stringify(log)} is not a valid log name`);
-    const given = (input ?? {}) as Partial<ClientRecord>;
-    const record = schema === undefined ? toRecord(given) : toTypedRecord(given, schema, log);
+    const record = checkedRecord(input, schema, log);
     if (this.#count === BATCH_RECORDS_MAX) throw tooMuch(`${BATCH_RECORDS_MAX} records`);
     if (this.#bytes + recordBytes(record) > BATCH_BYTES_MAX) throw tooMuch(`${BATCH_BYTES_MAX} bytes`);
     if (due === null && this.#logs.size === EMIT_LOGS_MAX && !this.#logs.has(log))
@@ -171,7 +170,12 @@ export class Outputs {
   }
 }
 
-const toOutput = ({ envelope: { log, seq }, schemas, records, isJson }: OpenBatch): Output => ({
+export const toOutput = ({
+  envelope: { log, seq },
+  schemas,
+  records,
+  isJson,
+}: Omit<OpenBatch, "bytes">): Output => ({
   log,
   seq,
   count: records.length,
@@ -181,7 +185,7 @@ const toOutput = ({ envelope: { log, seq }, schemas, records, isJson }: OpenBatc
 });
 
 const aNumber: TypeRule = ["a number", (value) => typeof value === "number" && !Number.isNaN(value)];
-const timerRules = { delay: either(aNumber, aName), at: either(aDate, aNumber) };
+export const timerRules = { delay: either(aNumber, aName), at: either(aDate, aNumber) };
 
 /** A Unix time in seconds looks like a day in 1970, and its timer would fire at once. */
 const AT_MIN = Date.UTC(1971, 0);
@@ -209,6 +213,16 @@ export function targetOf(log: string | LogDefinition): LogDefinition {
   if (typeof log !== "object" || log === null) return { name: log, schema: undefined };
   if ("pattern" in log) throw invalid(`"${log.pattern}" is a family of logs. Choose one with of()`);
   return log;
+}
+
+/** Returns a copy of a record for `log`. Throws `NonRetryableError` if it is invalid. */
+export function checkedRecord(
+  input: RecordInput,
+  schema: StandardSchemaV1 | undefined,
+  log: string,
+): RawRecord {
+  const given = (input ?? {}) as Partial<ClientRecord>;
+  return schema === undefined ? toRecord(given) : toTypedRecord(given, schema, log);
 }
 
 /**
@@ -275,6 +289,15 @@ function jsonOf(input: Partial<ClientRecord>): string | undefined {
   }
 }
 
-export const invalid = (rule: string): NonRetryableError => new NonRetryableError(`Can't emit: ${rule}.`);
+export class InvalidOutput extends NonRetryableError {
+  readonly rule: string;
+
+  constructor(rule: string) {
+    super(`Can't emit: ${rule}.`);
+    this.rule = rule;
+  }
+}
+
+export const invalid = (rule: string): NonRetryableError => new InvalidOutput(rule);
 
 const tooMuch = (limit: string) => invalid(`one run of a handler may emit at most ${limit}`);

@@ -8,6 +8,7 @@ import { decodeRecords, type RawRecord } from "../../log/records.ts";
 import { mayApplyCall, oldCallError, tooNewError, versionNeeded } from "../rules/accepted.ts";
 import { callIn } from "../rules/call-header.ts";
 import type { Declaration, Job, RecordFailure } from "../rules/invocation.ts";
+import { type TimerTag, tagOf } from "../rules/named-timers.ts";
 import type { HandlerRecord } from "./definition.ts";
 import { NonRetryableError, OldCodeError } from "./errors.ts";
 import { recordId, recordKey } from "./ids.ts";
@@ -21,6 +22,8 @@ export interface JobRecord {
   readonly key: () => string;
   /** Whether a caller waits for what this handler returns. */
   readonly wantsResult: boolean;
+  /** Null unless the record comes from a named timer of this handler. */
+  readonly timer: TimerTag | null;
 }
 
 /** Decodes lazily, because a job may end before its last record. */
@@ -29,9 +32,13 @@ export function* jobRecords(job: Job, handler: string): Generator<JobRecord> {
     for (const [at, raw] of decodeRecords(records).entries()) {
       const seq = start + at;
       const key = (): string => recordKey(job, handler, { ...raw, seq, timestamp });
+      const record = recordOf(raw, seq, timestamp, key);
+      const timer = raw.emittedBy === handler ? tagOf(raw.outputId) : null;
+      if (timer?.tick) Object.assign(record, { scheduledAt: timer.tick });
       yield {
-        record: recordOf(raw, seq, timestamp, key),
+        record,
         key,
+        timer,
         wantsResult: callIn(raw.headers)?.handler === handler,
       };
     }

@@ -40,6 +40,7 @@ function deploy(app: HandlerApp, logs = "anna/in/*"): Promise<HandlerApp> {
       Object.assign(context.state as object, { json });
       if (json === "letter") throw new Error("out of ink");
       if (json === "timer") context.emit(target, { json }, { delay: "7d" });
+      if (json === "timer") context.setTimer("weekly", { json: "tick" }, { every: "7d" });
       if (json === "outbox") context.emit(target, { json });
     },
     null,

@@ -246,15 +246,18 @@ const handlerRequests: Exchanges<RequestBody, AnswerBody> = {
 const job = { log: name, batches: [batch], omitted: [1], attempts: 2, emits: true, skipsMax: 3, secret: "s" };
 const expected = { pattern: "*", hasState: true, version: 1, knownForMs: 2 };
 const accepted = { versions: [{ version: 1, from: 2, until: 3 }], firstCall: 4 };
+const liveTimers = [{ name: "t", generation: "1-2", lastTick: 3 }];
 const invocation: Invocation = {
   handler,
   runner: 1,
   expected,
-  jobs: [{ ...job, accepted, emitsMax: 4, state: appState }],
+  jobs: [{ ...job, accepted, emitsMax: 4, state: appState, liveTimers }],
 };
 const schemas = [{ reader: handler, version: 2 }];
 const output = { log: name, seq: 1, count: 1, records: data, isJson: true, schemas };
-const effects = { outputs: [output], timers: [{ output, due: { delayMs: 1 } }], state: appState };
+const named = { output, due: { at: 1 }, name: "t", repeat: { schedule: { everyMs: 2 }, tick: 3 } };
+const timers = [{ output, due: { delayMs: 1 } }, named];
+const effects = { outputs: [output], timers, liveTimers, state: appState };
 const results = { results: [{ seq: 1, json: "2" }], skipped: [{ seq: 2, error: "e" }] };
 const report: Report = [[0, { kind: "handled", next, ...effects, ...results, failure: null }]];
 

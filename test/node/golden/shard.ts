@@ -34,11 +34,13 @@ export async function goldenShard() {
   const app = new HandlerApp({ options, archive });
   await app.deploy(
     { state: { count: 0 } },
-    ({ json }, { emit, state }) => {
+    ({ json }, { emit, setTimer, state }) => {
       (state as { count: number }).count += 1;
       // A stack would put the paths of this machine into the dead letter.
       if (json === "fails") throw Object.assign(new NonRetryableError("invalid"), { stack: "" });
       if (json === "waits") emit(here("later-"), { json }, { delay: DAY_MS });
+      if (json === "waits") setTimer("yearly", { json: 1 }, { cron: "0 0 1 7 *" });
+      if (json === "waits") setTimer("monthly", { json: 2 }, { every: "30d" });
       if (json === "leaves") emit(nameIn("main~8", "far-"), { json });
     },
     here("out-"),

@@ -7,9 +7,9 @@ import type { OutlivingKind, RestoredKind, ValueOf } from "../../rules/key-table
 import type { LogKey, MetadataKey } from "../../rules/keys.ts";
 import { opening } from "../../rules/letters.ts";
 import type { Cursors } from "../cursors/cursors.ts";
-import { removeTimer, rescheduleTimer, writeTimer } from "../outputs/timers.ts";
 import { noteStateVersion, writeResult } from "./app-state.ts";
 import { changeLetters } from "./letters.ts";
+import { removeTimer, rescheduleTimer, writeTimer } from "./timers.ts";
 
 type Writer<Value> = (cursors: Cursors, key: MetadataKey<Value>, value: Value) => void;
 
@@ -22,6 +22,10 @@ const writers: { readonly [Kind in RestoredKind]: Writer<ValueOf<Kind>> } = {
     if (!control.hasState) store.writeControl(handler, { ...control, hasState: true });
     store.put(key, appState);
     noteStateVersion(cursors, appState.state);
+  },
+  names(cursors, key, names) {
+    cursors.update({ hasNamedTimers: true });
+    cursors.store.put(key, names);
   },
   result: ({ store }, key, result) => writeResult(store, key, result),
   timer(cursors, key, timer) {

@@ -9,18 +9,20 @@
 
 import { SHARDS_MAX } from "../../../log/slot.ts";
 import { isOver } from "../../../log/state.ts";
-import { dueKey } from "../../rules/due.ts";
 import { handlerKeys, parseLogKey } from "../../rules/keys.ts";
 import { opening, outputLetter, timerOrigin } from "../../rules/letters.ts";
+import { TIMER_NAME_BYTES, TIMER_NAMES_MAX } from "../../rules/named-timers.ts";
 import { appendOf, mayBeForgotten, type Verdict, verdictOn } from "../../rules/outputs.ts";
 import { outageDelayMs } from "../../rules/results.ts";
 import { type Timer, timerId } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { changeLetters } from "../metadata/letters.ts";
+import { removeTimer, rescheduleTimer } from "../metadata/timers.ts";
 import { Pacer } from "../pacer.ts";
 import type { TermContext } from "../term-context.ts";
 import { FairQueue } from "../turns/fair-queue.ts";
 import { type DueTimer, DueTimers, START } from "./due-timers.ts";
+import { fireNamed } from "./named-timers.ts";
 import type { OverdueTimers } from "./overdue-timers.ts";
 import { appendHere, rangeOf } from "./relay.ts";
 
@@ -33,26 +35,7 @@ const TRANSACTIONS_MAX = 4;
 
 const TOO_OLD = "the timer is six days late. It may be stored, and its log may no longer recognize a repeat";
 
-export const timerKey = (timer: Timer) => handlerKeys.timers(timer.handler).at(timerId(timer));
-
 export const isToOwnLog = ({ log, output }: Timer): boolean => output.log === log;
-
-/** Stores a new timer. Like the next two functions, it must be called in a transaction of the handler. */
-export function writeTimer(cursors: Cursors, timer: Timer): void {
-  rescheduleTimer(cursors, timer, timer.at);
-  cursors.count({ timers: 1 });
-}
-
-export function rescheduleTimer({ store }: Cursors, timer: Timer, at: number): void {
-  store.put(timerKey(timer), timer, dueKey("timers", at));
-  store.timers.add(dueKey("timers", at));
-}
-
-export function removeTimer(cursors: Cursors, id: string): void {
-  cursors.store.delete(handlerKeys.timers(cursors.handler).at(id));
-  cursors.store.timers.forgetHead();
-  cursors.count({ timers: -1 });
-}
 
 /** A timer to its own log is never sent to another shard, so it needs no producer. */
 const commandOf = ({ handler, log, id, output }: Timer) =>
@@ -139,6 +122,7 @@ export class Timers {
       const timer = this.#read(candidate.key)?.value;
       next.push({ ...candidate, timer });
       bytes += timer?.output.records.length ?? 0;
+      if (timer?.name !== undefined) bytes += TIMER_NAMES_MAX * TIMER_NAME_BYTES;
       if (next.length === FIRED_MAX || bytes >= FIRED_BYTES_MAX) break;
     }
     return next.sort((a, b) => (a.due < b.due ? -1 : 1));
@@ -199,6 +183,7 @@ export class Timers {
     // The deletion of an expired log must still find this timer, and leave a dead letter for it.
     if (own && isOver(own, deps.logs, now)) return verdictOn("the log has expired");
     if (own && this.#isBlocked(timer.log)) return verdictOn("an earlier timer is waiting");
+    if (timer.name !== undefined) return fireNamed(store, timer);
     const verdict = appendHere(store, commandOf(timer));
     return verdict ?? (mayBeForgotten(timer.at, now) ? { kind: "refused", why: TOO_OLD } : null);
   }

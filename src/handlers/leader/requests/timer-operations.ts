@@ -7,7 +7,8 @@ import { expiredTimerLetter, type LetterChange, opening } from "../../rules/lett
 import type { Timer } from "../../rules/state.ts";
 import type { HandlerOperation, HandlerResults } from "../../wire/requests.ts";
 import type { Cursors } from "../cursors/cursors.ts";
-import { isToOwnLog, rescheduleTimer } from "../outputs/timers.ts";
+import { rescheduleTimer } from "../metadata/timers.ts";
+import { isToOwnLog } from "../outputs/timers.ts";
 
 type Fire = HandlerOperation & { readonly kind: "fire" };
 

@@ -9,16 +9,18 @@ import type { Incarnation } from "../../../log/view.ts";
 import { stateBytes } from "../../rules/app-state.ts";
 import type { NewTimer } from "../../rules/invocation.ts";
 import { type LetterChange, opening, outputLetter } from "../../rules/letters.ts";
+import { TIMER_NAME_BYTES } from "../../rules/named-timers.ts";
 import { appendOf, outboxOf, outboxProducer } from "../../rules/outputs.ts";
 import type { JobEffects } from "../../rules/results.ts";
-import type { Output } from "../../rules/state.ts";
+import type { Output, Timer } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { carriedBytes, type LoadedCursor } from "../cursors/loaded-cursor.ts";
 import { writeAppState } from "../metadata/app-state.ts";
 import { changeLetters } from "../metadata/letters.ts";
 import type { HandlerStore } from "../metadata/store.ts";
+import { writeTimerNames } from "../metadata/timer-names.ts";
+import { newTimerId, uniqueName, writeTimer } from "../metadata/timers.ts";
 import { appendHere } from "../outputs/relay.ts";
-import { writeTimer } from "../outputs/timers.ts";
 
 /** A step of a turn that waits for its transaction. */
 export interface Finished {
@@ -89,7 +91,15 @@ export function bulkKeysOf({ timers, letters }: JobEffects): number {
   return keys > 2 ? keys : 0;
 }
 
-export function weightOf({ cursor, outputs, timers, letters, state, results }: JobEffects): number {
+export function weightOf({
+  cursor,
+  outputs,
+  timers,
+  liveTimers,
+  letters,
+  state,
+  results,
+}: JobEffects): number {
   const sizes = [
     ...[...outputs, ...timers.map(({ output }) => output)].map(
       ({ records }) => ENTRY_WEIGHT + records.length,
@@ -97,6 +107,7 @@ export function weightOf({ cursor, outputs, timers, letters, state, results }: J
     ...letters.map(([, letter]) => ENTRY_WEIGHT + ((letter?.record ?? letter?.output?.records)?.length ?? 0)),
     ...results.map((result) => ENTRY_WEIGHT + (("json" in result ? result.json : result.error)?.length ?? 0)),
     state ? ENTRY_WEIGHT + stateBytes(state) : 0,
+    liveTimers ? ENTRY_WEIGHT + liveTimers.length * TIMER_NAME_BYTES : 0,
     carriedBytes(cursor),
   ];
   return sizes.reduce((sum, size) => sum + size, 0);
@@ -123,17 +134,9 @@ function appendOutputs(store: HandlerStore, decided: readonly Decided[]): void {
 function writeRest(cursors: Cursors, { item, incarnation, effects, delayed, refused }: Decided): void {
   const { handler, store, progress } = cursors;
   const { host, indexes } = store.deps;
-  const { name: log, state } = incarnation;
+  const { name: log } = incarnation;
   const now = host.now();
-  // Timers in the past are all due now, and those fire in the order of their writes. If they kept their
-  // times, each would send the leader back in the index, and would look overdue from the start.
-  const timeOf = ({ due }: NewTimer): number => ("at" in due ? due.at : now + due.delayMs);
-  for (const timer of effects.timers.toSorted((a, b) => timeOf(a) - timeOf(b))) {
-    const { output, id: oldId } = timer;
-    const at = Math.max(now, timeOf(timer));
-    const timerId = oldId ?? `${sortable(at)}.${uniqueName(cursors)}`;
-    writeTimer(cursors, { handler, log, createdAt: state.changedAt.incarnation, id: timerId, at, output });
-  }
+  writeTimers(cursors, incarnation, effects);
   changeLetters(cursors, [...effects.letters, ...refusalLetters(cursors, log, refused)]);
   writeAppState(cursors, incarnation, effects);
   const producer = () => outboxProducer(handler, progress.nonce, incarnation);
@@ -141,9 +144,23 @@ function writeRest(cursors: Cursors, { item, incarnation, effects, delayed, refu
   cursors.set(item, { ...effects.cursor, outbox: outbox ?? effects.cursor.outbox });
 }
 
-/** A name that the handler uses at no other Raft index, in no other shard and in no restored cluster. */
-const uniqueName = ({ progress, store }: Cursors): string =>
-  `${progress.nonce}.${store.slots.from}.${sortable(store.deps.indexes.last)}`;
+function writeTimers(cursors: Cursors, { name: log, state }: Incarnation, effects: JobEffects): void {
+  const { handler, store } = cursors;
+  const now = store.deps.host.now();
+  const added: Timer[] = [];
+  // Timers in the past are all due now, and those fire in the order of their writes. If they kept their
+  // times, each would send the leader back in the index, and would look overdue from the start.
+  const timeOf = ({ due }: NewTimer): number => ("at" in due ? due.at : now + due.delayMs);
+  for (const timer of effects.timers.toSorted((a, b) => timeOf(a) - timeOf(b))) {
+    const { due: _, id: oldId, ...rest } = timer;
+    const at = Math.max(now, timeOf(timer));
+    const id = oldId ?? newTimerId(cursors, at);
+    const stored = { handler, log, createdAt: state.changedAt.incarnation, id, at, ...rest };
+    writeTimer(cursors, stored);
+    added.push(stored);
+  }
+  if (effects.liveTimers) writeTimerNames(cursors, log, effects.liveTimers, added);
+}
 
 /** The dead letters for a log's refused outputs. They must be written in the current transaction. */
 export function refusalLetters(cursors: Cursors, log: string, refused: Decided["refused"]): LetterChange[] {

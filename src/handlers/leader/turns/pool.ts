@@ -17,6 +17,7 @@ import {
   type Report,
   TIME_SLICE_MS,
 } from "../../rules/invocation.ts";
+import { TIMER_NAME_BYTES } from "../../rules/named-timers.ts";
 import type { TermContext } from "../term-context.ts";
 import { type JobClaim, TenantShares } from "./shares.ts";
 
@@ -45,8 +46,9 @@ interface Runner {
   fullUntil: number;
 }
 
-export const bytesOf = ({ batches, state }: Job): number =>
-  batches.reduce((sum, { records }) => sum + records.length, stateBytes(state));
+export const bytesOf = ({ batches, state, liveTimers }: Job): number =>
+  batches.reduce((sum, { records }) => sum + records.length, stateBytes(state)) +
+  (liveTimers?.length ?? 0) * TIMER_NAME_BYTES;
 
 /** Times are on Raft's clock. */
 export class Pool {

@@ -13,6 +13,7 @@ import { BlocksMissing, isFault, StorageError } from "../../../node/layer/layer.
 import type { PageResult, PageStart } from "../../../protocol/transport/requests.ts";
 import { detached, type Job } from "../../rules/invocation.ts";
 import { emissionOf, type Letter, letterId, letterPrefix, timerIdIn } from "../../rules/letters.ts";
+import { forRetry, type LiveTimer } from "../../rules/named-timers.ts";
 import { nextStep, type PlannedStep, secretOf, unlessResumed } from "../../rules/plan.ts";
 import { type HandlerSource, isReadable } from "../../rules/position.ts";
 import {
@@ -34,6 +35,7 @@ import { DELIVERY_MS } from "../host.ts";
 import { readAccepted } from "../metadata/accepted.ts";
 import { failedCallsIn, readAppState } from "../metadata/app-state.ts";
 import { hasLetter, lettersIn } from "../metadata/letters.ts";
+import { liveTimers } from "../metadata/timer-names.ts";
 import { deliver } from "../outputs/delivery.ts";
 import { mayRetryEarly } from "./early-retry.ts";
 import { admitJob } from "./tenant-limits.ts";
@@ -198,8 +200,12 @@ function nextJob(turn: TurnContext, source: HandlerSource, batches: readonly Sto
     skipsMax: handler.onFailure === "stop" ? 0 : SKIPS_MAX,
     secret: secretOf(source.control, source.incarnation),
     state: stateOf(turn),
+    ...withTimers(liveTimers(turn.cursors, item.log, position)),
   };
 }
+
+const withTimers = (timers: readonly LiveTimer[]): Pick<Job, "liveTimers"> =>
+  timers.length > 0 ? { liveTimers: timers } : {};
 
 const stateOf = ({ handler, cursors, item }: TurnContext): Job["state"] =>
   handler.hasState ? (readAppState(cursors, item.log)?.state ?? null) : null;
@@ -248,7 +254,9 @@ function* retryLetter(
   // An operator has asked for this record, so it may be any call.
   const accepted = { ...readAccepted(turn.cursors, log), firstCall: 0 };
   const terms = { omitted: [], accepted, attempts, skipsMax: 0, secret: secretOf(control, incarnation) };
-  const result = yield* turn.run({ log, batches, ...terms, ...emissionOf(letter), state: stateOf(turn) });
+  const job = { log, batches, ...terms, ...emissionOf(letter), state: stateOf(turn) };
+  const timers = liveTimers(turn.cursors, log, turn.item.cursor.position).map(forRetry);
+  const result = yield* turn.run({ ...job, ...withTimers(timers) });
   return result.kind === "handled" ? (result.failure ?? result) : result.kind;
 }
 

@@ -9,7 +9,14 @@ import type {
   HandlerSummary,
 } from "../../../client/handler-status.ts";
 import { jsonTextOf } from "../../../client/json-text.ts";
-import { errorSummary, heldBackText, letterRange, STRANDED, slowLogText } from "../../../wording/handlers.ts";
+import {
+  errorSummary,
+  heldBackText,
+  letterRange,
+  STRANDED,
+  scheduleText,
+  slowLogText,
+} from "../../../wording/handlers.ts";
 import { formatTime, relativeTime, span, visible, visibleLines } from "../../../wording/text.ts";
 import { globalOptions } from "../command.ts";
 import { pairs, table, writeOutput } from "../output.ts";
@@ -133,8 +140,11 @@ export const letterListing: ListFormat<DeadLetter> = {
 
 export const timerListing: ListFormat<WaitingTimer> = {
   items: "waiting timers",
-  columns: ["log", "record", "due", "appends to"],
-  row: ({ log, seq, dueAt, output }) => [log, seq, formatTime(dueAt), output.log],
+  columns: ["log", "record", "due", "appends to", "name", "repeats"],
+  row: (timer) => {
+    const { log, seq, dueAt, output, name } = timer;
+    return [log, seq, formatTime(dueAt), output.log, name ?? "", scheduleText(timer)];
+  },
   json: ({ output, ...timer }) => jsonWith(timer, `"output":${outputJson(output)}`),
 };
 

@@ -1,0 +1,79 @@
+/**
+ * Fires a named timer (decision 67). The next tick is stored together with the record of this one. So no
+ * failure of the handler, and no operator who skips a record, can end a series.
+ */
+
+import { sourceKeys } from "../../rules/keys.ts";
+import { type TimerName, tickOutput } from "../../rules/named-timers.ts";
+import { appendOf, type Verdict, verdictOn } from "../../rules/outputs.ts";
+import { type HandlerSource, isReadable } from "../../rules/position.ts";
+import { type Ticks, ticksAt } from "../../rules/schedule.ts";
+import type { Output, Repeat, Timer } from "../../rules/state.ts";
+import type { HandlerStore } from "../metadata/store.ts";
+import { readTimerNames } from "../metadata/timer-names.ts";
+import { newTimerId, writeTimer } from "../metadata/timers.ts";
+import { appendHere } from "./relay.ts";
+
+interface Firing {
+  readonly store: HandlerStore;
+  readonly source: HandlerSource;
+  readonly timer: Timer;
+  readonly listed: TimerName;
+}
+
+/** A verdict, and what changes in the list of names. */
+type Fired = { readonly verdict: Verdict } & Partial<Pick<TimerName, "timerId" | "firedSeq">>;
+
+const DROPPED: Verdict = { kind: "stored" };
+
+/** Must be called in a transaction, which then removes the timer. If that is delayed, nothing is written. */
+export function fireNamed(store: HandlerStore, timer: Timer): Verdict {
+  const { handler, log, repeat } = timer;
+  const source = store.source(handler, log);
+  // A restore brings a log's timers before their names.
+  if (source === null || !isReadable(source.incarnation)) return verdictOn("log-incomplete");
+  const names = readTimerNames(store.cursorsOf(handler), log);
+  const listed = names.find(({ timerId }) => timerId === timer.id);
+  // The deletion of a handler removes its names before its timers.
+  if (listed === undefined) return DROPPED;
+
+  const firing = { store, source, timer, listed };
+  const { verdict, ...change } = repeat ? fireTick(firing, repeat) : append(firing, timer.output);
+  if (verdict.kind === "delayed") return verdict;
+  const timers = names.map((one) => (one === listed ? { ...one, timerId: null, ...change } : one));
+  store.put(sourceKeys.names(handler, log), { timers });
+  return verdict;
+}
+
+function append({ store, source }: Firing, output: Output): Fired {
+  const firedSeq = source.tail;
+  const verdict = appendHere(store, appendOf(output, null)) ?? verdictOn("moved");
+  return verdict.kind === "stored" ? { verdict, firedSeq } : { verdict };
+}
+
+/** A log only refuses a tick for good, as when it is closed. That ends the series, with one dead letter. */
+function fireTick(firing: Firing, repeat: Repeat): Fired {
+  const { store, source, timer, listed } = firing;
+  const cursors = store.cursorsOf(timer.handler);
+  const ticks = ticksOrError(repeat, store.deps.host.now());
+  if (typeof ticks === "string") return { verdict: { kind: "refused", why: ticks } };
+
+  // Suppose that the handler is paused for a day. The tick that waits in the log stands for all later ones.
+  const isWaiting = listed.firedSeq !== null && cursors.peek(source).position <= listed.firedSeq;
+  const fired = isWaiting ? { verdict: DROPPED } : append(firing, tickOutput(timer.output, ticks.tick));
+  if (fired.verdict.kind !== "stored") return fired;
+  if (!isWaiting) store.deps.quotas.charge(timer.log, 1);
+
+  const id = newTimerId(cursors, ticks.next);
+  writeTimer(cursors, { ...timer, id, at: ticks.next, repeat: { ...repeat, tick: ticks.next } });
+  return { ...fired, timerId: id };
+}
+
+/** The runner has checked the schedule. But if a newer library rejects it, that must not stop the shard. */
+function ticksOrError({ schedule, tick }: Repeat, now: number): Ticks | string {
+  try {
+    return ticksAt(schedule, tick, now);
+  } catch (error) {
+    return `the timer's schedule has no next time (${error})`;
+  }
+}

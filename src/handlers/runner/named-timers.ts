@@ -1,0 +1,149 @@
+/** Checks and collects what a handler does with its named timers: see `../rules/named-timers.ts`. */
+
+import { aDuration, aString, checkedOptions } from "../../client/arguments.ts";
+import type { RecordInput } from "../../client/codec.ts";
+import { type Duration, toMs } from "../../client/options.ts";
+import { recordBytes } from "../../log/records.ts";
+import { schemasIn, schemasOf } from "../rules/accepted.ts";
+import type { Declaration, Job, NewTimer } from "../rules/invocation.ts";
+import {
+  afterHandling,
+  generationOf,
+  type LiveTimer,
+  TIMER_NAMES_MAX,
+  TIMER_RECORD_BYTES_MAX,
+  taggedId,
+  timerNamePattern,
+} from "../rules/named-timers.ts";
+import { firstTick, INTERVAL_MS_MIN } from "../rules/schedule.ts";
+import type { Definition, EmitOptions } from "./definition.ts";
+import { NonRetryableError } from "./errors.ts";
+import { type OutputIds, repeatingTimerId } from "./ids.ts";
+import { checkedRecord, dueOf, InvalidOutput, TIMER_MS_MAX, timerRules, toOutput } from "./outputs.ts";
+import type { JobRecord } from "./records.ts";
+
+/** When a named timer fires: once, like the timer of `emit`, or repeatedly. */
+export type TimerSchedule =
+  | (EmitOptions & { readonly every?: never; readonly cron?: never })
+  | {
+      /**
+       * An interval from a second to a year: milliseconds, or a string such as `"30d"`. It counts from the
+       * `timestamp` of the record that sets the timer, and does not drift.
+       */
+      readonly every: Duration;
+      readonly cron?: never;
+    }
+  | {
+      /**
+       * A cron pattern in UTC: minute, hour, day of the month, month, and day of the week (0 is Sunday).
+       * @example "0 9 * * MON-FRI"
+       */
+      readonly cron: string;
+      readonly every?: never;
+    };
+
+/** A log's named timers during a job. A run makes a new value, which only counts if that run succeeds. */
+export interface JobTimers {
+  readonly live: readonly LiveTimer[];
+  /** Those among them that this job has set. */
+  readonly added: readonly NewTimer[];
+}
+
+interface Run {
+  readonly handler: Definition;
+  readonly job: Job;
+  readonly host: { readonly declarations: readonly Declaration[]; now(): number };
+  readonly ids: OutputIds;
+  /** Undefined for a batch. */
+  readonly input: JobRecord | undefined;
+}
+
+/** The named timers as one run of the function sees them. Its methods throw `NonRetryableError`. */
+export class RunTimers {
+  readonly #run: Run;
+  timers: JobTimers;
+
+  constructor(before: JobTimers, run: Run) {
+    const tag = run.input?.timer ?? null;
+    this.#run = run;
+    this.timers = before;
+    if (tag === null) return;
+    const { added } = tag.tick === null ? without(before, tag.name) : before;
+    this.timers = { live: afterHandling(tag, before.live), added };
+  }
+
+  set(name: string, given: RecordInput, options: TimerSchedule): void {
+    this.#change("set", name, ({ record: cause }) => {
+      const { handler, job, host, ids } = this.#run;
+      const { log } = job;
+      const { live, added } = without(this.timers, name);
+      if (live.length >= TIMER_NAMES_MAX) throw new Error(`a log can have ${TIMER_NAMES_MAX} named timers`);
+      const timing = timingOf(options, cause.timestamp, host.now());
+      const record = checkedRecord(given, handler.schema, log);
+      if (recordBytes(record) > TIMER_RECORD_BYTES_MAX)
+        throw new Error(`its record can have at most ${TIMER_RECORD_BYTES_MAX} bytes`);
+
+      const timer = { name, generation: generationOf(cause), lastTick: timing.repeat ? 0 : null };
+      const id = timing.repeat ? repeatingTimerId(job, name) : ids.next(`${log} ${name}`, record);
+      const output = toOutput({
+        envelope: { log, seq: cause.seq, due: timing.due },
+        schemas: schemasIn(log, schemasOf(host.declarations)),
+        records: [{ ...record, emittedBy: handler.name, outputId: taggedId(id, timer) }],
+        isJson: record.format === "json",
+      });
+      return { live: [...live, timer], added: [...added, { name, output, ...timing }] };
+    });
+  }
+
+  cancel(name: string): void {
+    this.#change("cancel", name, () => without(this.timers, name));
+  }
+
+  #change(verb: string, name: string, changed: (input: JobRecord) => JobTimers): void {
+    const { handler, input } = this.#run;
+    try {
+      if (input === undefined) throw new Error("handleBatch has no named timers");
+      if (!handler.hasState) throw new Error("named timers need the option state. An empty object will do");
+      if (typeof name !== "string" || !timerNamePattern.test(name))
+        throw new Error("a name must consist of up to 64 letters, digits and ._:~-");
+      this.timers = changed(input);
+    } catch (error) {
+      const rule = error instanceof InvalidOutput ? error.rule : (error as Error).message.replace(/\.$/, "");
+      throw new NonRetryableError(`Can't ${verb} the timer "${String(name).slice(0, 80)}": ${rule}.`);
+    }
+  }
+}
+
+/** Returns the same value if the name is not set, so that nothing is written. */
+function without(timers: JobTimers, name: string): JobTimers {
+  const isOther = (timer: LiveTimer | NewTimer): boolean => timer.name !== name;
+  const { live, added } = timers;
+  return live.every(isOther) ? timers : { live: live.filter(isOther), added: added.filter(isOther) };
+}
+
+const scheduleRules = { ...timerRules, every: aDuration, cron: aString };
+
+/** A log's timestamps never go back. So after a wrong clock, they can stay ahead of the time for long. */
+const AHEAD_MS_MAX = 60_000;
+
+/** A series begins at its record's timestamp, so it has the same ticks if a restore repeats that record. */
+function timingOf(options: TimerSchedule, timestamp: number, now: number): Pick<NewTimer, "due" | "repeat"> {
+  const { every, cron } = checkedOptions(options, scheduleRules);
+  if (Object.values(options).filter((value) => value !== undefined).length !== 1)
+    throw new Error("it needs exactly one of delay, at, every and cron");
+  if (every === undefined && cron === undefined) return { due: dueOf(options as EmitOptions, now) };
+
+  const schedule = cron === undefined ? { everyMs: intervalMs(every) } : { cron };
+  try {
+    const tick = firstTick(schedule, Math.ceil(timestamp > now + AHEAD_MS_MAX ? now : timestamp));
+    return { due: { at: tick }, repeat: { schedule, tick } };
+  } catch (error) {
+    throw new Error(`"${cron}" is not a valid cron pattern: ${(error as Error).message}`);
+  }
+}
+
+function intervalMs(every: Duration): number {
+  const ms = Math.ceil(toMs(every));
+  if (ms >= INTERVAL_MS_MIN && ms <= TIMER_MS_MAX) return ms;
+  throw new Error("every must be at least a second, and at most a year");
+}
