@@ -25,8 +25,11 @@ import { camelCased } from "./errors.ts";
 import type { HandlerStatus } from "./handler-status.ts";
 import { memberOf, partsOf } from "./json-text.ts";
 import { definitionOf, type LogDefinition } from "./log-definition.ts";
-import { handlerLogRules, replayRules, signalIn } from "./option-rules.ts";
+import { followRules, handlerLogRules, replayRules, signalIn } from "./option-rules.ts";
 import { type Duration, type Signalled, toMs } from "./options.ts";
+import { Records } from "./reading.ts";
+import { stateAt } from "./state-mailbox.ts";
+import { type FollowOptions, StateReader } from "./state-reader.ts";
 import type { ListedState, SetStateOptions, StateSet, StatesOptions } from "./states.ts";
 
 /**
@@ -172,7 +175,24 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
    * @example const { state, position } = await client.handler("ledger").state("accounts/anna");
    */
   async state(log: string | LogDefinition, options: Signalled = {}): Promise<StateAtPosition<State>> {
-    return this.#connection().json({ path: this.#logPath(log, "state"), signal: signalIn(options) });
+    const call = { path: this.#logPath(log, "state"), signal: signalIn(options) };
+    return stateAt(await this.#connection().json<StateAtPosition<State>>(call));
+  }
+
+  /**
+   * Yields a log's current state, and then newer committed ones. It may skip some, and a slow loop gets only
+   * the newest. It never goes back, except after a restore. It waits through outages, `handler-blocked` and
+   * `log-incomplete`, and throws the other errors of `state`, such as `log-not-found` when the log ends.
+   * To stop, leave the loop or abort `signal`.
+   * @example
+   * for await (const { state } of client.handler("ledger").follow("accounts/anna")) console.log(state);
+   */
+  follow(log: string | LogDefinition, options: FollowOptions = {}): AsyncIterable<StateAtPosition<State>> {
+    const { signal } = checkedOptions(options, followRules);
+    const connection = this.#connection();
+    const target = { handler: this.name, log: definitionOf(log).name, path: this.#logPath(log, "state") };
+    const begin = (stop: AbortSignal) => new StateReader(connection, target, options).states(stop);
+    return new Records(begin, signal) as AsyncIterable<StateAtPosition<State>>;
   }
 
   /**

@@ -78,6 +78,7 @@ export type {
   SnapshotOrRecord,
   Start,
 } from "./reading.ts";
+export type { FollowOptions } from "./state-reader.ts";
 export type { ListedState, SetStateOptions, StateSet, StatesOptions, UnmigratedState } from "./states.ts";
 export type { HandlerActivityOptions, LogsOptions, LogsPage, LogsPageOptions } from "./timberline.ts";
 export { Timberline } from "./timberline.ts";

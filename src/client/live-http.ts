@@ -5,6 +5,7 @@ import type { Connection, QueryParameters } from "./connection.ts";
 import { piecesOf } from "./failure.ts";
 import { pause, whenAborted } from "./pause.ts";
 import type { LiveEnd, Update, Updates } from "./reading.ts";
+import type { Mailbox } from "./state-mailbox.ts";
 
 /** Over HTTP/1.1 a browser opens six connections to a host, and the page needs some for its own requests. */
 const HELD_MAX = 3;
@@ -50,6 +51,44 @@ export async function* followEvents(
   query: QueryParameters,
   signal: AbortSignal,
 ): Updates {
+  try {
+    for await (const events of eventTexts(connection, path, query, signal)) yield* updatesOf(events);
+  } catch {
+    // The connection is lost.
+  }
+}
+
+/** Fills a mailbox from a state's event stream. It never waits for the reader, so no old states queue up. */
+export async function receiveStateEvents(
+  connection: Connection,
+  path: string,
+  mailbox: Mailbox,
+): Promise<void> {
+  let isOpen = false;
+  try {
+    for await (const events of eventTexts(connection, path, {}, mailbox.ended)) {
+      let name = "";
+      for (const line of events.split("\n")) {
+        if (line.startsWith("event: ")) name = line.slice(7);
+        else if (line.startsWith("data: ") && name === "state") mailbox.put(JSON.parse(line.slice(6)));
+      }
+      isOpen ||= name === "state";
+      if (name === "deleted") mailbox.end(name);
+    }
+    // The server ends the stream whenever the state needs a read, for example after a deployment.
+    mailbox.end(isOpen ? "done" : "unopened");
+  } catch {
+    mailbox.end(isOpen ? "lost" : "unopened");
+  }
+}
+
+/** Yields the text of complete events, or nothing after a refusal. Throws if the stream breaks. */
+async function* eventTexts(
+  connection: Connection,
+  path: string,
+  query: QueryParameters,
+  signal: AbortSignal,
+): AsyncGenerator<string, void, undefined> {
   const lost = new AbortController();
   const lose = (): void => lost.abort();
   const release = whenAborted(signal, lose);
@@ -67,11 +106,9 @@ export async function* followEvents(
       // Only whole events are used. If the connection breaks within an event, that event is read again later.
       const end = text.lastIndexOf("\n\n") + 1;
       rest = text.slice(end);
-      yield* updatesOf(text.slice(0, end));
+      yield text.slice(0, end);
       timer = setTimeout(lose, SILENCE_MS);
     }
-  } catch {
-    // The connection is lost.
   } finally {
     clearTimeout(timer);
     release();

@@ -79,9 +79,19 @@ const POLL_MS = 30_000;
  */
 const SHORT_MS = 400;
 /** How long to wait before trying event streams again, or leaving the cache. */
-const RETRY_MS = 600_000;
+export const RETRY_MS = 600_000;
 /** After this many sessions in a row that brought nothing, the reader asks for a page. */
 const FRUITLESS_MAX = 4;
+
+/** The pool of a reader that may use a session. Throws a `TypeError` if it must, but can't. */
+export function poolFor(connection: Connection, via: Transport | undefined): SessionPool | null {
+  const hasSocket = webSocketOf(connection.options) !== null;
+  if (via === "websocket" && !hasSocket) throw new TypeError("This runtime has no WebSocket.");
+  return hasSocket && (via ?? "websocket") === "websocket" ? poolOf(connection) : null;
+}
+
+export const logDeleted = (): TimberlineError =>
+  new TimberlineError({ kind: "log-not-found", status: 404, detail: "The log was deleted." });
 
 /** Follows a log until it is closed. Throws if the signal aborts, or on an error that a retry can't fix. */
 export class LiveReader {
@@ -120,9 +130,7 @@ export class LiveReader {
     this.#log = log;
     this.#options = options;
     this.#signal = signal;
-    const hasSocket = webSocketOf(connection.options) !== null;
-    if (options.via === "websocket" && !hasSocket) throw new TypeError("This runtime has no WebSocket.");
-    this.#pool = hasSocket && (options.via ?? "websocket") === "websocket" ? poolOf(connection) : null;
+    this.#pool = poolFor(connection, options.via);
   }
 
   async *pages(): Pages<void> {
@@ -271,8 +279,7 @@ export class LiveReader {
     let isOpen = false;
     for await (const update of live) {
       // Don't confirm this with a page request, which might read from a new log with the same name.
-      if (update === "deleted")
-        throw new TimberlineError({ kind: "log-not-found", status: 404, detail: "The log was deleted." });
+      if (update === "deleted") throw logDeleted();
       if (typeof update === "string") return update;
       const { records, tail = 0 } = update;
       isOpen = true;

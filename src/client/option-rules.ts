@@ -74,6 +74,11 @@ export const pageRules = {
   waitMs: aCount,
   allowMissing: aBoolean,
 };
+export const followRules = {
+  onStatus: aFunction,
+  via: among("websocket", "events", "poll"),
+  signal: aSignal,
+};
 export const tailRules = {
   ...queryRules,
   from: aStart,
@@ -81,8 +86,7 @@ export const tailRules = {
   maxLag: aCount,
   onCaughtUp: aFunction,
   onProgress: aFunction,
-  onStatus: aFunction,
-  via: among("websocket", "events", "poll"),
+  ...followRules,
 };
 
 export const consumeRules = { lease: aDuration, commit: among("manual"), follow: aBoolean, signal: aSignal };

@@ -186,6 +186,7 @@ const methods: [string, Call, Record<string, Allowed>][] = [
     { ...signalled, id: name, create: flag, recreate: [...flag, "object"], timeout: amount },
   ],
   ["Handler.state", (o) => handler.state("a", o), signalled],
+  ["Handler.follow", (o) => handler.follow("a", o), { ...signalled, onStatus: callback, via: none }],
   ["Handler.get", (o) => handler.get(o), signalled],
   ["Handler.pause", (o) => handler.pause(o), signalled],
   ["Handler.resume", (o) => handler.resume(o), signalled],

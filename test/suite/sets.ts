@@ -12,6 +12,7 @@ export const fast = [
   "test/simulation/{short,snapshots/short}.test.ts",
   "test/workerd/{node,sleep,sockets,storage,transport}.test.ts",
   "test/client/{connection,json-text,log,log-definition,producer,react-store,sessions,tail}.test.ts",
+  "test/client/{follow,state-store}.test.ts",
   "test/cluster/{cluster,native}.test.ts",
   "test/tools/local/{variables,worker-config}.test.ts",
   "test/docs/links.test.ts",

@@ -1,11 +1,13 @@
 /**
- * The entry point of `timberline/react`: a live log in a component. It needs React 18 or later.
+ * The entry point of `timberline/react`: a live log or state in a component. It needs React 18 or later.
  * @module timberline/react
  */
 import { useEffect, useMemo, useSyncExternalStore } from "react";
-import type { LogRecord } from "../codec.ts";
+import type { CallOptions, TypesOf } from "../calls.ts";
+import type { LogRecord, RecordInput } from "../codec.ts";
 import { definitionOf, type LogDefinition } from "../log-definition.ts";
 import type { Timberline } from "../timberline.ts";
+import { noState, stateStore } from "./state-store.ts";
 import { type LiveStatus, LogStore } from "./store.ts";
 import { Fold, type FoldOptions, List, type ListOptions } from "./views.ts";
 
@@ -64,4 +66,47 @@ export function useLog(
     if (view instanceof Fold && "reduce" in options) view.options = options;
   });
   return useSyncExternalStore(store.subscribe, store.current, store.current);
+}
+
+/** A handler's state in one log, and a way to change it. */
+export interface LiveHandler<In = unknown, State = unknown, Result = unknown> extends LiveStatus {
+  /** Undefined at first, and after a failure. Components share it, so don't change it. */
+  readonly state: State | undefined;
+  /** Like `Handler.call`, for this log. It stays the same function until the hook's arguments change. */
+  readonly call: (record: RecordInput<In>, options?: CallOptions) => Promise<Result>;
+}
+
+/**
+ * Returns a handler's state in one log, and re-renders when it changes. It reconnects automatically, and
+ * drops the state after `client.reset()`. Once the log has ended, it fails with `log-not-found`.
+ * The types have only the fields and the call that the handler's option `expose` lists.
+ * @param client create it once, outside the component, because a new client restarts the read
+ * @param log a definition or a name. With `null`, nothing is read, and `call` rejects with a `TypeError`.
+ * @example const { state, status, call } = useHandler<typeof auction>(client, "auction", "lots/vase");
+ */
+export function useHandler<Declared = unknown>(
+  client: Timberline,
+  handler: string,
+  log: string | LogDefinition | null,
+): LiveHandler<
+  TypesOf<Declared>["exposedRecord"],
+  TypesOf<Declared>["exposedState"],
+  TypesOf<Declared>["result"]
+>;
+export function useHandler(
+  client: Timberline,
+  handler: string,
+  log: string | LogDefinition | null,
+): LiveHandler {
+  const name = log === null ? null : definitionOf(log).name;
+  const { store, call } = useMemo(() => {
+    const call: LiveHandler["call"] = async (record, options) => {
+      if (name === null) throw new TypeError("useHandler can't make a call while its log is null.");
+      return client.handler(handler).call(name, record, options);
+    };
+    return { store: stateStore(client, handler, name), call };
+  }, [client, handler, name]);
+  // A part of the page that hydrates late must match the server's HTML, even if the state has arrived.
+  const shown = useSyncExternalStore(store.subscribe, store.current, () => noState);
+  return useMemo(() => ({ ...shown, call }), [shown, call]);
 }

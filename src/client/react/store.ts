@@ -49,28 +49,19 @@ export class LogStore<Value extends object> {
   /** Starts reading, and returns a function that stops it. */
   readonly subscribe = (notify: () => void): (() => void) => {
     const stop = new AbortController();
-    if (this.#log !== null) void this.#runForEachUser(this.#log, stop.signal, notify);
+    const log = this.#log;
+    const onReset = (): void => {
+      this.#current = this.#empty;
+      notify();
+    };
+    if (log !== null)
+      void forEachUser(this.#client, stop.signal, (ended) => this.#run(log, ended, notify), onReset);
     return () => {
       stop.abort();
       // React may hide a component and show it again. The store would not hear of a reset in between.
       this.#current = this.#empty;
     };
   };
-
-  async #runForEachUser(log: Log, signal: AbortSignal, notify: () => void): Promise<void> {
-    while (!signal.aborted) {
-      const reset = new AbortController();
-      const unsubscribe = this.#client.onNextReset(() => reset.abort());
-      const ended = eitherSignal(signal, reset.signal);
-      void this.#run(log, ended, notify);
-      await new Promise((resolve) => ended.addEventListener("abort", resolve));
-      unsubscribe();
-      if (signal.aborted) return;
-      this.#current = this.#empty;
-      notify();
-      await pause(RESTART_MS);
-    }
-  }
 
   async #run(log: Log, signal: AbortSignal, notify: () => void): Promise<void> {
     let status: LiveStatus["status"];
@@ -107,10 +98,33 @@ export class LogStore<Value extends object> {
       const onOutage = (reason: Error) => onStatus("connecting", reason);
       await throughOutages(log, () => this.#view.follow(log, options, onChange), onOutage, signal);
     } catch (thrown) {
-      onStatus("failed", thrown instanceof Error ? thrown : new Error(String(thrown)));
+      onStatus("failed", asError(thrown));
     }
   }
 }
+
+/** Calls `run` now and after each reset of the client, with a signal that also aborts at the next reset. */
+export async function forEachUser(
+  client: Timberline,
+  signal: AbortSignal,
+  run: (ended: AbortSignal) => Promise<void>,
+  onReset: () => void,
+): Promise<void> {
+  while (!signal.aborted) {
+    const reset = new AbortController();
+    const unsubscribe = client.onNextReset(() => reset.abort());
+    const ended = eitherSignal(signal, reset.signal);
+    void run(ended);
+    await new Promise((resolve) => ended.addEventListener("abort", resolve));
+    unsubscribe();
+    if (signal.aborted) return;
+    onReset();
+    await pause(RESTART_MS);
+  }
+}
+
+export const asError = (thrown: unknown): Error =>
+  thrown instanceof Error ? thrown : new Error(String(thrown));
 
 /**
  * Retries `follow` after temporary errors. A live reader gives up if its first request fails, but a tab that
@@ -143,7 +157,7 @@ const mayComeBack = (log: Log, signal: AbortSignal): Promise<boolean> =>
   log.page({ from: "tail", allowMissing: true, signal }).then(() => true, isOutage);
 
 /** This includes `misconfigured`, which ends when a bad build is rolled back. */
-function isOutage(error: unknown): error is TimberlineError {
+export function isOutage(error: unknown): error is TimberlineError {
   if (!(error instanceof TimberlineError)) return false;
   const { kind, status } = error.problem;
   if (kind === "unreachable" || kind === "no-token") return true;

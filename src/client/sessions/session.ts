@@ -38,7 +38,7 @@ export interface SessionRequest {
   readonly onAnswer: (answer: NodeMessage, problem: Problem | null) => void;
 }
 
-const answerKinds = ["appended", "following", "unfollowed", "error"];
+const answerKinds = ["appended", "following", "following-state", "unfollowed", "error"];
 
 /** The limit on characters in flight. More would not be faster, and other clients need room too. */
 export const WINDOW_LENGTH = 2_097_152;

@@ -7,6 +7,7 @@
 // - An overdraft is repaid at once, because the node holds up all readers when their total credit is gone.
 // - The total credit stays within the session's limit. Half of it is divided evenly among the most
 //   subscriptions that a session can have, and the other half is lent to busy ones.
+// - The reader of a state has a subscription of its own. Its mailbox never fills, so it repays on receipt.
 
 import { parseWithRecords } from "../codec.ts";
 import { type Connection, logPath } from "../connection.ts";
@@ -20,10 +21,14 @@ import {
   type Updates,
   wirePage,
 } from "../reading.ts";
+import type { Mailbox, Push, StateTarget } from "../state-mailbox.ts";
 import type { NodeMessage, SharedSession } from "./session.ts";
 
 /** How far a reader may fall behind the fastest one of its subscription. */
 const LAG_BYTES_MAX = 1_048_576;
+
+/** The most credit that a state borrows. On a slow link, more would only queue up old states. */
+const STATE_LOAN_BYTES_MAX = 16_384;
 
 /** Caps the interval between renewals, because timers overflow at 2^31 ms. */
 const RENEWAL_MS_MAX = 86_400_000;
@@ -48,6 +53,8 @@ class Subscription {
   readonly id: number;
   readonly log: string;
   readonly inboxes = new Set<Inbox>();
+  /** Set instead of `inboxes` if this follows a state. */
+  state: { readonly path: string; readonly mailbox: Mailbox } | undefined;
   readonly over = new AbortController();
   next: number;
   epoch: number | undefined;
@@ -67,7 +74,11 @@ class Subscription {
 
   /** The bytes that the fastest reader has not handled yet. */
   get unreadBytes(): number {
-    return Math.min(...Array.from(this.inboxes, ({ bytes }) => bytes));
+    return this.state ? 0 : Math.min(...Array.from(this.inboxes, ({ bytes }) => bytes));
+  }
+
+  get hasReaders(): boolean {
+    return this.state ? !this.state.mailbox.ended.aborted : this.inboxes.size > 0;
   }
 
   attach(inbox: Inbox): void {
@@ -101,7 +112,8 @@ export class Subscriptions {
 
   async *follow(log: string, from: ResumePoint, allowMissing: boolean, signal: AbortSignal): Updates {
     const [shared] = this.#at(log, from);
-    const subscription = shared ?? this.#subscribe(log, from, allowMissing);
+    const request = { kind: "follow", from: positionAfter(from), allow_missing: allowMissing };
+    const subscription = shared ?? this.#subscribe(log, from, request);
     if (subscription === null) return yield "lost";
     const inbox = new Inbox();
     inbox.isGuest = shared !== undefined;
@@ -121,13 +133,27 @@ export class Subscriptions {
     }
   }
 
-  /** Handles a message that is no answer: records, or the end of a subscription. */
+  /** Fills the mailbox until it ends. `after` is the index of the state that the reader has. */
+  followState({ handler, log, path }: StateTarget, after: number, mailbox: Mailbox): void {
+    const subscription = this.#subscribe(log, { next: 0 }, { kind: "follow-state", handler, after });
+    if (subscription === null) {
+      mailbox.end("lost");
+      return;
+    }
+    subscription.state = { path, mailbox };
+    whenAborted(mailbox.ended, () => {
+      if (subscription.tail !== null && this.#all.has(subscription.id)) this.#unsubscribe(subscription);
+    });
+  }
+
+  /** Handles a message that is no answer: records, a state, or the end of a subscription. */
   receive(message: NodeMessage, text: string): void {
     const { kind, reader } = message;
     const subscription = this.#all.get(reader);
     if (subscription === undefined) return;
     if (kind === "moved") this.#session.refusedLogs.add(subscription.log);
     if (kind === "records") this.#deliver(subscription, message, text);
+    else if (kind === "state" || kind === "state-changed") this.#deliverState(subscription, message);
     else if (kind === "closed" || kind === "deleted") this.#end(subscription, kind);
     else this.#end(subscription, kind === "moved" ? "lost" : "failed");
   }
@@ -151,7 +177,7 @@ export class Subscriptions {
     );
   }
 
-  #subscribe(log: string, from: ResumePoint, allowMissing: boolean): Subscription | null {
+  #subscribe(log: string, from: ResumePoint, request: object): Subscription | null {
     const session = this.#session;
     this.isFull ||= this.count >= session.welcome.readers_max;
     if (this.isFull || session.ended.aborted) return null;
@@ -159,28 +185,21 @@ export class Subscriptions {
     const credit = this.#baseCredit;
     const subscription = new Subscription(id, log, from, credit);
     this.#all.set(id, subscription);
-    const text = JSON.stringify({
-      kind: "follow",
-      reader: id,
-      log,
-      from: positionAfter(from),
-      credit,
-      allow_missing: allowMissing,
-    });
+    const text = JSON.stringify({ ...request, reader: id, log, credit });
     const onAnswer = (answer: NodeMessage, problem: Problem | null): void => {
       const isFull = problem?.kind === "follow-refused";
       this.isFull ||= isFull;
-      if (answer.kind === "following") this.#begin(subscription, answer);
+      if (answer.kind.startsWith("following")) this.#begin(subscription, answer);
       else this.#end(subscription, isFull || problem?.kind === "moved" ? "lost" : "failed");
     };
     session.request({ id, log, text, onAnswer });
     return subscription;
   }
 
-  #begin(subscription: Subscription, { log_tail: tail, ttl_s }: NodeMessage): void {
+  #begin(subscription: Subscription, { log_tail: tail = 0, ttl_s }: NodeMessage): void {
     subscription.tail = tail;
     for (const inbox of subscription.inboxes) inbox.add({ records: [], tail });
-    if (subscription.inboxes.size === 0) this.#unsubscribe(subscription);
+    if (!subscription.hasReaders) this.#unsubscribe(subscription);
     else if (ttl_s !== undefined) void this.#keepRenewing(subscription, ttl_s);
   }
 
@@ -205,6 +224,13 @@ export class Subscriptions {
     else if (subscription.credit < 0) this.#topUp(subscription);
   }
 
+  #deliverState(subscription: Subscription, message: NodeMessage): void {
+    subscription.credit -= message.bytes;
+    subscription.receivedBytes += message.bytes;
+    subscription.state?.mailbox.put(message as Push);
+    if (subscription.hasReaders) this.#topUp(subscription, STATE_LOAN_BYTES_MAX);
+  }
+
   #merge(subscription: Subscription, twin: Subscription): void {
     for (const inbox of subscription.inboxes) twin.attach(inbox);
     subscription.inboxes.clear();
@@ -215,11 +241,12 @@ export class Subscriptions {
    * Grants credit once half of the window is free. Credit can't be taken back, so the window grows only with
    * what has arrived. Otherwise a few quiet logs would hold all of it.
    */
-  #topUp(subscription: Subscription): void {
+  #topUp(subscription: Subscription, loanMax = Infinity): void {
     let spare = this.#session.welcome.credit_max / 2;
     for (const other of this.#all.values())
       if (other !== subscription) spare -= Math.max(0, other.credit - this.#baseCredit);
-    const window = this.#baseCredit + Math.floor(Math.min(4 * subscription.receivedBytes, spare / 2));
+    const window =
+      this.#baseCredit + Math.floor(Math.min(4 * subscription.receivedBytes, spare / 2, loanMax));
     const due = Math.max(0, window - subscription.unreadBytes) - subscription.credit;
     if (subscription.credit >= 0 && due < window / 2) return;
     subscription.credit += due;
@@ -243,18 +270,20 @@ export class Subscriptions {
     this.#all.delete(subscription.id);
     if (subscription.tail !== null) this.isFull = false;
     subscription.over.abort();
+    subscription.state?.mailbox.end(why);
     // Suppose that a log is deleted and created again, and a reader of the new log joins before the node has
     // reported the deletion. That end is not the guest's, so it has to ask for itself.
     for (const inbox of subscription.inboxes) inbox.add(inbox.isGuest && why !== "lost" ? "failed" : why);
     subscription.inboxes.clear();
   }
 
-  /** Renews a log's time to live with empty reads. An idle session does not, because its node is asleep. */
-  async #keepRenewing({ log, over: { signal } }: Subscription, ttlS: number): Promise<void> {
+  /** Renews a log's time to live with reads. An idle session does not, because its node is asleep. */
+  async #keepRenewing({ log, state, over: { signal } }: Subscription, ttlS: number): Promise<void> {
     while (!signal.aborted) {
       try {
         await pause(Math.min(ttlS * 500, RENEWAL_MS_MAX), signal);
-        await wirePage(this.#connection, logPath(log, "records"), { from: "tail", signal });
+        if (state) await this.#connection.json({ path: state.path, signal });
+        else await wirePage(this.#connection, logPath(log, "records"), { from: "tail", signal });
       } catch {
         // If the log is gone, the node reports that.
       }

@@ -17,6 +17,7 @@ import { outageMutants } from "./outage-mutants.ts";
 import { restoreMutants } from "./restore-mutants.ts";
 import { sicknessMutants } from "./sickness-mutants.ts";
 import { testedSnapshotMutants } from "./snapshot-mutants.ts";
+import { stateClientMutants } from "./state-client-mutants.ts";
 import { storeMutants } from "./store-mutants.ts";
 
 export const testedMutants: readonly TestedMutant[] = [
@@ -392,6 +393,7 @@ export const testedMutants: readonly TestedMutant[] = [
   },
   ...testedCleanupMutants,
   ...storeMutants,
+  ...stateClientMutants,
   ...blobMutants,
   ...diskMutants,
   ...deploymentMutants,

@@ -1,0 +1,35 @@
+import type { TestedMutant } from "./mutant.ts";
+
+const inReader = { file: "src/client/state-reader.ts", tests: "test/client/follow.test.ts" };
+
+/** Known faults in how the client follows a state. */
+export const stateClientMutants: readonly TestedMutant[] = [
+  {
+    ...inReader,
+    name: "state client: a late push replaces a newer read",
+    original: "push.index > index",
+    fault: "push.index !== index",
+    named: "never goes back",
+  },
+  {
+    ...inReader,
+    name: "state client: a push in the old shape replaces the migrated state",
+    original: "push.index > index",
+    fault: "push.index >= index",
+    named: "two shapes",
+  },
+  {
+    ...inReader,
+    name: "state client: indexes of two epochs are compared",
+    original: "epoch !== 0 && push.epoch !== epoch",
+    fault: "false",
+    named: "a restore",
+  },
+  {
+    ...inReader,
+    name: "state client: a refused probe hides an outage",
+    original: '"reader", { path })',
+    fault: '"reader")',
+    named: "not taken for blocked sockets",
+  },
+];
