@@ -38,8 +38,6 @@ type States<End = void> = AsyncGenerator<readonly StateAtPosition[], End, undefi
 const SHORT_MS = 2_000;
 /** The least time between reads on one connection. During a rollout, each change makes all readers ask. */
 const READ_INTERVAL_MS = 250;
-const HOUR_MS = 3_600_000;
-const CHECK_JITTER_MS = 10_000;
 
 /** Follows a state. Throws if the signal aborts, the login or the log ends, or a read is refused. */
 export class StateReader {
@@ -139,9 +137,7 @@ export class StateReader {
   async *#receive(mailbox: Mailbox): States<MailboxEnd> {
     let nextReadAt = 0;
     for (;;) {
-      const check = setTimeout(() => mailbox.end("done"), silenceMsMax());
       const push = await mailbox.take();
-      clearTimeout(check);
       if (typeof push === "string") return push;
       const { text, epoch, index } = this.#latest;
       // Indexes of two epochs can't be compared, and this node may belong to the cluster before a restore.
@@ -200,12 +196,6 @@ export class StateReader {
     return this.#latest.text !== "" && !isRefusal(error);
   }
 }
-
-/**
- * A node that is cut off while it sleeps can't know that, and still answers pings. So a reader starts again
- * after one to two silent hours. All do so at the full hour, or a thousand tabs would keep their shard awake.
- */
-const silenceMsMax = (): number => 2 * HOUR_MS - (Date.now() % HOUR_MS) + Math.random() * CHECK_JITTER_MS;
 
 const textOf = (state: WireState): string => JSON.stringify(stateAt(state));
 

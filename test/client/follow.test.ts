@@ -130,22 +130,9 @@ it("readers share a socket, and a quiet state causes no request", async () => {
   follow(client);
   await pass(1_000);
   loop.stop.abort();
-  await pass(120_000);
+  await pass(7_300_000);
   const kinds = server.sockets.map(({ sent }) => sent.map(({ kind }) => kind));
   expect([server.reads, kinds]).toEqual([2, [["follow-state", "follow-state", "unfollow"]]]);
-});
-
-it("readers that began at different times check a silent node together, at the full hour", async () => {
-  vi.setSystemTime(0);
-  const { server, client, loop } = await started();
-  await pass(600_000);
-  follow(client);
-  await pass(1_000);
-  server.current = stateOf(2);
-  await pass(7_199_000 - Date.now());
-  expect(server.reads).toBe(2);
-  await pass(12_000);
-  expect([server.reads, loop.seen, loop.statuses]).toEqual([4, [1, 2], ["live"]]);
 });
 
 it("credit is returned in batches, and stays small", async () => {
