@@ -30,3 +30,9 @@ export function branchedAt(history: History, start: Seq, id: number): readonly E
 export function hasOtherEpoch(history: History, position: number, epoch: number | undefined): boolean {
   return epoch !== undefined && (epochBefore(history, position) ?? epoch) !== epoch;
 }
+
+/**
+ * The epoch of the states in a log. Unlike a record's, it is new after a restore even if nothing was appended
+ * since: the restore may have undone a repair, and Raft indexes start again.
+ */
+export const stateEpoch = ({ changedAt }: Pick<LogState, "changedAt">): number => changedAt.incarnation;

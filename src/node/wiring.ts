@@ -125,7 +125,7 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop
   const permitted: TrimPermit = (log, before) => layer.term?.permittedTrim(log, before) ?? 0;
   const background = createTasks({ ...node, permitted, sickness }, hints, splitter, quotas);
   const { storageLimit, sweeper, growth } = background;
-  const replica = new Replica(node, new BlockCache(host.archive, limiter), limiter);
+  const replica = new Replica(node, new BlockCache(host.archive, limiter), limiter, host.layer.states);
   const detector = new FailureDetector({ ...node, sickness });
   const layer = new LayerDriver(
     { ...node, propose: proposeToRaft, replica, limiter, quotas, storageLimit, sharedCycles, detector },

@@ -22,6 +22,8 @@ export interface World {
   checkSetup?(env: Env, execution: () => ExecutionContext | undefined): Promise<void> | null;
   /** See `RequestHeader.schemas`. */
   schemas?(): readonly SchemaVersion[];
+  /** See `RequestHeader.views`. */
+  views?(): readonly number[];
   /** This isolate's clock, in milliseconds since the Unix epoch. */
   now(): number;
   /** Returns a uniformly distributed number in [0, 1). */

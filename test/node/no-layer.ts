@@ -8,6 +8,7 @@ function unexpected(): never {
 export const noLayer: Layer = {
   isActive: false,
   keys: { payerOf: () => null, indexChanges: () => [] },
+  states: { allows: () => false, deployment: unexpected, read: unexpected },
   storedDelay: unexpected,
   beginTerm: ({ propose }) => ({
     run: unexpected,

@@ -5,15 +5,18 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import type { Context } from "hono";
 import { assertAllowed, type Grant } from "../../protocol/auth/grant.ts";
-import { logName } from "../../protocol/http/parameters.ts";
+import { mediaTypes } from "../../protocol/http/media-type.ts";
+import { logName, naturalParameter } from "../../protocol/http/parameters.ts";
 import { ProblemError, shortened } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
+import { stateFields } from "../../protocol/sessions/state-fields.ts";
 import { execute, inEachShard } from "../../routing/context.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { authenticate } from "../../worker/auth/auth.ts";
-import { credentialInHeader } from "../../worker/auth/credential.ts";
+import { credentialInHeader, credentialOfReader } from "../../worker/auth/credential.ts";
 import { json, queryWith, route } from "../../worker/http/api-route.ts";
-import { cursorOutput, listQuery } from "../../worker/http/query-and-headers.ts";
+import { prefersEvents } from "../../worker/http/content-negotiation.ts";
+import { accessTokenQuery, cursorOutput, listQuery } from "../../worker/http/query-and-headers.ts";
 import type { AppEnv } from "../../worker/http/request-context.ts";
 import { declarations, type StateShape, type WorkerDeclaration } from "../isolate/declarations.ts";
 import { STATE_BYTES_MAX, type StoredState } from "../rules/app-state.ts";
@@ -32,22 +35,17 @@ import { limitParameter, limitPerShard, mergedPage } from "./pages.ts";
 
 const stateOutput = z
   .object({
-    state: z
-      .record(z.string(), z.unknown())
-      .describe("The state, migrated to the version of the deployed code."),
-    position: z.int().describe("The state reflects the records before this sequence number."),
-    start: z
-      .int()
-      .optional()
-      .describe(
-        "Where the state began, unless that is 0. It lacks earlier records, such as a fork's inherited ones.",
-      ),
+    ...stateFields,
+    ttl_s: z.int().optional().describe("The log's time to live, if it has one."),
   })
-  .meta({ ...z.named("StateAtPosition"), example: { state: { balance: 20 }, position: 8 } });
+  .meta({
+    ...z.named("StateAtPosition"),
+    example: { state: { balance: 20 }, position: 8, epoch: 1767225600000, index: 52 },
+  });
 
 /** `GET /v1/handlers/{handler}/logs/{log}/state`. */
 export const getHandlerState = route({
-  summary: "Read a handler's state in one log",
+  summary: "Read or follow a handler's state in one log",
   description:
     "The state includes every call that was answered before this request. A name that was never used has " +
     "the initial state, at position 0. A deleted or expired log is refused, as it is for a call. " +
@@ -57,8 +55,29 @@ export const getHandlerState = route({
   security: [{ bearer: ["state"] }, { bearer: ["read"] }],
   problems: ["not-found", "log-not-found", "log-gone", "log-incomplete", "handler-blocked"],
   params: handlerLogParams,
-  responses: { 200: json("The committed state.", stateOutput) },
-  async handle({ c, params, grant, context }) {
+  query: queryWith({
+    wait: naturalParameter(0, 30_000)
+      .default(0)
+      .meta({ description: "The heartbeat interval of an event stream, in ms: at least 1,000." }),
+    ...accessTokenQuery,
+  }),
+  responses: {
+    200: {
+      description: "The committed state.",
+      content: {
+        [mediaTypes.json]: { schema: stateOutput },
+        [mediaTypes.events]: {
+          schema: {
+            type: "string",
+            description:
+              "Follows the state, with a `state` event for the current one and for newer ones. If the " +
+              "stream ends without the event `deleted`, reconnect.",
+          },
+        },
+      },
+    },
+  },
+  async handle({ c, params, query, grant, context }) {
     const { handler, log: name } = params;
     const declaration = declarationFor(params, grant);
     const shape = shapeOf(declaration);
@@ -67,19 +86,30 @@ export const getHandlerState = route({
     const request = { kind: "state", handler, name } as const;
     const answer = await withoutDoubt(ctx, askLeader(ctx, request));
     if (answer.kind === "state-refused") throw refusalProblem(answer.refusal, name);
-    const { position, start, isRenewalDue } = answer;
+    const { position, start, epoch, index, ttlS, isRenewalDue } = answer;
     if (isRenewalDue) await execute(ctx, { kind: "renew", name, touch: true });
 
     const { state, unmigrated } = migrated(answer.state, shape);
-    if (unmigrated === null)
-      return c.json({ state: visibleState(state ?? {}, fields), position, ...(start > 0 && { start }) });
-    const cause = seesHandlers(grant) ? ` ${unmigrated.error}` : "";
-    throw new ProblemError("handler-blocked", `The deployed code can't use the state of ${name}.${cause}`);
+    if (unmigrated !== null) {
+      const cause = seesHandlers(grant) ? ` ${unmigrated.error}` : "";
+      throw new ProblemError("handler-blocked", `The deployed code can't use the state of ${name}.${cause}`);
+    }
+    const body = {
+      state: visibleState(state ?? {}, fields),
+      position,
+      ...(start > 0 && { start }),
+      epoch,
+      index,
+      ...(ttlS !== null && { ttl_s: ttlS }),
+    };
+    if (!prefersEvents(c)) return c.json(body);
+    const { followState } = await import("./state-events.ts");
+    return followState({ c, ctx, grant, handler, log: name, query }, body);
   },
 });
 
 async function stateReader(c: Context<AppEnv>): Promise<Grant> {
-  const grant = await authenticate(c, credentialInHeader(c));
+  const grant = await authenticate(c, prefersEvents(c) ? credentialOfReader(c, true) : credentialInHeader(c));
   if (!seesHandlers(grant)) assertAllowed(grant, "state", c.req.param("log") ?? "");
   return grant;
 }

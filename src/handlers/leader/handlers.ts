@@ -152,8 +152,8 @@ export class Handlers implements LayerTerm {
     return this.#current.store.retention.permitted(log, before);
   }
 
-  recordVersion(version: number): boolean {
-    return this.#current.store.versions.record(version);
+  recordVersion(version: number, views?: readonly number[]): boolean {
+    return this.#current.store.versions.record(version, views);
   }
 
   propose(proposal: NewEntry): ProposeResult {
@@ -163,10 +163,14 @@ export class Handlers implements LayerTerm {
     return proposeWithHandlers(store, proposal);
   }
 
-  serve({ body, tenant = "" }: RequestHeader & LayerRequest): LayerAnswer | FailureReason | null {
+  serve(request: RequestHeader & LayerRequest): LayerAnswer | FailureReason | null {
+    const { body, tenant = "", version, views } = request;
     if (!isRequestBody(body) || body.kind === "idle") return "upgrade-in-progress";
     const { storageLimit, limiter } = this.#deps;
     if (body.kind === "set-state" && storageLimit.isFull) return storageLimit.lack;
+    // Suppose that only timers change a state after a deployment. No write would bring the Worker's views, so
+    // nodes would send nothing but signals. The reads that follow those signals bring the views.
+    if (body.kind === "state" && version && views && !storageLimit.isFull) this.recordVersion(version, views);
 
     const answer = this.#answerTo(body);
     const hasReadState = body.kind === "state" && answer?.kind === "state";

@@ -42,7 +42,14 @@ import type {
 
 export const delay = objectOf<Delay>({ until: toNumber, ms: toNumber });
 export const fences = listOf(objectOf<ShardIndex>({ slot: toNatural, index: toRaftIndex }));
-export const newestVersion = objectOf<NewestVersion>({ version: toNumber, seenAt: toNumber });
+export const newestVersion = objectOf<NewestVersion>({
+  version: toNumber,
+  seenAt: toNumber,
+  views: optional(listOf(toNatural)),
+  dispute: optional(
+    objectOf<NonNullable<NewestVersion["dispute"]>>({ views: listOf(toNatural), at: toNumber }),
+  ),
+});
 
 const outputFields = {
   log: toText,

@@ -32,6 +32,9 @@ export interface Declaration {
   readonly timeoutMs: number;
   readonly onFailure: "dead-letter" | "stop";
   readonly hasState: boolean;
+  /** A node needs these two only to send the state to its readers. */
+  readonly stateShape?: { readonly initial: StoredState } | null;
+  readonly expose?: { readonly state: readonly string[] | null };
 }
 
 /**

@@ -250,4 +250,8 @@ export interface NewestVersion {
   /** When that code was uploaded. */
   readonly version: number;
   readonly seenAt: number;
+  /** That code's views (`views.ts`), once its Worker has sent a request. */
+  readonly views?: readonly number[];
+  /** Those of them that older code lacks, and about when that code last sent a request. */
+  readonly dispute?: { readonly views: readonly number[]; readonly at: number };
 }

@@ -167,6 +167,11 @@ interface StateRead extends Pick<StateOfLog, "state" | "position"> {
   readonly kind: "state";
   /** The position at which the state began. */
   readonly start: number;
+  /** See `stateEpoch`. */
+  readonly epoch: number;
+  /** The Raft index as of which it was read. */
+  readonly index: number;
+  readonly ttlS: number | null;
   /** Whether this read has to renew the log's time to live. */
   readonly isRenewalDue: boolean;
 }

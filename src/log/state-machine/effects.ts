@@ -5,6 +5,7 @@ import { decodeLogEntry } from "../entry-codec.ts";
 import { isIncomplete } from "../state.ts";
 import type { LogEntry, LogId, LogState } from "../types.ts";
 import { logOfEntry, tailOfEntry } from "./apply.ts";
+import { ownerOfKey } from "./schema.ts";
 
 export class EntryEffects {
   /** The incarnations whose readers may see a change. */
@@ -14,6 +15,8 @@ export class EntryEffects {
   /** The names that were given to a new log or to an alias, or whose restore may have ended. */
   readonly claimed: string[] = [];
   readonly #bytes = new Map<LogId, number>();
+  readonly #metadataLogs: LogId[] = [];
+  readonly #derivedKeys: string[] = [];
 
   /** `aliases` is the id of `ALIASES_LOG` after these entries, if it exists. Throws `CodecError`. */
   constructor(entries: Iterable<Entry>, aliases: LogId | null) {
@@ -29,11 +32,22 @@ export class EntryEffects {
     return [...this.#bytes].flatMap(([log, bytes]) => (bytes >= bytesMin ? log : []));
   }
 
+  /** The incarnations whose metadata may have changed. One entry can cover many: see `metadataBatch`. */
+  withNewMetadata(): readonly LogId[] {
+    return [...this.#metadataLogs, ...this.#derivedKeys.flatMap((key) => ownerOfKey(key) ?? [])];
+  }
+
+  #noteMetadata({ derived = [] }: LogEntry, log: LogId): void {
+    this.#metadataLogs.push(log);
+    for (const change of derived) if (change.kind === "put") this.#derivedKeys.push(change.key);
+  }
+
   #note(entry: LogEntry, log: LogId, aliases: LogId | null): void {
     const { kind } = entry;
     this.#bytes.set(log, tailOfEntry(entry).bytes);
     if (kind !== "metadata" && kind !== "archive") this.touched.add(log);
     if (kind === "delete" || kind === "archive" || (kind === "alter" && entry.trims)) this.freed.add(log);
+    if (kind === "metadata") this.#noteMetadata(entry, log);
     if (kind === "metadata" && log === aliases) this.claimed.push(entry.key);
     if ("state" in entry && (kind === "create" || mayEndRestore(entry))) this.claimed.push(entry.name);
     if (kind === "create" && entry.replaces !== undefined) {

@@ -87,8 +87,8 @@ export class LayerDriver implements BackgroundTask {
   }
 
   /** See `LayerTerm.recordVersion`. */
-  recordVersion({ version }: RequestHeader): boolean {
-    return version === undefined || !this.#isActive || this.term?.recordVersion(version) === true;
+  recordVersion({ version, views }: RequestHeader): boolean {
+    return version === undefined || !this.#isActive || this.term?.recordVersion(version, views) === true;
   }
 
   /** Whether this leader has applied all entries that it has not proposed itself, since it last slept. */

@@ -5,6 +5,8 @@
  * The layer only works at a leader. For each term, the node hands it a `LeaderTerm`, and gets a `LayerTerm`
  * back. No other node writes during a term, so the layer may cache what it reads. It never sees a role, a
  * peer or an alarm: `driver.ts` deals with those.
+ *
+ * The exception is `LayerStates`. Sockets are at any member, so each one can read committed states.
  */
 
 import type { RateLimiter } from "../../isolate/rate-limiter.ts";
@@ -22,6 +24,7 @@ import type { FailureReason, NodeAddress, RequestHeader } from "../../protocol/t
 import type { Index } from "../../raft/types.ts";
 import type { Host, NodeDeps } from "../host.ts";
 import type { NewEntry, ProposeResult } from "../propose.ts";
+import type { LayerStates } from "../reading/layer-states.ts";
 import type { Replica } from "../reading/replica.ts";
 import type { Quotas } from "../requests/quotas.ts";
 import type { SharedCycles } from "../shared-cycles.ts";
@@ -30,6 +33,7 @@ import type { StorageLimit } from "../tasks/storage-limit.ts";
 export { isFault, StorageError } from "../../store/errors.ts";
 export { BlocksMissing } from "../archive/reading.ts";
 export { mustProposeAgain, type NewEntry, type ProposeResult } from "../propose.ts";
+export type { CommittedState, LayerStates } from "../reading/layer-states.ts";
 
 /** What a node is made from. Its components only know `Host`. */
 export interface HostWithLayer extends Host {
@@ -40,6 +44,7 @@ export interface Layer {
   /** Whether records can give the layer work. If not, it is not run, and no node sets an alarm for it. */
   readonly isActive: boolean;
   readonly keys: LayerKeys;
+  readonly states: LayerStates;
   /** `hints` has what `LayerTerm.sleep` returned, if the leader has restarted since. Must not propose. */
   beginTerm(term: LeaderTerm, hints: object): LayerTerm;
   /** Reads the wait that `LayerTerm.prepareSleep` has stored, on any member. Null if no work is left. */
@@ -141,7 +146,7 @@ export interface LayerRules {
   /** How far retention may trim a log that it wants to trim up to `before`. */
   permittedTrim(log: Incarnation, before: number): number;
   /** Precedes each write that has a `RequestHeader.version`. Returns false if it has to be sent again. */
-  recordVersion(version: number): boolean;
+  recordVersion(version: number, views: RequestHeader["views"]): boolean;
   /** Takes a `LayerStep` for a log that is being restored. Returns why it can't, or null if it has. */
   restore(log: string, step: Uint8Array): Refusal | "busy" | null;
   /** Passes each of the node's entries on to `LeaderTerm.propose`, with what must commit together with it. */

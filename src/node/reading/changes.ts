@@ -1,9 +1,12 @@
 /** Finds the logs that new entries have changed, so that a commit wakes only their readers. */
 
+import type { EntryEffects } from "../../log/state-machine/effects.ts";
 import type { LogId } from "../../log/types.ts";
 import { MISSING_LOG } from "../../protocol/transport/answers.ts";
 import type { Index } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
+
+type Deps = Pick<NodeDeps, "splits" | "storage">;
 
 /** What a reader waits on: its log's incarnation, or the name while there is no log yet. */
 export type WatchKey = LogId | string;
@@ -15,13 +18,21 @@ export const watchKeyOf = ({ log, name }: { readonly log: LogId; readonly name: 
  * The logs that the applied entries after `after` have changed. Returns null if any log may have changed:
  * either some of those entries are compacted, or a split may have moved logs away.
  */
-export function changedIn(
-  { splits, storage }: Pick<NodeDeps, "splits" | "storage">,
-  after: Index,
-): readonly WatchKey[] | null {
+export function changedIn(deps: Deps, after: Index): readonly WatchKey[] | null {
+  const effects = effectsIn(deps, after);
+  return effects && [...effects.touched, ...effects.claimed];
+}
+
+/** Like `changedIn`, for the readers of states. An append alone is no news to them. */
+export function changedStatesIn(deps: Deps, after: Index): readonly WatchKey[] | null {
+  const effects = effectsIn(deps, after);
+  if (effects === null) return null;
+  return [...new Set([...effects.withNewMetadata(), ...effects.freed, ...effects.claimed])];
+}
+
+function effectsIn({ splits, storage }: Deps, after: Index): EntryEffects | null {
   // A node that has just started asks from 0. Suppose that a member has been down since the shard was new,
   // so nothing is compacted. Each wake would read the whole log, which can be a gigabyte.
   if (after === 0) return null;
-  const effects = splits.changeIn(after, storage.appliedIndex) ? null : storage.effectsAfter(after);
-  return effects && [...effects.touched, ...effects.claimed];
+  return splits.changeIn(after, storage.appliedIndex) ? null : storage.effectsAfter(after);
 }

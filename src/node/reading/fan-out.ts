@@ -1,6 +1,7 @@
 /**
  * Sends new records to all live readers at one node. A reader is "due" when there may be something to send to
  * it. Each due reader gets a page, which is read only once for all readers at the same position.
+ * Readers of states share the rounds, and `followed-states.ts` says what they get.
  *
  * Serving thousands of readers at once would hold up appends, so the work is done in small rounds. A timer
  * starts the next round, and it only fires after the runtime has sent the last pages and handled other
@@ -18,6 +19,7 @@ import { advanced } from "../../base/soft-invariant.ts";
 import { costMs, type RateLimiter } from "../../isolate/rate-limiter.ts";
 import { epochBefore } from "../../log/epochs.ts";
 import { type LogId, toSeq } from "../../log/types.ts";
+import type { Grant } from "../../protocol/auth/grant.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
 import { isEnd, isMissing, MISSING_LOG } from "../../protocol/transport/answers.ts";
 import type { PageResult, PageStart, QueryResult } from "../../protocol/transport/requests.ts";
@@ -25,6 +27,7 @@ import { type Index, toIndex } from "../../raft/types.ts";
 import { BlocksMissing } from "../archive/reading.ts";
 import type { Host } from "../host.ts";
 import { type WatchKey, watchKeyOf } from "./changes.ts";
+import { FollowedStates, followsState, type StateSubscriber } from "./followed-states.ts";
 import type { LogSubscriber, Replica } from "./replica.ts";
 import { resultCostMs } from "./result-cost.ts";
 
@@ -62,6 +65,7 @@ export class FanOut {
   readonly #host: Pick<Host, "now" | "after">;
   readonly #options: FanOutOptions;
   readonly #byLog = new Map<WatchKey, Set<LogSubscriber>>();
+  readonly #states = new FollowedStates();
   /** Readers whose log does not exist yet. */
   readonly #awaitingLog = new Set<LogSubscriber>();
   /** The due readers, in the order in which they are served. */
@@ -87,23 +91,34 @@ export class FanOut {
   }
 
   get hasReaders(): boolean {
-    return this.#byLog.size > 0;
+    return this.#byLog.size > 0 || this.#states.hasReaders;
+  }
+
+  /** See `LayerStates.allows`. */
+  mayFollow(grant: Grant, handler: string, name: string): boolean {
+    return this.#replica()?.states.allows(grant, handler, name) === true;
   }
 
   readonly #readersOf = (log: LogId): number => this.#byLog.get(log)?.size ?? 0;
 
   /** Adds a reader, or moves it to the end of the queue. The next call of `settled` starts serving it. */
   join(reader: LogSubscriber): void {
-    const log = watchKeyOf(reader.position);
-    if (reader.position.log === MISSING_LOG) this.#awaitingLog.add(reader);
-    const others = this.#byLog.get(log) ?? new Set();
-    this.#byLog.set(log, others.add(reader));
+    if (followsState(reader)) this.#states.add(reader);
+    else this.#watchLog(reader);
     this.#throttled.get(reader.tenant)?.delete(reader);
     this.#due.delete(reader);
     this.#due.add(reader);
   }
 
+  #watchLog(reader: LogSubscriber): void {
+    const log = watchKeyOf(reader.position);
+    if (reader.position.log === MISSING_LOG) this.#awaitingLog.add(reader);
+    const others = this.#byLog.get(log) ?? new Set();
+    this.#byLog.set(log, others.add(reader));
+  }
+
   leave(reader: LogSubscriber): void {
+    if (followsState(reader)) this.#states.remove(reader);
     const log = watchKeyOf(reader.position);
     const others = this.#byLog.get(log);
     others?.delete(reader);
@@ -126,24 +141,29 @@ export class FanOut {
   settled(): void {
     const replica = this.#replica();
     const index = replica?.readableIndex ?? null;
+    const stranded = replica === null ? [] : this.#states.stranded(replica, this.#host.now());
+    for (const reader of stranded) this.#end(reader, { kind: "unreadable" });
     if (replica === null || index === null) return;
     replica.readersOf = this.#readersOf;
-    if (this.#byLog.size > 0 && index !== this.#notifiedIndex)
-      this.#wake(replica.changed(this.#notifiedIndex));
+    if (this.hasReaders && index !== this.#notifiedIndex) this.#wake(replica, index);
     this.#notifiedIndex = advanced(this.#notifiedIndex, index, "the index that readers know");
     this.#runNextRound();
   }
 
-  /** Marks readers as due if their log changed or they were ahead. Null means that all logs changed. */
-  #wake(changed: readonly WatchKey[] | null): void {
-    for (const log of changed ?? this.#byLog.keys()) {
-      // A throttled reader will get the new records in its tenant's turn anyway. Moving it between the queues
-      // at each commit would be work that no tenant is charged for.
-      for (const reader of this.#byLog.get(log) ?? [])
-        if (this.#throttled.get(reader.tenant)?.has(reader) !== true) this.#due.add(reader);
-    }
+  /** Marks readers as due if their log or their state has changed, or if they were ahead. */
+  #wake(replica: Replica, index: Index): void {
+    for (const log of replica.changed(this.#notifiedIndex) ?? this.#byLog.keys())
+      this.#markDue(this.#byLog.get(log) ?? []);
+    this.#markDue(this.#states.concerned(replica, this.#notifiedIndex, index));
     for (const reader of this.#ahead) this.#due.add(reader);
     this.#ahead.clear();
+  }
+
+  #markDue(readers: Iterable<LogSubscriber>): void {
+    // A throttled reader will get the news in its tenant's turn anyway. Moving it between the queues at each
+    // commit would be work that no tenant is charged for.
+    for (const reader of readers)
+      if (this.#throttled.get(reader.tenant)?.has(reader) !== true) this.#due.add(reader);
   }
 
   /** Runs the next round, now or when the pause after the last one is over. */
@@ -186,7 +206,8 @@ export class FanOut {
 
   #serve(reader: LogSubscriber, replica: Replica, index: Index, sent: Sent): void {
     const { bytes } = sent;
-    if (this.#mayRead(reader, replica, index)) {
+    if (followsState(reader)) this.#serveState(reader, replica, index, sent);
+    else if (this.#mayRead(reader, replica, index)) {
       const page = this.#page(reader, replica);
       if (page instanceof BlocksMissing) this.#fetch(reader, replica, page);
       else if (!this.#awaitingLog.has(reader) || page?.kind !== "page") this.#deliver(reader, page, sent);
@@ -197,6 +218,21 @@ export class FanOut {
     const ms = costMs.item + (sent.bytes - bytes) * costMs.byteSent;
     sent.costMs += ms;
     replica.limiter.charge(reader.tenant, ms);
+  }
+
+  #serveState(reader: StateSubscriber, replica: Replica, index: Index, sent: Sent): void {
+    if (reader.position.minIndex > index) {
+      this.#ahead.add(reader);
+      return;
+    }
+    const next = this.#states.next(reader, replica, index);
+    if (next === null) return;
+    if (next.kind !== "news") this.#end(reader, next);
+    else if (reader.credit <= 0) for (const other of reader.heldUpBy) this.#stall(other);
+    else {
+      sent.bytes += this.#states.send(reader, next, index);
+      sent.pages += 1;
+    }
   }
 
   /** Attaches a reader to the log that it was waiting for, now that the log exists. */

@@ -7,6 +7,7 @@
 import type { RateLimiter } from "../../isolate/rate-limiter.ts";
 import { wasUsed } from "../../log/forgotten.ts";
 import { hasSlot, holds, type Slots, slotOf } from "../../log/slot.ts";
+import type { MapReads } from "../../log/state-machine/reads.ts";
 import type { LogId } from "../../log/types.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
 import { MISSING_LOG } from "../../protocol/transport/answers.ts";
@@ -19,7 +20,8 @@ import type { BlocksMissing } from "../archive/reading.ts";
 import { backupPart } from "../backup.ts";
 import type { NodeDeps } from "../host.ts";
 import { BackupRate } from "./backup-rate.ts";
-import { changedIn, type WatchKey } from "./changes.ts";
+import { changedIn, changedStatesIn, type WatchKey } from "./changes.ts";
+import type { LayerStates } from "./layer-states.ts";
 import { answerPull } from "./pulls.ts";
 import { resultOf } from "./queries.ts";
 
@@ -29,12 +31,14 @@ export class Replica {
   readonly backupRate: BackupRate;
   /** Shares the node's time between its readers. */
   readonly limiter: RateLimiter;
+  readonly states: LayerStates;
   /** How many live readers a log has here. The node's `FanOut` sets this, if there is one. */
   readersOf: (log: LogId) => number = () => 0;
   readonly #deps: Deps;
   readonly #cache: BlockCache;
 
-  constructor(deps: Deps, cache: BlockCache, limiter: RateLimiter) {
+  constructor(deps: Deps, cache: BlockCache, limiter: RateLimiter, states: LayerStates) {
+    this.states = states;
     this.limiter = limiter;
     this.#deps = deps;
     this.backupRate = new BackupRate(deps);
@@ -61,6 +65,16 @@ export class Replica {
   /** The slots of the node's shard, as of its last applied entry. */
   get slots(): Slots {
     return this.#deps.splits.slotsAt(this.#deps.storage.appliedIndex);
+  }
+
+  /** The logs as of `readableIndex`. */
+  get logs(): MapReads {
+    return this.#deps.storage.committed;
+  }
+
+  /** See `changedStatesIn`. */
+  changedStates(after: Index): readonly WatchKey[] | null {
+    return changedStatesIn(this.#deps, after);
   }
 
   /** See `changedIn`. */

@@ -6,7 +6,8 @@
 
 import type { Outcome } from "../../log/outcome.ts";
 import type { Slots } from "../../log/slot.ts";
-import type { FollowMessage } from "../../protocol/sessions/input.ts";
+import { toSeq } from "../../log/types.ts";
+import type { FollowMessage, FollowStateMessage } from "../../protocol/sessions/input.ts";
 import { positionAt, type ReaderPosition, type SocketContext } from "../../protocol/sessions/protocol.ts";
 import { type AnswerOf, isMissing } from "../../protocol/transport/answers.ts";
 import { type Answer, type Failure, isFailure, type Request } from "../../protocol/transport/requests.ts";
@@ -138,6 +139,17 @@ export async function openReader(
   const { ttlS, expiresAt } = page.state;
   if (ttlS !== null || expiresAt !== null) await renewAt(node, name, cluster);
   return { position: positionAt(name, { page, index: answer.index }, credit), ttlS };
+}
+
+/** Like `openReader`. The reader waits for the index of that read, so its first state is the current one. */
+export async function openStateReader(
+  node: AskableNode,
+  { handler, after, ...wanted }: FollowStateMessage,
+  cluster: string,
+): ReturnType<typeof openReader> {
+  const atTail = { ...wanted, kind: "follow", from: { at: "tail" }, allow_missing: true } as const;
+  const { position, ttlS } = await openReader(node, atTail, cluster);
+  return { position: { ...position, next: toSeq(0), state: { handler, seen: after ?? null } }, ttlS };
 }
 
 /** Renews a log, and throws if it has expired. Only the leader can tell, because its clock decides. */

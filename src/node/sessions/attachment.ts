@@ -14,16 +14,19 @@ export function toAttachment(state: SessionState): Attachment {
     const { id, name, log, next, credit, minIndex, stalledAt, awaitsSnapshot = false, catchUpTo } = reader;
     const suffix = name.slice(state.grant.prefix.length);
     const fields = [id, suffix, log, next, credit, minIndex, stalledAt, awaitsSnapshot];
+    if (reader.state) return [...fields, null, null, reader.state.handler, reader.state.seen];
     // Only an event stream announces that it has caught up, and has an epoch in its last message.
     return state.kind === "events" ? [...fields, catchUpTo ?? null, reader.epoch ?? null] : fields;
   });
   return { ...state, readers: pack(readers) };
 }
 
+const toSeen = (seen: unknown) => (seen === null || typeof seen === "string" ? seen : toNatural(seen));
+
 export function fromAttachment(attachment: Attachment): SessionState {
   const readers = unpack(attachment.readers).map((fields): SavedReader => {
     const [id, suffix, log, next, credit, minIndex, stalledAt, awaitsSnapshot, ...more] = toList(fields);
-    const [catchUpTo = null, epoch = null] = more;
+    const [catchUpTo = null, epoch = null, handler = null, seen = null] = more;
     return {
       id: toNatural(id),
       name: attachment.grant.prefix + toText(suffix),
@@ -35,6 +38,7 @@ export function fromAttachment(attachment: Attachment): SessionState {
       ...(awaitsSnapshot === true && { awaitsSnapshot }),
       ...(epoch !== null && { epoch: toNatural(epoch) }),
       ...(catchUpTo !== null && { catchUpTo: toPosition(catchUpTo) }),
+      ...(handler !== null && { state: { handler: toText(handler), seen: toSeen(seen) } }),
     };
   });
   return { ...attachment, readers };

@@ -10,13 +10,22 @@
 import { softInvariant } from "../../base/soft-invariant.ts";
 import type { PermitPool } from "../../isolate/rate-limiter.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
-import type { FollowMessage } from "../../protocol/sessions/input.ts";
-import { caughtUpAfter, type ReaderFormat } from "../../protocol/sessions/messages.ts";
-import type { ReaderEnd, ReaderPosition, SocketContext } from "../../protocol/sessions/protocol.ts";
+import type { FollowMessage, FollowStateMessage } from "../../protocol/sessions/input.ts";
+import { caughtUpAfter, type ReaderFormat, stateOutput } from "../../protocol/sessions/messages.ts";
+import type {
+  ReaderEnd,
+  ReaderPosition,
+  SocketContext,
+  StateUpdate,
+  Viewer,
+} from "../../protocol/sessions/protocol.ts";
 import { type SavedReader, sessionLimits } from "../../protocol/sessions/protocol.ts";
 import type { PageResult } from "../../protocol/transport/requests.ts";
 import type { FanOut } from "../reading/fan-out.ts";
 import type { LogSubscriber } from "../reading/replica.ts";
+
+/** What a reader follows. */
+type Subject = Pick<ReaderPosition, "name" | "state">;
 
 /** The live readers of one session, by the ids that the client chose. */
 export class SessionReaders {
@@ -26,7 +35,7 @@ export class SessionReaders {
   /** The running readers. The one that has waited longest comes first. */
   readonly #readers = new Map<number, SessionReader>();
   /** The readers that have not started yet, with the credit that each has received so far. */
-  readonly #reserved = new Map<number, { readonly name: string; credit: number }>();
+  readonly #reserved = new Map<number, Subject & { credit: number }>();
 
   /** `permits` limits the number of readers across all sessions of the node. */
   constructor(fanOut: FanOut, permits: PermitPool, session: ReaderSession) {
@@ -63,10 +72,12 @@ export class SessionReaders {
     return this.credit + reserved + bytes <= sessionLimits.credit;
   }
 
-  #hasRoomFor(name: string, { grant: { prefix }, schemas }: SocketContext): boolean {
-    const { readers, readerBytes, bytesPerReader } = sessionLimits;
-    const all = [...this.saved(), ...this.#reserved.values(), { name }];
-    const bytes = all.reduce((sum, one) => sum + bytesPerReader + one.name.length - prefix.length, 0);
+  #hasRoomFor(added: Subject, { grant: { prefix }, schemas }: SocketContext): boolean {
+    const { readers, readerBytes, bytesPerReader, bytesPerState } = sessionLimits;
+    const all = [...this.saved(), ...this.#reserved.values(), added];
+    const bytesOf = ({ name, state }: Subject): number =>
+      bytesPerReader + name.length - prefix.length + (state ? bytesPerState + state.handler.length : 0);
+    const bytes = all.reduce((sum, one) => sum + bytesOf(one), 0);
     // The schemas are in the attachment too, and only the application decides how many there are.
     const schemaBytes = schemas ? JSON.stringify(schemas).length : 0;
     return all.length <= readers && bytes + schemaBytes <= readerBytes;
@@ -78,19 +89,25 @@ export class SessionReaders {
    * `too-many-requests`.
    */
   async reserve<T>(
-    { reader: id, log: name, credit }: FollowMessage,
+    message: FollowMessage | FollowStateMessage,
     context: SocketContext,
     open: () => Promise<T>,
   ): Promise<T> {
+    const { reader: id, log: name, credit } = message;
+    const subject = {
+      name,
+      ...("handler" in message && { state: { handler: message.handler, seen: null } }),
+    };
     const refused = (detail: string) => new ProblemError("follow-refused", detail);
     if (this.#readers.has(id) || this.#reserved.has(id))
       throw refused(`The session already has a reader with the id ${id}.`);
-    if (!this.#hasRoomFor(name, context)) throw refused("The session has no room for another live reader.");
+    if (!this.#hasRoomFor(subject, context))
+      throw refused("The session has no room for another live reader.");
     if (!this.#mayHave(credit))
       throw refused(`A session can have at most ${sessionLimits.credit} bytes of credit.`);
     if (!this.#permits.hasRoom(this.#session.tenant, 1))
       throw new ProblemError("too-many-requests", "This tenant has too many live readers on this node.");
-    this.#reserved.set(id, { name, credit });
+    this.#reserved.set(id, { ...subject, credit });
     this.#permits.take(this.#session.tenant, 1);
     try {
       return await open();
@@ -165,6 +182,7 @@ export class SessionReaders {
 export interface ReaderSession {
   readonly tenant: string;
   readonly format: ReaderFormat;
+  readonly context: SocketContext;
   deliver(message: string | Uint8Array): void;
   /**
    * Whether the tenant is below its limit of unread bytes (see `unread.ts`). If not, the session's readers
@@ -221,6 +239,17 @@ export class SessionReader implements LogSubscriber {
     this.#session.deliver(message);
     const caughtUp = caughtUpAfter(this.#session.format, page, this.position.catchUpTo);
     if (caughtUp !== undefined) this.#session.deliver(caughtUp);
+    return bytes;
+  }
+
+  get viewer(): Viewer {
+    return this.#session.context;
+  }
+
+  sendState(update: StateUpdate): number {
+    const { message, bytes } = stateOutput(this.#session.context.kind, this.id, update);
+    this.#siblings.served(this);
+    this.#session.deliver(message);
     return bytes;
   }
 

@@ -17,6 +17,7 @@ import { appendedJson } from "../../protocol/records/schemas.ts";
 import {
   type AppendMessage,
   type FollowMessage,
+  type FollowStateMessage,
   parseMessage,
   type RequestMessage,
   subjectOf,
@@ -40,7 +41,7 @@ import {
 import { failureProblem } from "../../routing/attempts.ts";
 import type { FanOut } from "../reading/fan-out.ts";
 import { AppendQueue, appendInOrder } from "./appends.ts";
-import { type AskableNode, askedFor, openReader, type ShardNode } from "./ask.ts";
+import { type AskableNode, askedFor, openReader, openStateReader, type ShardNode } from "./ask.ts";
 import { type ReaderSession, type SessionReader, SessionReaders } from "./live-readers.ts";
 import type { UnreadLimit } from "./unread.ts";
 
@@ -87,10 +88,10 @@ export class Session implements ReaderSession {
   /** Whether the socket only notifies the Worker that a log has changed: see `SocketKind`. */
   readonly isWatch: boolean;
   readonly format: ReaderFormat;
+  readonly context: SocketContext;
   readonly #wire: Wire;
   readonly #node: SessionNode;
   readonly #asked: AskableNode;
-  readonly #context: SocketContext;
   readonly #readers: SessionReaders;
   readonly #appends: AppendQueue;
   /** The longest message that is accepted. Only a session that may append needs long ones. */
@@ -107,7 +108,7 @@ export class Session implements ReaderSession {
   constructor(wire: Wire, node: SessionNode, { readers, ...context }: SessionState) {
     this.#wire = wire;
     this.#node = node;
-    this.#context = context;
+    this.context = context;
     const { grant, kind, tenant = "" } = context;
     this.tenant = tenant;
     this.expiresAt = grant.expiresAt ?? Number.POSITIVE_INFINITY;
@@ -124,7 +125,7 @@ export class Session implements ReaderSession {
   /** Sends the first message of a new session. */
   begin(): void {
     this.save();
-    if (this.#context.kind === "session")
+    if (this.context.kind === "session")
       this.#wire.send(welcomeText(this.#node.slots, this.#messageLengthMax));
     const [only] = this.#readers.saved();
     if (only === undefined) return;
@@ -156,27 +157,27 @@ export class Session implements ReaderSession {
 
   deliver(message: string | Uint8Array): void {
     if (this.#isOver || this.hasExpired()) return;
-    if (this.#node.unread.hasRoomForAnswers(chargedTenantOf(this.#context))) this.#wire.send(message);
+    if (this.#node.unread.hasRoomForAnswers(chargedTenantOf(this.context))) this.#wire.send(message);
     else this.close(closeCodes.overloaded, "the tenant has too many unread messages");
   }
 
   askForRoom(): boolean {
     const { unread } = this.#node;
-    if (unread.hasRoomForRecords(chargedTenantOf(this.#context))) return true;
+    if (unread.hasRoomForRecords(chargedTenantOf(this.context))) return true;
     unread.wait(this.tenant, this.#resume);
     return false;
   }
 
   save(): void {
     if (this.#isOver) return;
-    this.#wire.save({ ...this.#context, readers: this.#readers.saved() });
+    this.#wire.save({ ...this.context, readers: this.#readers.saved() });
   }
 
   /** Removes a reader that has ended. A socket that was opened for just this reader is closed with it. */
   ended(reader: SessionReader, why: ReaderEnd): void {
     this.#readers.end(reader.id);
     this.save();
-    if (this.#context.kind !== "session") this.close(closeCodes.normal, why.kind);
+    if (this.context.kind !== "session") this.close(closeCodes.normal, why.kind);
   }
 
   #read(text: string): void {
@@ -222,7 +223,7 @@ export class Session implements ReaderSession {
 
   /** Serves a request, and returns the function that sends its result or its problem. Never rejects. */
   async #answerTo(message: RequestMessage, characters: number): Promise<() => void> {
-    const { prefix, traceparent } = this.#context;
+    const { prefix, traceparent } = this.context;
     const beganAt = this.#node.now();
     const { send, ...result } = await this.#serve(message, characters).catch(
       (error: unknown): PendingReply => {
@@ -255,6 +256,8 @@ export class Session implements ReaderSession {
         return this.#append(message, characters);
       case "follow":
         return this.#follow(message);
+      case "follow-state":
+        return this.#followState(message);
       case "unfollow":
         return { outcome: "unfollowed", send: () => this.#unfollow(message.reader) };
       case "invalid":
@@ -263,7 +266,7 @@ export class Session implements ReaderSession {
   }
 
   async #append(message: AppendMessage, characters: number): Promise<PendingReply> {
-    const { grant, cluster } = this.#context;
+    const { grant, cluster } = this.context;
     assertAllowed(grant, "append", message.log);
     const { appendPermits } = this.#node;
     if (!appendPermits.hasRoom(this.tenant, characters)) throw failureProblem("too-many-requests", cluster);
@@ -278,11 +281,11 @@ export class Session implements ReaderSession {
   }
 
   async #follow(message: FollowMessage): Promise<PendingReply> {
-    const { grant, cluster } = this.#context;
+    const { grant, cluster } = this.context;
     const { reader, log } = message;
     assertAllowed(grant, "read", log);
     const open = () => openReader(this.#asked, message, cluster);
-    const { position, ttlS } = await this.#readers.reserve(message, this.#context, open);
+    const { position, ttlS } = await this.#readers.reserve(message, this.context, open);
     const send = (): void => {
       const { next, epoch, credit, catchUpTo: log_tail = next } = this.#readers.begin(reader, position);
       const ttl = ttlS !== null && { ttl_s: ttlS };
@@ -290,6 +293,23 @@ export class Session implements ReaderSession {
       this.save();
     };
     return { outcome: "following", seq: position.next, send };
+  }
+
+  async #followState(message: FollowStateMessage): Promise<PendingReply> {
+    const { grant, cluster, kind } = this.context;
+    const { reader, handler, log } = message;
+    if (!this.#node.fanOut.mayFollow(grant, handler, log))
+      throw new ProblemError("forbidden", `This node has no such state in ${log} that the token may follow.`);
+    const open = () => openStateReader(this.#asked, message, cluster);
+    const { position, ttlS } = await this.#readers.reserve(message, this.context, open);
+    const send = (): void => {
+      const { credit } = this.#readers.begin(reader, position);
+      const ttl = ttlS !== null && { ttl_s: ttlS };
+      if (kind === "session")
+        this.deliver(encodeServerMessage({ kind: "following-state", reader, credit, ...ttl }));
+      this.save();
+    };
+    return { outcome: "following-state", send };
   }
 
   #unfollow(id: number): void {

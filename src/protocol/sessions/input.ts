@@ -79,6 +79,19 @@ const follow = z
   })
   .meta({ ...z.named("SessionFollow"), description: "Follows a log." });
 
+const followState = z
+  .strictObject({
+    kind: z.literal("follow-state"),
+    reader: readerId,
+    handler: z.string().max(64).describe("The handler's name."),
+    log,
+    after: natural.optional().meta({
+      description: "The `index` of a state that the client has just read. It gets no signal for that one.",
+    }),
+    credit: follow.shape.credit,
+  })
+  .meta({ ...z.named("SessionFollowState"), description: "Follows a handler's state in one log." });
+
 const credit = z
   .strictObject({ kind: z.literal("credit"), reader: readerId, bytes: natural.min(1) })
   .meta({ ...z.named("SessionCredit"), description: "Allows the server to send `bytes` more bytes." });
@@ -91,12 +104,13 @@ const ping = z
 
 /** A message from the client. */
 export const clientMessage = z
-  .discriminatedUnion("kind", [append, follow, credit, unfollow, ping])
+  .discriminatedUnion("kind", [append, follow, followState, credit, unfollow, ping])
   .meta(z.named("SessionClientMessage"));
 
 /** An append from the client. `batch` packs its records, and throws the same problems as `toBatch`. */
 export type AppendMessage = Omit<z.output<typeof append>, "records"> & { readonly batch: () => SentBatch };
 export type FollowMessage = z.output<typeof follow>;
+export type FollowStateMessage = z.output<typeof followState>;
 type ClientMessage = Exclude<z.output<typeof clientMessage>, z.output<typeof append>> | AppendMessage;
 
 /** The request, or the reader, that a message is about. */
@@ -106,7 +120,12 @@ type Subject = { readonly id: number } | { readonly reader: number };
 type InvalidMessage = Subject & { readonly kind: "invalid"; readonly problem: ProblemError };
 
 /** The messages that get an answer. */
-export type RequestMessage = AppendMessage | FollowMessage | z.output<typeof unfollow> | InvalidMessage;
+export type RequestMessage =
+  | AppendMessage
+  | FollowMessage
+  | FollowStateMessage
+  | z.output<typeof unfollow>
+  | InvalidMessage;
 
 /** The subject of an answer or an error. */
 export function subjectOf(message: RequestMessage): Subject {
@@ -115,7 +134,7 @@ export function subjectOf(message: RequestMessage): Subject {
 
 const request = z.union([
   z.object({ kind: z.literal("append"), id: natural }),
-  z.object({ kind: z.literal("follow"), reader: natural }),
+  z.object({ kind: z.enum(["follow", "follow-state"]), reader: natural }),
 ]);
 
 /**

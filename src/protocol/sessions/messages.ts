@@ -10,7 +10,13 @@ import { escapeLineBreaks } from "../records/line-breaks.ts";
 import { eachRecord, pageBytes, RecordJson, snapshotJson, snapshotMember } from "../records/page-body.ts";
 import type { PageResult } from "../transport/requests.ts";
 import type { ServerMessage } from "./output.ts";
-import { type ReaderEnd, type ReaderPosition, type SocketKind, sessionLimits } from "./protocol.ts";
+import {
+  type ReaderEnd,
+  type ReaderPosition,
+  type SocketKind,
+  type StateUpdate,
+  sessionLimits,
+} from "./protocol.ts";
 
 /** The first message of a session: the slots of its shard, and the limits for its client. */
 export function welcomeText({ from, until }: Slots, messageLengthMax: number): string {
@@ -50,7 +56,7 @@ export interface ReaderFormat {
   end(
     reader: number,
     why: ReaderEnd,
-    at: Pick<ReaderPosition, "next" | "epoch" | "awaitsSnapshot">,
+    at: Pick<ReaderPosition, "next" | "epoch" | "awaitsSnapshot" | "state">,
   ): string | Uint8Array | null;
 }
 
@@ -88,9 +94,10 @@ const eventFormat: ReaderFormat = {
     return { message, bytes: message.length };
   },
   caughtUp: (next) => utf8.encode(`event: caught-up\ndata: {"next":${next}}\n\n`),
-  end(_reader, why, { next, epoch, awaitsSnapshot }) {
+  end(_reader, why, { next, epoch, awaitsSnapshot, state }) {
     // A stream that ends without an event makes its reader connect again.
     if (why.kind === "dropped" || why.kind === "unreadable" || why.kind === "moved") return null;
+    if (state !== undefined) return utf8.encode(`event: ${why.kind}\ndata: {}\n\n`);
     // The reader has not received its snapshot yet. If we sent an event id, it would reconnect with that
     // `Last-Event-ID`, and get the records without the snapshot.
     if (awaitsSnapshot) return null;
@@ -138,6 +145,25 @@ function pageText(page: PageResult): { readonly text: string; readonly bytes: nu
   const end = `],"next":${page.next},${epochMember}"log_tail":${page.tail},"bytes":`;
   const sent = pageBytes(page, "json", `${snapshotMember(page)}"records":[`, end);
   return { text: `${decoder.decode(sent)}${sent.length}}`, bytes: sent.length };
+}
+
+export const stateEvent = (json: string): Uint8Array =>
+  escapeLineBreaks(utf8.encode(`event: state\ndata: ${json}\n\n`));
+
+const sharedStateEvent = memoize(({ members }: StateUpdate) => stateEvent(`{${members}}`));
+const sharedStateBytes = memoize(({ members }: StateUpdate) => utf8.encode(members).length);
+
+/** A signal is a text message even on the socket of an event stream, which ends at any such message. */
+export function stateOutput(socket: SocketKind, reader: number, update: StateUpdate): ReaderOutput {
+  if (socket === "events" && update.kind === "state") {
+    const message = sharedStateEvent(update);
+    return { message, bytes: message.length };
+  }
+  const bytes = sharedStateBytes(update);
+  return {
+    message: `{"kind":"${update.kind}","reader":${reader},${update.members},"bytes":${bytes}}`,
+    bytes,
+  };
 }
 
 /** The id of an event after which a reader continues at `next`. It comes back as `Last-Event-ID`. */

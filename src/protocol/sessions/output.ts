@@ -1,6 +1,7 @@
 import { problemOutput } from "../http/openapi.ts";
 import * as z from "../http/zod.ts";
 import { appendedExample, appendOutput, recordOutput, snapshotOfPage } from "../records/schemas.ts";
+import { stateFields } from "./state-fields.ts";
 
 const natural = z.int().min(0);
 const appendId = natural.describe("The client's number for the append.");
@@ -10,6 +11,9 @@ const epoch = natural
   .optional()
   .describe("The epoch of the record before `next`, if there is one. Resume with both.");
 const max = z.int().min(1);
+const credit = z.int().describe("The reader's initial credit, in bytes.");
+const ttl_s = natural.optional().describe("The log's time to live. An idle reader does not renew it.");
+const stateBytes = natural.describe("The credit that this message used.");
 
 /** A message with its name and its description in the OpenAPI document. */
 const message = <Shape extends z.ZodRawShape>(name: string, description: string, shape: Shape) =>
@@ -46,9 +50,35 @@ export const serverMessage = z
       log_tail: natural.describe(
         "The log's next sequence number. The reader has caught up when it gets there.",
       ),
-      credit: z.int().describe("The reader's initial credit, in bytes."),
-      ttl_s: natural.optional().describe("The log's time to live. An idle reader does not renew it."),
+      credit,
+      ttl_s,
     }),
+
+    message("SessionFollowingState", "The reader of a state has begun.", {
+      kind: z.literal("following-state"),
+      reader: readerId,
+      credit,
+      ttl_s,
+    }),
+
+    message("SessionState", "The current state, or a newer one.", {
+      kind: z.literal("state"),
+      reader: readerId,
+      ...stateFields,
+      bytes: stateBytes,
+    }),
+
+    message(
+      "SessionStateChanged",
+      "The state may have changed, but this node can't send it. Read it over HTTP.",
+      {
+        kind: z.literal("state-changed"),
+        reader: readerId,
+        epoch: stateFields.epoch,
+        index: stateFields.index,
+        bytes: stateBytes,
+      },
+    ),
 
     message("SessionUnfollowed", "A live reader has ended, as its client asked.", {
       kind: z.literal("unfollowed"),
@@ -94,7 +124,8 @@ export const serverMessage = z
     message(
       "SessionDropped",
       "The reader was dropped. Either its records waited too long for credit or for its tenant's " +
-        "quota, or the log that it was waiting for was created with a time to live.",
+        "quota, the log that it was waiting for was created with a time to live, or its state is no " +
+        "longer exposed.",
       { kind: z.literal("dropped"), reader: readerId, resume: next },
     ),
 

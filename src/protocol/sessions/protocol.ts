@@ -34,6 +34,8 @@ export const sessionLimits = {
    */
   readerBytes: 14_336,
   bytesPerReader: 50,
+  /** The reader of a state takes this much more, plus the length of its handler's name. */
+  bytesPerState: 64,
   /** The maximum total credit of all live readers, in bytes. */
   credit: 2_097_152,
 } as const;
@@ -69,7 +71,7 @@ export type SocketKind = "session" | "events" | "watch";
  * What never changes about a socket. Its requests carry the tenant, limits, version and trace of the request
  * that opened it.
  */
-export interface SocketContext extends Omit<RequestHeader, "slot"> {
+export interface SocketContext extends Omit<RequestHeader, "slot" | "views"> {
   readonly kind: SocketKind;
   /** The cluster's name, for error messages. */
   readonly cluster: string;
@@ -88,7 +90,7 @@ export interface SocketContext extends Omit<RequestHeader, "slot"> {
 export interface SocketOpening extends SocketContext {
   /** The sub-protocol to agree on, or null if the client named none. */
   readonly protocol: string | null;
-  /** Where the one live reader begins; null in a session. */
+  /** Where the one live reader begins; null if a message will begin it. */
   readonly position: ReaderPosition | null;
 }
 
@@ -141,6 +143,22 @@ export interface ReaderPosition {
   readonly catchUpTo?: Seq;
   /** When a record began to wait for credit, in ms since the epoch, or null if no record waits. */
   readonly stalledAt: number | null;
+  /** Set if the reader follows a handler's state in this log. It then gets no records, and `next` is 0. */
+  readonly state?: {
+    readonly handler: string;
+    /** The tag of its last message. Before the first one, the index at which its client has read, or null. */
+    readonly seen: string | number | null;
+  };
+}
+
+/** What decides how much of a state a socket gets. */
+export type Viewer = Pick<SocketContext, "grant" | "version">;
+
+/** A state, or the signal that it has changed. Its readers share this object, so it is encoded once. */
+export interface StateUpdate {
+  readonly kind: "state" | "state-changed";
+  /** The members of a JSON object. */
+  readonly members: string;
 }
 
 /** Why a live reader ends. */
@@ -152,7 +170,7 @@ export type ReaderEnd =
   | { readonly kind: "moved" }
   /** Records that were not sent yet are trimmed. The log begins at `earliest`. */
   | { readonly kind: "trimmed"; readonly earliest: Seq }
-  /** The reader had no credit for too long, or the log that it has waited for has a time to live. */
+  /** The reader had no credit for too long, its awaited log has a time to live, or its state is hidden. */
   | { readonly kind: "dropped" }
   /** This node can't read the next records. Another node may. */
   | { readonly kind: "unreadable" };

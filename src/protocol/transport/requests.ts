@@ -96,6 +96,8 @@ export interface RequestHeader {
   readonly version?: number;
   /** The versions of the readers in that code, unless all are 0. */
   readonly schemas?: readonly SchemaVersion[];
+  /** Digests of how that code shows each state to its readers. Only the Worker sends them, with `version`. */
+  readonly views?: readonly number[];
   /** The members that have failed to answer the sender. */
   readonly suspects?: readonly NodeId[];
   /**

@@ -78,6 +78,7 @@ export function callOf(c: RequestSource, world: World, timeoutMs: number): Call 
       ...(tenant && { tenant }),
       ...(limits && { limits }),
       ...(version > 0 && { version }),
+      ...(version > 0 && world.views && { views: world.views() }),
       ...(schemas.length > 0 && { schemas }),
     },
   };

@@ -20,7 +20,9 @@ export async function openNearestSocket(
   opening: Omit<SocketOpening, "cluster" | "prefix" | keyof RequestHeader>,
 ): Promise<Response> {
   const cluster = clusterNameOf(shard.name);
-  const text = encodeOpening({ ...opening, ...call.header, cluster, prefix: prefixOf(call.env) });
+  // A socket outlives its code, so it must not keep telling the shard that this code is in use.
+  const { views: _, ...header } = call.header ?? {};
+  const text = encodeOpening({ ...opening, ...header, cluster, prefix: prefixOf(call.env) });
   return api.router.socket(call, shard, text);
 }
 

@@ -186,6 +186,7 @@ const requests: Exchanges<Request, Answer> = {
       after: "a",
       version: 1,
       schemas: [{ reader: "h", version: 2, pattern: "*" }],
+      views: [3],
     },
     { kind: "outcomes", answers: [deleted] },
   ],
@@ -235,7 +236,16 @@ const handlerRequests: Exchanges<RequestBody, AnswerBody> = {
   idle: [{ waitMs: 1 }, { kind: "idle", state: "idle", progressIndex: 2 }],
   state: [
     { handler, name },
-    { kind: "state", state: appState, position: 1, start: 2, isRenewalDue: true },
+    {
+      kind: "state",
+      state: appState,
+      position: 1,
+      start: 2,
+      epoch: 3,
+      index: 4,
+      ttlS: 5,
+      isRenewalDue: true,
+    },
   ],
   "set-state": [
     { handler, name, state: appState, revision: "a" },

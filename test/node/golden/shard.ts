@@ -102,7 +102,8 @@ function writeLogs(app: HandlerApp): void {
 async function runHandler(app: HandlerApp): Promise<void> {
   const name = here("in/");
   app.version = 7;
-  app.ask({ ...doing(appending(name, ["fails", "waits"])), version: 7 });
+  app.ask({ ...doing(appending(name, ["fails", "waits"])), version: 7, views: [8, 9] });
+  app.ask({ kind: "state", handler: "bill", name, version: 6, views: [8] });
   app.cluster.send(1, calling(name, 5, "call"));
   await app.pass(60_000);
   const position = { pass: "logs", after: "", nonce: null } as const;

@@ -67,7 +67,9 @@ export class ClientSocket {
 
   /** The answers to requests so far: the kind of each, or its problem. */
   get outcomes(): readonly string[] {
-    const answers = this.wire.said.filter(({ kind }) => ["appended", "following", "error"].includes(kind));
+    const answers = this.wire.said.filter(({ kind }) =>
+      ["appended", "following", "following-state", "error"].includes(kind),
+    );
     return answers.map(({ kind, problem }) => problem?.type.replace("/problems/", "") ?? kind);
   }
 

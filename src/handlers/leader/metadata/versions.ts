@@ -8,6 +8,7 @@
 import type { Expectation } from "../../rules/invocation.ts";
 import { handlerKeys } from "../../rules/keys.ts";
 import type { NewestVersion } from "../../rules/state.ts";
+import { afterRequest } from "../../rules/views.ts";
 import type { HandlerMetadata } from "./metadata.ts";
 
 export class Versions {
@@ -18,18 +19,23 @@ export class Versions {
     this.#store = store;
   }
 
-  get newest(): Pick<Expectation, "version" | "knownForMs"> {
+  get #known(): NewestVersion {
     this.#cached ??= this.#store.get(handlerKeys.version()) ?? { version: 0, seenAt: 0 };
-    const { version, seenAt } = this.#cached;
+    return this.#cached;
+  }
+
+  get newest(): Pick<Expectation, "version" | "knownForMs"> {
+    const { version, seenAt } = this.#known;
     // If an earlier leader's clock was a day ahead, a rollback must not stall the handlers for a day.
     return { version, knownForMs: Math.abs(this.#store.deps.host.now() - seenAt) };
   }
 
   /** Call this before proposing what a version has produced. Returns false if the leader accepts no entry. */
-  record(version = 0): boolean {
-    if (version <= this.newest.version) return true;
+  record(version = 0, views?: readonly number[]): boolean {
+    const known = afterRequest(this.#known, { version, views }, this.#store.deps.host.now());
+    if (known === this.#known) return true;
     this.#cached = null;
     this.#store.createLog();
-    return this.#store.put(handlerKeys.version(), { version, seenAt: this.#store.deps.host.now() });
+    return this.#store.put(handlerKeys.version(), known);
   }
 }

@@ -4,6 +4,7 @@
  */
 
 import { refusalIfEnded } from "../../../log/decide.ts";
+import { stateEpoch } from "../../../log/epochs.ts";
 import type { Refusal } from "../../../log/outcome.ts";
 import { movedTo } from "../../../log/slot.ts";
 import { isIncomplete, isOver, isRenewalDue } from "../../../log/state.ts";
@@ -29,11 +30,23 @@ import type { HandlerStore } from "../metadata/store.ts";
 const NAMES_MAX = 500;
 const PAGE_BYTES_MAX = 262_144;
 
+/** It has no index, because a fork with this name may come to live in another shard. */
+const unusedName: StateAnswer = {
+  kind: "state",
+  state: null,
+  position: 0,
+  start: 0,
+  epoch: 0,
+  index: 0,
+  ttlS: null,
+  isRenewalDue: false,
+};
+
 export function readState(store: HandlerStore, { handler, name }: StateRequest): StateAnswer | null {
   const refusal = refusalOf(store, handler, name);
   if (refusal !== null) return { kind: "state-refused", refusal };
   const source = livingSource(store, handler, name);
-  if (source === null) return { kind: "state", state: null, position: 0, start: 0, isRenewalDue: false };
+  if (source === null) return unusedName;
   const cursors = store.cursorsOf(handler);
   const { state, position } = stateOf(cursors, source);
   if (!savePositions(cursors, [name])) return null;
@@ -46,6 +59,9 @@ export function readState(store: HandlerStore, { handler, name }: StateRequest):
     state,
     position,
     start,
+    epoch: stateEpoch(settings),
+    index: store.deps.indexes.last,
+    ttlS: settings.ttlS,
     isRenewalDue: isRenewalDue(settings, logs.tail(id), host.now()),
   };
 }

@@ -52,20 +52,29 @@ interface Followed {
  * ends the reconnects (HTML Standard §9.2.3). Throws the problems of a read.
  */
 export function followByEvents(followed: Followed): Promise<Response> {
-  return eventsResponse(followed, async (first, idleMs, firstId) => {
+  return eventsResponse(followed, async (first, firstId) => {
     const { webSocket } = await open(followed, first);
     if (webSocket === null) throw new Error("a node took a socket and gave none");
-    const { state } = first.page;
-    return eventStream(webSocket, {
-      idleMs,
-      pingMs: keepAliveMsOf(followed.c.env),
-      firstId,
-      renewal: renewalOf(followed, state),
-      lastsMs: lastsMs(followed, state),
-      account: accounts.get(followed.c.req.raw),
-    });
+    return eventStream(webSocket, { ...relayOptions(followed, first.page.state), firstId });
   });
 }
+
+/** A request whose events come from a node's socket. */
+export interface Relayed extends Omit<Followed, "reader" | "query"> {
+  readonly query: Pick<ReadQuery, "wait" | "timeout_ms">;
+}
+
+export const relayOptions = (relayed: Relayed, state: Settings): EventOptions => ({
+  idleMs: idleMsOf(relayed, state),
+  pingMs: keepAliveMsOf(relayed.c.env),
+  renewal: renewalOf(relayed, state),
+  lastsMs: lastsMs(relayed, state),
+  account: accounts.get(relayed.c.req.raw),
+});
+
+/** A lost reader is noticed only when something is sent to it. Until then it keeps renewing its log. */
+const idleMsOf = ({ query }: Pick<Relayed, "query">, state: Settings): number =>
+  waitWithin(state, Math.max(IDLE_MS_MIN, query.wait || IDLE_MS));
 
 /** A log whose pages come from the nodes or from the cache. */
 type Paged = Pick<Followed, "c" | "query" | "expiresAt"> & { readonly reader: Pages };
@@ -76,7 +85,8 @@ type Paged = Pick<Followed, "c" | "query" | "expiresAt"> & { readonly reader: Pa
  */
 export function followThroughCache(followed: Paged, world: World): Promise<Response> {
   const { c, reader, expiresAt } = followed;
-  return eventsResponse(followed, ({ page: first }, idleMs, firstId) => {
+  return eventsResponse(followed, ({ page: first }, firstId) => {
+    const idleMs = idleMsOf(followed, first.state);
     let { log } = first;
     let catchUpTo: number | undefined = first.tail;
     // Keep only the encoded events, not their page. The tenant's memory quota counts only bytes that wait for
@@ -118,7 +128,7 @@ function eventsOf(page: PageResult, caughtUp: Uint8Array | undefined): readonly 
 
 async function eventsResponse(
   followed: Paged,
-  events: (first: FoundPage, idleMs: number, firstId: string | null) => Promise<ReadableStream<Uint8Array>>,
+  events: (first: FoundPage, firstId: string | null) => Promise<ReadableStream<Uint8Array>>,
 ): Promise<Response> {
   const lastEvent = lastEventId(followed);
   const first = await firstPage(followed, lastEvent);
@@ -129,14 +139,11 @@ async function eventsResponse(
   // Event streams are always UTF-8, but general HTTP clients take text without a charset for Latin-1.
   const headers = { ...ofPage, "Content-Type": `${mediaTypes.events}; charset=utf-8` };
   if (followed.c.req.method === "HEAD") return new Response(null, { headers });
-  // A lost reader is noticed only when something is sent to it. Until then it keeps renewing the log's time
-  // to live.
-  const idleMs = waitWithin(page.state, Math.max(IDLE_MS_MIN, followed.query.wait || IDLE_MS));
   // Send an id up front. Suppose that a reader starts at the tail, and is disconnected before its first
   // record. Without an id, it would reconnect at the new tail, and miss what was appended in between.
   const isRelative = ["tail", "last"].includes((lastEvent ?? followed.query.from).at);
   const firstId = isRelative ? eventId(page, page.from) : null;
-  return new Response(await events(first, idleMs, firstId), { headers });
+  return new Response(await events(first, firstId), { headers });
 }
 
 /**
@@ -163,14 +170,14 @@ async function firstPage(
  * then sends nothing more. It also ends when it has used up its renewals of the log's time to live. Its
  * reader then connects again.
  */
-function lastsMs({ ctx, expiresAt }: Followed, state: Settings): number | null {
+function lastsMs({ ctx, expiresAt }: Relayed, state: Settings): number | null {
   if (expiresAt === null && state.ttlS === null) return null;
   const tokenMs = expiresAt === null ? TIMER_MS_MAX : expiresAt - ctx.api.world.now();
   return Math.min(tokenMs, lastsWithin(state, TIMER_MS_MAX));
 }
 
 /** An event stream renews a log's time to live, as polls would. */
-function renewalOf({ c, ctx, log, query }: Followed, state: Settings): EventOptions["renewal"] {
+function renewalOf({ c, ctx, log, query }: Relayed, state: Settings): EventOptions["renewal"] {
   if (state.ttlS === null) return undefined;
   const renewed = async (): Promise<void> =>
     renew({ ...ctx, call: callOf(c, ctx.api.world, query.timeout_ms) }, log, state, true);
@@ -223,6 +230,8 @@ interface EventOptions {
   readonly pingMs: number;
   /** The id that the stream has before its first event. */
   readonly firstId?: string | null;
+  /** An event that comes before the node's. */
+  readonly firstEvent?: Uint8Array;
   /** Renews the log's time to live while the stream lasts. */
   readonly renewal?: { readonly everyMs: number; readonly run: () => void } | undefined;
   readonly lastsMs?: number | null;
@@ -255,14 +264,16 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
     this.#socket = socket;
     this.#waiting = new UnreadBytes(account);
     this.#waiting.add(utf8.encode(preamble(firstId)));
+    if (options.firstEvent) this.#waiting.add(options.firstEvent);
     this.#timers = [setInterval(() => this.#sendKeepAlive(), idleMs)];
     if (renewal) this.#timers.push(setInterval(renewal.run, renewal.everyMs));
     if (lastsMs !== null) this.#timers.push(setTimeout(() => this.#hangUp(), lastsMs));
     socket.binaryType = "arraybuffer";
-    socket.addEventListener(
-      "message",
-      ({ data }) => data === PONG_TEXT || this.#take(new Uint8Array(data as ArrayBuffer)),
-    );
+    socket.addEventListener("message", ({ data }) => {
+      if (typeof data !== "string") this.#take(new Uint8Array(data as ArrayBuffer));
+      // Any other text is a refusal or a signal. A new request finds out what it means.
+      else if (data !== PONG_TEXT) this.#hangUp();
+    });
     this.#stopPings = keepAlive(socket, options.pingMs, () => this.#hangUp());
     socket.addEventListener("close", () => this.#end());
     socket.addEventListener("error", () => this.#end());

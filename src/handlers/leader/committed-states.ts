@@ -1,0 +1,91 @@
+/**
+ * Reads states for their live readers (decision 65). Unlike the rest of this folder, it runs at any member,
+ * and sees only what is committed.
+ *
+ * A node sends a state only if the Worker would answer a read with just the same. In every other case it
+ * signals the change, and leaves the answer to the Worker: a migration, the initial state, or a refusal.
+ */
+
+import type { MapReads } from "../../log/state-machine/reads.ts";
+import type { LogId } from "../../log/types.ts";
+import type { CommittedState, LayerStates } from "../../node/layer/layer.ts";
+import type { Grant } from "../../protocol/auth/grant.ts";
+import { mapKeys } from "../map/map-keys.ts";
+import type { StoredState } from "../rules/app-state.ts";
+import type { Declaration } from "../rules/invocation.ts";
+import { handlerKeys, sourceKeys } from "../rules/keys.ts";
+import { handles } from "../rules/plan.ts";
+import type { LogCursor } from "../rules/state.ts";
+import { hasShape, isAgreed, viewOf, viewsOf } from "../rules/views.ts";
+import { type VisibleFields, visibleFields, visibleState } from "../wire/exposure.ts";
+import type { HandlerHost } from "./host.ts";
+
+export class CommittedStates implements LayerStates {
+  readonly #app: HandlerHost;
+
+  constructor(app: HandlerHost) {
+    this.#app = app;
+  }
+
+  allows(grant: Grant, handler: string, name: string): boolean {
+    return fieldsFor(grant, this.#declaration(handler, name), name) !== null;
+  }
+
+  deployment(logs: MapReads): string {
+    return `${handlerKeys.version().get(logs)?.version} ${viewsOf(this.#app.declarations)}`;
+  }
+
+  read(logs: MapReads, handler: string, name: string, log: LogId | null): CommittedState {
+    const declared = this.#declaration(handler, name);
+    const newest = handlerKeys.version().get(logs)?.value ?? null;
+    const stored = log === null ? null : sourceKeys.state(handler, name).get(logs);
+    const cursor = log === null ? null : mapKeys.cursors(log).at(handler).get(logs.map);
+    const state = stored?.value.state;
+    const view = declared ? viewOf(declared) : 0;
+    const maySend = declared && state && cursor && isAgreed(newest, view) && isUsable(state, declared, logs);
+
+    const knownVersion = newest?.version ?? 0;
+    const changedAt = stored?.version ?? log ?? 0;
+    const signal = { tag: `${changedAt} ${view} ${knownVersion}`, members: null };
+    const tag = `${changedAt} ${view}`;
+    const show = (fields: VisibleFields) =>
+      maySend ? { tag, members: () => membersOf(state, cursor, fields) } : signal;
+    const whole = show("all");
+    const exposed = show(declared?.expose?.state ?? []);
+
+    return {
+      changedAt,
+      bytes: state?.json.length ?? 0,
+      shownTo({ grant, version = 0 }) {
+        const fields = fieldsFor(grant, declared, name);
+        if (fields === null) return null;
+        // The code that opened this socket has not reached the shard yet, so nobody here knows its views.
+        if (version > knownVersion) return signal;
+        return fields === "all" ? whole : exposed;
+      },
+    };
+  }
+
+  #declaration(handler: string, log: string): Declaration | undefined {
+    return this.#app.declarations.find((one) => one.name === handler && one.hasState && handles(one, log));
+  }
+}
+
+const fieldsFor = (grant: Grant, declared: Declaration | undefined, log: string): VisibleFields | null =>
+  declared ? visibleFields(grant, log, declared.expose?.state ?? null) : null;
+
+/**
+ * The list of fields belongs to one shape. Suppose that `price` was the secret reserve in version 1, and is
+ * the highest bid in version 2. The new list must not be applied to a state that is still of version 1.
+ */
+function isUsable(state: StoredState, { name, pattern, stateShape }: Declaration, logs: MapReads): boolean {
+  const control = handlerKeys.controls().at(name).get(logs)?.value;
+  const isAdmitted = control?.pattern === pattern && !control.isDeleted;
+  return isAdmitted && !!stateShape && hasShape(state, stateShape.initial);
+}
+
+function membersOf({ json }: StoredState, { position, stateStart }: LogCursor, fields: VisibleFields) {
+  const state = fields === "all" ? json : JSON.stringify(visibleState(JSON.parse(json), fields));
+  const start = stateStart ?? position;
+  return `"state":${state},"position":${position}${start > 0 ? `,"start":${start}` : ""}`;
+}
