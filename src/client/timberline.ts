@@ -86,7 +86,7 @@ export class Timberline {
    * The client also resets itself if a new token has another `sub` claim, or without one, another `prefix`.
    *
    * Requests, readers and producers that began earlier fail with `unauthorized`, or with an
-   * `OutcomeUnknownError` if a write was already sent. Hooks drop their records and start again. Handles stay
+   * `OutcomeUnknownError` if a write was already sent. Hooks drop their data and start again. Handles stay
    * valid, and their next call acts as the new user.
    * @example client.reset();
    */

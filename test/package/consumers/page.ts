@@ -2,8 +2,8 @@
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { Answers } from "timberline/ai";
-import { defineLog, isProblem, Timberline } from "timberline/client";
-import { useLog } from "timberline/react";
+import { type DeclaredHandler, defineLog, isProblem, Timberline } from "timberline/client";
+import { useHandler, useLog } from "timberline/react";
 
 const log = new Timberline({ url: "https://log.example", token: "t" }).log("orders");
 
@@ -26,6 +26,18 @@ const feed = defineLog("users/:id/feed", Item);
 // The hook's types don't need those of React.
 export function useTexts(client: Timberline, id: string): string[] {
   return useLog(client, feed.of({ id })).records.map(({ json }) => json.text);
+}
+
+type Lot = { high: number; reserve: number };
+type Auction = DeclaredHandler<number | "close", Lot, boolean, "id", number, Pick<Lot, "high">>;
+
+export function useBid(client: Timberline): () => Promise<boolean> {
+  const { state, call } = useHandler<Auction>(client, "auction", "lots/vase");
+  // @ts-expect-error The field is not exposed.
+  void state?.reserve;
+  // @ts-expect-error Nor is this command.
+  void call({ json: "close" });
+  return () => call({ json: (state?.high ?? 0) + 1 });
 }
 
 // @ts-expect-error A page has no such type, unless the client brought it.
