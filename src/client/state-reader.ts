@@ -172,10 +172,10 @@ export class StateReader {
 
   /** Asks the Worker until there is an answer, or an error that waiting can't fix. */
   async #read(): Promise<WireState> {
-    const onRetry = (): void => {
+    const onRetry = (error?: Error): void => {
       // If reads fail too, the event stream was not at fault.
       this.#eventsFailedAt = Number.NEGATIVE_INFINITY;
-      this.#lost();
+      this.#lost(error);
     };
     const call = { path: this.#target.path, signal: this.#signal, retryForMs: Infinity, onRetry };
     for (let attempt = 1; ; attempt += 1) {
@@ -183,7 +183,7 @@ export class StateReader {
         return await this.#connection.request(call, ({ text }) => stateIn(text));
       } catch (error) {
         if (!(error instanceof TimberlineError) || !this.#isTemporary(error)) throw error;
-        this.#lost(error);
+        onRetry(error);
         await pause(backoffMs(attempt), this.#signal);
       }
     }
