@@ -65,8 +65,8 @@ export interface DeclaredHandler<
   State = unknown,
   Result = unknown,
   Param extends string = string,
-  Call = unknown,
-  Visible = unknown,
+  Call = In,
+  Visible = State,
 > {
   /** The types of what the option `expose` lets users send and see. It has no value at run time. */
   readonly "~exposed"?: { readonly record: Call; readonly state: Visible };

@@ -11,6 +11,7 @@ import {
   type HandlerOptions,
   type HandlerRecord,
 } from "./runner/definition.ts";
+import type { ExposedState } from "./runner/expose.ts";
 import { register } from "./runner/registry.ts";
 
 /**
@@ -48,7 +49,7 @@ export function handle<
     record: HandlerRecord<Json>,
     context: HandlerContext<Bindings, Param, NoInfer<State>, NoInfer<In>>,
   ) => Result,
-): DeclaredHandler<In, State, Awaited<Result>, Param, Call, Pick<State, Field>> {
+): DeclaredHandler<In, State, Awaited<Result>, Param, Call, ExposedState<State, Field>> {
   register(define(name, options, { form: "record", run: run as Definition["run"] }));
   return declaredHandler(client, name, options.logs);
 }
@@ -79,7 +80,7 @@ export function handleBatch<
     records: readonly HandlerRecord<Json>[],
     context: BatchContext<Bindings, Param, NoInfer<State>>,
   ) => Result,
-): DeclaredHandler<In, State, Awaited<Result>, Param, Call, Pick<State, Field>> {
+): DeclaredHandler<In, State, Awaited<Result>, Param, Call, ExposedState<State, Field>> {
   register(define(name, options, { form: "batch", run: run as Definition["run"] }));
   return declaredHandler(client, name, options.logs);
 }

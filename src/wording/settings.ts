@@ -87,7 +87,8 @@ export function permissionsText({ actions, prefix, subject, expiresAt, limits = 
   const end = expiresAt === null ? "It never expires." : expiryText(expiresAt);
   const limited = limitsText(limits);
   const user = subject === undefined ? "" : `, as ${JSON.stringify(subject)}`;
-  return `Allows ${actions.join(", ") || "nothing"}, on ${logs}${user}. ${limited && `Limits: ${limited}. `}${end}`;
+  const allowed = actions.join(", ") || "nothing";
+  return `Allows ${allowed}, on ${logs}${user}. ${limited && `Limits: ${limited}. `}${end}`;
 }
 
 function expiryText(at: number): string {

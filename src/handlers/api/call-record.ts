@@ -10,7 +10,9 @@ import { decodeText } from "../../protocol/http/parse-json.ts";
 import { ProblemError, shortened } from "../../protocol/http/problem.ts";
 import { packBatch, withinLimits } from "../../protocol/records/append-body.ts";
 import type { SentBatch } from "../../protocol/records/json-batch.ts";
+import { declarations, type WorkerDeclaration } from "../isolate/declarations.ts";
 import { type CallParties, callHeader } from "../rules/call-header.ts";
+import { handles } from "../rules/plan.ts";
 
 /** The most issues that a problem lists. */
 const ISSUES_MAX = 20;
@@ -23,31 +25,23 @@ interface CallBatch extends SentBatch {
   readonly rejection: ProblemError | null;
 }
 
-interface CallSchemas {
-  /** The handler's own schema. */
-  readonly schema?: StandardSchemaV1 | undefined;
-  /** The schema in `expose`, if the caller is a user. */
-  readonly exposed?: StandardSchemaV1 | null;
-}
+/** Returns the value to store for a record. Throws the problem `invalid-value`. */
+type Check = (record: RawRecord) => Promise<Fitted>;
 
 /**
- * Checks a record against its schemas. Throws the problems `invalid-body` and `too-large`.
+ * Checks a record, and marks it as a call. Throws the problems `invalid-body` and `too-large`.
  *
  * The fingerprint covers the handler's name and the record as it was sent. A schema may add a random default,
  * and a retry would otherwise look like another record.
  */
-export async function callBatch(
-  given: RawRecord,
-  parties: CallParties,
-  { schema, exposed }: CallSchemas,
-): Promise<CallBatch> {
+export async function callBatch(given: RawRecord, parties: CallParties, check: Check): Promise<CallBatch> {
   if (given.headers.length === HEADERS_MAX)
     throw new ProblemError("invalid-body", `A call can have at most ${HEADERS_MAX - 1} headers.`);
   const record: RawRecord = { ...given, headers: [...given.headers, callHeader(parties)] };
   const sent = packBatch(withinLimits([record]));
   const fingerprint = fingerprintOf(sent.records);
   try {
-    const { value } = await (exposed ? fittedForUser(exposed, schema, given) : fittedTo(schema, given));
+    const { value } = await check(given);
     const batch = value === given.value ? sent : packBatch(withinLimits([{ ...record, value }]));
     return { ...batch, fingerprint, rejection: null };
   } catch (error) {
@@ -63,7 +57,10 @@ interface Fitted {
   readonly output?: unknown;
 }
 
-async function fittedTo(schema: StandardSchemaV1 | undefined, { format, value }: RawRecord): Promise<Fitted> {
+export async function fittedTo(
+  schema: StandardSchemaV1 | undefined,
+  { format, value }: RawRecord,
+): Promise<Fitted> {
   if (schema === undefined) return { value };
   const text = format === "json" ? decodeText(value) : undefined;
   const validate = async () => schema["~standard"].validate(text && JSON.parse(text));
@@ -74,19 +71,34 @@ async function fittedTo(schema: StandardSchemaV1 | undefined, { format, value }:
 }
 
 /**
- * Lets nothing through that `exposed` has not seen. That schema comes first, because the issues of the
+ * Lets nothing through that `expose.call` has not allowed. That schema comes first, because the issues of the
  * handler's own would name its internal commands.
  */
-async function fittedForUser(
-  exposed: StandardSchemaV1,
-  schema: StandardSchemaV1 | undefined,
-  record: RawRecord,
+export async function fittedForUser(
+  callee: WorkerDeclaration,
+  log: string,
+  given: RawRecord,
 ): Promise<Fitted> {
-  if (record.format !== "json" || record.headers.length > 0)
+  if (given.format !== "json" || given.headers.length > 0)
     throw invalidValue([{ message: "A user's call must be a JSON value without headers" }]);
-  const allowed = await fittedTo(exposed, record);
-  const fitted = await fittedTo(schema, { ...record, value: allowed.value });
-  const sent: unknown = JSON.parse(decodeText(allowed.value));
+  const allowed = await fittedTo(callee.expose.call ?? undefined, given);
+  const record = { ...given, value: allowed.value };
+
+  // Every handler of a log gets a call. Suppose that `comments` takes any text from users. They could
+  // otherwise send it "paid", and so reach the auction beside it.
+  for (const other of declarations)
+    if (other !== callee && other.expose.call !== null && handles(other, log))
+      await fittedAsAllowed(other, record, await fittedTo(other.expose.call, record));
+  return fittedAsAllowed(callee, record, allowed);
+}
+
+async function fittedAsAllowed(
+  { schema }: WorkerDeclaration,
+  record: RawRecord,
+  allowed: Fitted,
+): Promise<Fitted> {
+  const fitted = await fittedTo(schema, record);
+  const sent: unknown = JSON.parse(decodeText(record.value));
   if (arrivesAsAllowed(sent, allowed.output, schema ? fitted.output : sent)) return fitted;
   throw invalidValue([{ message: "The schema in expose changes this value, unlike the handler's own" }]);
 }

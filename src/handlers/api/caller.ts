@@ -16,7 +16,7 @@ export const CALLER_RULE = `must be a string of 1 to ${NAME_LENGTH_MAX} Unicode 
 export const isCallerName = (name: unknown): boolean =>
   typeof name === "string" && name !== "" && name.length <= NAME_LENGTH_MAX && name.isWellFormed();
 
-export interface Caller {
+interface Caller {
   /** What the handler gets as `caller`. */
   readonly name: string | null;
   /**

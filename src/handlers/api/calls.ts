@@ -25,8 +25,8 @@ import { declarations, type WorkerDeclaration } from "../isolate/declarations.ts
 import { whyNotCall } from "../isolate/running-handler.ts";
 import { handles } from "../rules/plan.ts";
 import { seesHandlers } from "../wire/exposure.ts";
-import { callBatch } from "./call-record.ts";
-import { CALLER_RULE, type Caller, callerOf, isCallerName, producerIdOf } from "./caller.ts";
+import { callBatch, fittedForUser, fittedTo } from "./call-record.ts";
+import { CALLER_RULE, callerOf, isCallerName, producerIdOf } from "./caller.ts";
 import { handlerNotFound, handlerParams } from "./operations.ts";
 
 const DEFAULT_WAIT_MS = 10_000;
@@ -152,11 +152,13 @@ export async function performCall({
   if (nesting !== null) throw new ProblemError("nested-call", nesting);
 
   const id = headers["idempotency-key"] ?? sortedId();
-  const schemas = isHandled ? schemasFor(caller, declaration) : {};
-  const batch = await callBatch(await record(), { handler, caller: caller.name }, schemas);
+  const batch = await callBatch(await record(), { handler, caller: caller.name }, async (given) => {
+    if (!isHandled) throw declaration;
+    return caller.isUser ? fittedForUser(declaration, log, given) : fittedTo(declaration.schema, given);
+  });
   // Suppose that a deposit is applied, its answer is lost, and a stricter schema is deployed. If the repeat
   // were refused, its caller would deposit again. So the log is asked whether it has the record already.
-  const rejection = isHandled ? batch.rejection : declaration;
+  const { rejection } = batch;
   if (rejection !== null && headers["idempotency-key"] === undefined) throw rejection;
 
   const isAdmin = allows(grant, "admin", log);
@@ -197,18 +199,13 @@ export function findDeclaration(
   const declaration = declarations.find(({ name }) => name === handler);
   if (needed !== null && !declaration?.expose[needed]) {
     const actions = needed === "call" ? '"read" and "append"' : '"read"';
-    const detail = `Unless the handler has the option expose.${needed}, the token needs ${actions} on all logs.`;
+    const detail = `Unless the handler has expose.${needed}, the token needs ${actions} on all logs.`;
     throw new ProblemError("forbidden", detail);
   }
   if (declaration === undefined) return handlerNotFound(handler);
   if (handles(declaration, log)) return declaration;
   return new ProblemError("not-found", `${handler} handles ${declaration.pattern}, and not ${log}.`);
 }
-
-const schemasFor = ({ isUser }: Caller, { schema, expose }: WorkerDeclaration) => ({
-  schema,
-  exposed: isUser ? expose.call : null,
-});
 
 const howToAsk = (id: string): string => `To get the outcome, repeat the call with the id ${id}.`;
 

@@ -14,6 +14,11 @@ export interface Exposure<Call = unknown, Field extends string = string> {
   readonly state?: readonly Field[];
 }
 
+/** The part of a state that users see. Without a list, only an operator can read it, and gets all of it. */
+export type ExposedState<State, Field extends keyof State> = keyof State extends Field
+  ? State
+  : Pick<State, Field>;
+
 const aFieldList: TypeRule = [
   "a list of field names",
   (value) => Array.isArray(value) && value.every((field) => typeof field === "string"),

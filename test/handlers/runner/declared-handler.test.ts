@@ -1,5 +1,6 @@
 import { expect, expectTypeOf, it } from "vitest";
 import * as z from "zod";
+import type { TypesOf } from "../../../src/client/calls.ts";
 import { type DeclaredHandler, defineLog, type Handler, Timberline } from "../../../src/client/index.ts";
 import { runAs } from "../../../src/handlers/isolate/running-handler.ts";
 import { declaredHandler } from "../../../src/handlers/runner/declared-handler.ts";
@@ -44,6 +45,18 @@ it("types a handler with state and no schema, by an annotation or by type argume
       ({ json }, { state, env }) => state.sum + env.RATE * json,
     );
   expectTypeOf(explicit).returns.toEqualTypeOf<Totals>();
+});
+
+it("infers what users may send and see, without narrowing what the function gets", () => {
+  const options = { logs: "lots/*", schema: z.int().or(z.literal("paid")), state: { high: 0, reserve: 0 } };
+  const auction = () =>
+    handle("auction", { ...options, expose: { call: z.int(), state: ["high"] } }, ({ json }) => json);
+  type Types = TypesOf<ReturnType<typeof auction>>;
+  expectTypeOf<Types["exposedRecord"]>().toEqualTypeOf<number>();
+  expectTypeOf<Types["exposedState"]>().toEqualTypeOf<{ high: number }>();
+  expectTypeOf<Types["result"]>().toEqualTypeOf<number | "paid">();
+  // @ts-expect-error: the state has no such field
+  expectTypeOf(() => handle("auction", { ...options, expose: { state: ["hihg"] } }, () => {}));
 });
 
 it("refuses a call from a handler's function, until that has returned", async () => {

@@ -25,6 +25,7 @@ it("options may be at their limits", () => {
 });
 
 it.each<[string, unknown]>([
+  ["expose", ["call"]],
   ["logs", undefined],
   ["logs", "orders-*"],
   ["logs", "orders/"],
@@ -59,4 +60,13 @@ it.each(["", "a b", "a/b", "x".repeat(65)])("a handler can't be called %j", (nam
 it("a handler needs a name and a function, or all its records would become dead letters", () => {
   expect(() => handle(undefined as never, { logs: "a" }, run)).toThrow("the name must be a string");
   expect(() => handle("bill", { logs: "a" }, undefined as never)).toThrow("must be a function");
+});
+
+it.each<[object, string]>([
+  [{ call: true }, "expose.call must be a Standard Schema"],
+  [{ calls: [] }, "expose.calls is not one of the options"],
+  [{ state: "sum" }, "expose.state must be a list"],
+  [{ state: ["sum"] }, "expose.state needs the option state"],
+])("a handler can't expose %o", (expose, why) => {
+  expect(() => eachRecord(run, { expose })).toThrow(why);
 });

@@ -445,6 +445,12 @@ describe("a token", () => {
     expect(problems()).toEqual(["/problems/forbidden"]);
   });
 
+  test("for calls and states neither appends nor follows records", async () => {
+    open({ grant: { ...everything, actions: ["call", "state"] } });
+    await say(append(0), follow(1));
+    expect(problems()).toEqual(["/problems/forbidden", "/problems/forbidden"]);
+  });
+
   test("that expires ends the session, with what its client says next or is to get next", async () => {
     const expired = { code: closeCodes.policy, reason: "the token has expired" };
     open();

@@ -1,6 +1,7 @@
 import { backupMutants } from "./backup-mutants.ts";
 import { expiryMutants } from "./bank-mutants.ts";
 import { blobMutants } from "./blob-mutants.ts";
+import { callerMutants } from "./caller-mutants.ts";
 import { catchUpMutants } from "./catch-up-mutants.ts";
 import { comparisonMutants } from "./comparison-mutants.ts";
 import { cursorMutants } from "./cursor-mutants.ts";
@@ -401,6 +402,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...backupMutants,
   ...restoreMutants,
   ...keyMutants,
+  ...callerMutants,
   ...testedSnapshotMutants,
   ...catchUpMutants,
 ];

@@ -259,6 +259,13 @@ describe("tokens", () => {
     expect(found).toMatch(/^warn +health +Skipped/m);
   });
 
+  test("can name their user", async () => {
+    const args = ["token", "create", "call", "state", "--subject", "anna", "--secret-stdin"];
+    const made = await program.pipe(secrets.TIMBERLINE_JWT_SECRET, ...args);
+    const { stdout } = await withToken(made.stdout.trim()).run("token", "inspect");
+    expect(stdout).toMatch(/^Allows call, state, on all logs, as "anna"\./);
+  });
+
   test("that are missing or wrong are explained", async () => {
     const missing = await withToken("").run("logs", "ls");
     expect(missing).toMatchObject({

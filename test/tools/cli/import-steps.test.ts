@@ -86,6 +86,7 @@ test.each([
 test.each([
   ["a record of an export", line(0), "needs a value or a payload"],
   ["wrong headers", '{"value":"a","headers":7}', "headers must be"],
+  ["a forged caller", '{"value":"a","headers":{"timberline-call":"auction anna"}}', "reserved"],
   ["a header twice", '{"value":"a","headers":["A","1","A","2"]}', 'the header "A" twice'],
   [
     "a header like that of its key",

@@ -2,7 +2,7 @@
 
 import * as z from "zod";
 import { FINGERPRINT_PATTERN } from "../../../log/fingerprint.ts";
-import { HEADERS_MAX, RECORD_BYTES_MAX } from "../../../log/limits.ts";
+import { CALL_HEADER, HEADERS_MAX, RECORD_BYTES_MAX } from "../../../log/limits.ts";
 import { type RawRecord, recordBytes } from "../../../log/records.ts";
 import { plainMessages } from "../../../protocol/http/issue-messages.ts";
 import { type HeadersInput, isHeaders } from "../../../protocol/http/json-scanner.ts";
@@ -105,6 +105,9 @@ function fromKafka(line: Line): Imported {
     ...(offset === undefined ? [] : [["offset", String(offset)] as const]),
   ].map(([name, text]) => [name, text ?? ""] as const);
   const names = pairs.map(([name]) => name);
+  // Whoever could write to the topic would otherwise choose the `caller` that handlers see.
+  if (names.includes(CALL_HEADER))
+    throw new CliError(`Line ${line.number} has the header ${CALL_HEADER}, which is reserved. Remove it.`);
   const repeated = names.find((name, at) => names.indexOf(name) < at);
   if (repeated !== undefined)
     throw new CliError(
