@@ -17,7 +17,7 @@ import { LETTER_COPY_BYTES_MAX } from "../rules/letters.ts";
 import { TIMER_NAMES_MAX, timerNamePattern } from "../rules/named-timers.ts";
 import { STEP_VALUES_MAX } from "../rules/restore.ts";
 import { INTERVAL_MS_MIN } from "../rules/schedule.ts";
-import { type Control, handlerNamePattern } from "../rules/state.ts";
+import { type Control, handlerNamePattern, waitReasons } from "../rules/state.ts";
 import { wrapRequest } from "../wire/envelope.ts";
 
 const handler = z.string().regex(handlerNamePattern);
@@ -43,6 +43,7 @@ const controlInput = z.strictObject({ handler, control });
 
 const retry = z.strictObject({
   error,
+  reason: z.enum(waitReasons).optional(),
   since: timeSchema,
   at: timeSchema,
   failures: natural,

@@ -13,7 +13,8 @@ import { mapKeys } from "./map-keys.ts";
 export const misreadHandlerRows = (): readonly string[] => misreadAmong(handlerRows(), handlerBytes);
 
 export function handlerRows(): Readonly<Record<string, GoldenRow>> {
-  const retry = { error: "e", since: 1, at: 2, failures: 3, attempts: 4, backoff: null, resumedAt: 5 };
+  const cause = { error: "e", reason: "version" } as const;
+  const retry = { ...cause, since: 1, at: 2, failures: 3, attempts: 4, backoff: null, resumedAt: 5 };
   const cursor = { position: 1, notBefore: 2, lostCalls: 3, replayedAt: 4, retry, replay: null };
   return {
     cursor: goldenKey(mapKeys.cursors(toIndex(51)).at("handler"), {

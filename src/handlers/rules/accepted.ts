@@ -6,7 +6,6 @@
  */
 import type { SchemaVersion } from "../../log/types.ts";
 import { matchesGlob } from "./pattern.ts";
-import type { RetryState } from "./state.ts";
 
 export interface Accepted {
   /** At most one range for each version above 0. */
@@ -51,6 +50,11 @@ export function withRange(accepted: Accepted, added: VersionRange): Accepted {
   return { ...accepted, versions: [...others, { ...added, from: Math.min(from, added.from) }] };
 }
 
+/** Drops the ranges that have no record from `seq` on. */
+export function withoutRangesBefore(accepted: Accepted, seq: number): Accepted {
+  return { ...accepted, versions: accepted.versions.filter(({ until }) => until > seq) };
+}
+
 export const mayApplyCall = ({ firstCall }: Accepted, seq: number): boolean =>
   firstCall !== null && firstCall <= seq;
 
@@ -64,16 +68,6 @@ const DEPLOY_FORWARD = "Deploy forward, to that version or a higher one.";
 
 export const tooNewError = (subject: string, needed: number, present: number): string =>
   `${subject} has version ${needed}, but the code has only ${present}. ${DEPLOY_FORWARD}`;
-
-/** Whether a log waits because of a `tooNewError`. */
-export const needsNewerCode = ({ error, attempts }: Pick<RetryState, "error" | "attempts">): boolean =>
-  attempts === 0 && error.endsWith(DEPLOY_FORWARD);
-
-/** How each error of a migration begins. */
-export const THE_MIGRATION = "The migration";
-
-export const failsToMigrate = ({ error, attempts }: RetryState): boolean =>
-  attempts === 0 && error.startsWith(THE_MIGRATION);
 
 export const oldCallError = (seq: number): string =>
   `Record ${seq} is a call from before an import or \`handlers rm\`, and may have failed then. To skip it, ` +

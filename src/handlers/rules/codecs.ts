@@ -38,6 +38,7 @@ import type {
   Scan,
   Timer,
   UnprocessedRecords,
+  WaitReason,
 } from "./state.ts";
 
 export const delay = objectOf<Delay>({ until: toNumber, ms: toNumber });
@@ -161,6 +162,7 @@ export const progress = objectOf<HandlerProgress>({
 
 const retryState = objectOf<RetryState>({
   error: toText,
+  reason: optional((field) => toText(field) as WaitReason),
   since: toNumber,
   at: toNumber,
   failures: toNatural,

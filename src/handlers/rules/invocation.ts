@@ -137,9 +137,10 @@ export interface RecordFailure {
    * - `cluster`: the handler needed Timberline, which was unavailable.
    * - `state`: this code can't migrate the log's state, so the function did not run.
    * - `version`: the record or the state needs newer code.
+   * - `rollout`: the record may be meant for code that is being deployed.
    * - `old-call`: only an operator may apply the record. See `Accepted.firstCall`.
    */
-  readonly cause: "record" | "permanent" | "batch" | "cluster" | "state" | "version" | "old-call";
+  readonly cause: "record" | "permanent" | "batch" | "cluster" | "state" | "version" | "rollout" | "old-call";
   /** The retry delay that the error asked for, if any. */
   readonly delayMs: number | null;
 }

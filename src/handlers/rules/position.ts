@@ -2,7 +2,6 @@
 
 import { isIncomplete } from "../../log/state.ts";
 import type { Incarnation } from "../../log/view.ts";
-import { oldCallError } from "./accepted.ts";
 import { handles } from "./plan.ts";
 import {
   blankCursor,
@@ -114,7 +113,7 @@ export const skipsFailure = (from: Replay["from"], cursor: Cursor, source: Handl
 
 /** Whether an operator asks for the call at which a log has stopped: see `Accepted.firstCall`. */
 export const appliesOldCall = (from: Replay["from"], { position, retry }: Cursor): boolean =>
-  "seq" in from && from.seq === position && retry?.error === oldCallError(position);
+  "seq" in from && from.seq === position && retry?.reason === "old-call";
 
 /** Moves a cursor back, or forward past some records. Only a move forward is allowed during a replay. */
 export function replayed(cursor: Cursor, { at, from, emits }: Replay, source: HandlerSource): Cursor {

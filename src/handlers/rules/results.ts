@@ -124,11 +124,11 @@ const WHOLE_RETRIES_MAX = 3;
 function afterFailure(cursor: Cursor, job: Job, failure: RecordFailure, context: ResultContext): Cursor {
   const { error, cause, delayMs } = failure;
   // Each later record would fail in the same way. If that used up attempts, all would become dead letters.
-  if (cause === "state" || cause === "version")
-    return { ...cursor, retry: unreachedAgain(cursor.retry, error, context) };
+  if (cause === "state" || cause === "version" || cause === "rollout")
+    return { ...cursor, retry: { ...unreachedAgain(cursor.retry, error, context), reason: cause } };
   const { retryDelayMs, maxRetries } = context.handler;
   const failed = failedAgain(cursor.retry, error, context);
-  if (cause === "old-call") return { ...cursor, retry: { ...failed, backoff: null } };
+  if (cause === "old-call") return { ...cursor, retry: { ...failed, reason: cause, backoff: null } };
   // Suppose that a handler takes its delay from a `Retry-After` header that is missing, and so asks for 0.
   // That would use up all retries at once, so `retryDelayMs` is the minimum. A failed batch needs no minimum,
   // because it uses up no attempt.

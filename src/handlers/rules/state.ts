@@ -167,7 +167,10 @@ export interface UnprocessedRecords {
 }
 
 export interface RetryState {
+  /** For people to read. A deployment may reword it, so rules go by `reason`. */
   readonly error: string;
+  /** Missing after an ordinary failure or an outage. */
+  readonly reason?: WaitReason | undefined;
   /** When the first and the last failure happened. */
   readonly since: number;
   readonly at: number;
@@ -180,6 +183,25 @@ export interface RetryState {
   /** `Control.resumedAt` at the time of the failure. */
   readonly resumedAt: number;
 }
+
+/**
+ * The waits that have a rule of their own.
+ *
+ * - `version`, `state`, `rollout`, `old-call`: see `RecordFailure.cause`.
+ * - `tenant-rate`, `tenant-bytes`: the log's tenant is at that limit.
+ * - `old-outbox`: the target of an output may no longer recognize a repeat.
+ */
+export const waitReasons = [
+  "version",
+  "state",
+  "rollout",
+  "old-call",
+  "tenant-rate",
+  "tenant-bytes",
+  "old-outbox",
+] as const;
+
+export type WaitReason = (typeof waitReasons)[number];
 
 /** A wait. It carries its length, so that a wrong clock can't make it much longer: see `isInForce`. */
 export interface Delay {

@@ -35,15 +35,18 @@ export class RetryAfterError extends Error {
   }
 }
 
-/** A record or a state needs newer code. That is no fault of the record, so it uses up no attempt. */
+/** A state needs newer code. */
 export class OldCodeError extends Error {}
+
+/** A record may need the code that is being deployed. That is not its fault, so it uses up no attempt. */
+export class RolloutError extends Error {}
 
 /**
  * Classifies a thrown value. An invalid argument would be the same in a retry. Any other `TypeError` may be a
  * failed `fetch`.
  */
 export function failureOf(thrown: unknown): RecordFailure {
-  if (thrown instanceof OldCodeError) return { error: thrown.message, cause: "version", delayMs: null };
+  if (thrown instanceof RolloutError) return { error: thrown.message, cause: "rollout", delayMs: null };
   const isPermanent =
     thrown instanceof ArgumentError ||
     isProblem(thrown, "nested-call") ||

@@ -141,7 +141,8 @@ export class RunningJob {
       this.#running.isOver = true;
       this.#watchdog.stop();
     }
-    this.#deps.rollout.hasHeldUpLog ||= this.#failure?.cause === "version";
+    const cause = this.#failure?.cause;
+    this.#deps.rollout.hasHeldUpLog ||= cause === "version" || cause === "rollout";
     return {
       kind: "handled",
       next: this.#next,
@@ -352,7 +353,7 @@ const lacksSubrequests = ({ error }: RecordFailure): boolean =>
 
 function classify({ anything, wasOutage }: Thrown, count: number, failsFast: boolean): RecordFailure {
   const failure = failureOf(anything);
-  if (failure.cause === "version") return failure;
+  if (failure.cause === "rollout") return failure;
   const deservesRetry = wasOutage || anything instanceof RetryAfterError || lacksSubrequests(failure);
   if (failure.cause === "permanent" || (failsFast && !deservesRetry))
     return count === 1 ? { ...failure, cause: "permanent" } : { ...failure, cause: "batch", delayMs: 0 };

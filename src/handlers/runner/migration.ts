@@ -4,7 +4,7 @@
  */
 
 import type { StateShape } from "../isolate/declarations.ts";
-import { THE_MIGRATION, tooNewError } from "../rules/accepted.ts";
+import { tooNewError } from "../rules/accepted.ts";
 import type { StoredState } from "../rules/app-state.ts";
 import { describeThrown, OldCodeError } from "./errors.ts";
 import { stateJson } from "./state.ts";
@@ -39,7 +39,7 @@ function atVersion(stored: StoredState, initial: StoredState, migrations: Migrat
   const missing = initial.fields.find((field) => !received.has(field));
   if (missing === undefined) return { ...initial, json };
   throw new Error(
-    `${THE_MIGRATION} lacks the field "${missing}". Add it to the last step, migrations[${version}].`,
+    `The migration lacks the field "${missing}". Add it to the last step, migrations[${version}].`,
   );
 }
 
@@ -47,7 +47,7 @@ function atVersion(stored: StoredState, initial: StoredState, migrations: Migrat
 function afterStep(before: StoredState, migrations: Migrations): StoredState {
   const version = before.version + 1;
   const step = migrations[version];
-  const subject = `${THE_MIGRATION} from version ${before.version} to ${version}`;
+  const subject = `The migration from version ${before.version} to ${version}`;
   if (step === undefined) throw new Error(`${subject} is missing. Add migrations[${version}].`);
 
   const old: object = JSON.parse(before.json);

@@ -10,7 +10,7 @@ import { callIn } from "../rules/call-header.ts";
 import type { Declaration, Job, RecordFailure } from "../rules/invocation.ts";
 import { type TimerTag, tagOf } from "../rules/named-timers.ts";
 import type { HandlerRecord } from "./definition.ts";
-import { NonRetryableError, OldCodeError } from "./errors.ts";
+import { NonRetryableError, RolloutError } from "./errors.ts";
 import { recordId, recordKey } from "./ids.ts";
 import type { Rollout } from "./rollout.ts";
 
@@ -85,7 +85,7 @@ const NEWER_RECORD =
 
 /**
  * Replaces a record's value with the schema's output. Throws `NonRetryableError` if it does not fit. During a
- * rollout it throws `OldCodeError` instead, and also if a field is lost.
+ * rollout it throws `RolloutError` instead, and also if a field is lost.
  */
 export async function validate(
   record: HandlerRecord,
@@ -95,7 +95,7 @@ export async function validate(
   const { isInProgress } = rollout;
   const result = await applySchema(schema, record);
   if (isInProgress && (result.issues !== undefined || (await dropsField(record, schema))))
-    throw new OldCodeError(NEWER_RECORD);
+    throw new RolloutError(NEWER_RECORD);
 
   if (result.issues !== undefined) {
     const issues = describeIssues(result.issues);

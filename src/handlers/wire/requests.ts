@@ -274,6 +274,7 @@ export interface HandlerLogStatus {
     readonly at: number;
     readonly attempts: number;
     readonly retryAt: number | null;
+    readonly needsNewerCode?: true;
     /** Where a replay must begin to skip the failure. Null unless a record or a gap causes it. */
     readonly skipTo: number | null;
   } | null;

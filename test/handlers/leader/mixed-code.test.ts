@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { doing } from "../../node/splitting.ts";
 import { range } from "../rules/records.ts";
 import { eachRecord } from "../runner/invoking.ts";
-import { appending, HandlerApp, minuteMs, nameIn } from "./handler-app.ts";
+import { appending, HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
 
 const schemas = [{ reader: "bill", version: 1, pattern: "in/*" }];
 
@@ -112,4 +112,29 @@ it("uncovered data is deleted in steps, only under the right pattern, and nothin
   expect(steps).toBeGreaterThan(2);
   expect(app.status()).toMatchObject({ stranded: null, timers: 1 });
   expect(["in/1", "in/10", "in/99"].map((log) => app.keys("h:", log))).toEqual([[], ["h:bill state"], []]);
+});
+
+it.each([
+  ["drops the ranges of trimmed records", 0, [3, 4]],
+  ["keeps the range of a dead letter", 2, [2, 3, 4]],
+])("a new version %s", async (_, failing, kept) => {
+  const app = await new HandlerApp().deploy({ version: 4, maxRetries: 0 }, new Service().failing(failing));
+  for (const version of [1, 2, 3, 4]) {
+    if (version === 4) app.do({ kind: "trim", name: "in/a", before: 2, force: false });
+    app.ask({
+      ...doing(appending("in/a", [version])),
+      schemas: [{ reader: "bill", version, pattern: "in/*" }],
+    });
+    await app.untilIdle();
+  }
+  expect(app.invocations.at(-1)?.jobs[0]?.accepted.versions.map(({ version }) => version)).toEqual(kept);
+});
+
+it("a record that has failed before a rollback is reported as stranded too", async () => {
+  const app = await new HandlerApp().deploy({ version: 1 }, new Service().failing(1));
+  app.ask({ ...doing(appending("in/a", [1])), schemas });
+  await app.pass(100);
+  await app.deploy();
+  await app.pass(2 * minuteMs);
+  expect(app.status()?.stranded).toContain("Deploy forward");
 });

@@ -123,7 +123,7 @@ export const fairnessMutants: readonly TestedMutant[] = [
     {
       name: "fairness: a log that has waited its turn must wait again",
       file: `${turns}/tenant-limits.ts`,
-      original: "before?.error === BEYOND_RATE",
+      original: 'before?.reason === "tenant-rate"',
       fault: "false",
     },
   ]),

@@ -99,4 +99,12 @@ export const mixedCodeMutants: readonly TestedMutant[] = [
     tests: "test/handlers/leader/mixed-code.test.ts",
     named: "keeps its backoff",
   },
+  {
+    name: "mixed code: a trim drops the version of a dead letter",
+    file: "src/handlers/leader/metadata/accepted.ts",
+    original: "letter?.seq ?? Infinity",
+    fault: "Infinity",
+    tests: "test/handlers/leader/mixed-code.test.ts",
+    named: "keeps the range",
+  },
 ];

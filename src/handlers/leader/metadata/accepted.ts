@@ -14,14 +14,16 @@ import {
   schemasIn,
   tooNewError,
   versionNeeded,
+  withoutRangesBefore,
   withRange,
 } from "../../rules/accepted.ts";
 import { mayHaveData } from "../../rules/admission.ts";
 import { calleeOf } from "../../rules/app-state.ts";
 import { sourceKeys } from "../../rules/keys.ts";
+import { letterPrefix } from "../../rules/letters.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { readAppState } from "./app-state.ts";
-import type { HandlerMetadata } from "./metadata.ts";
+import { lettersIn } from "./letters.ts";
 import type { HandlerStore } from "./store.ts";
 
 export const readAccepted = ({ store, handler }: Pick<Cursors, "store" | "handler">, log: string): Accepted =>
@@ -32,7 +34,7 @@ export const readAccepted = ({ store, handler }: Pick<Cursors, "store" | "handle
  * leader's, which may lack the handler or have another version of it.
  */
 export function acceptedChanges(
-  store: HandlerMetadata,
+  store: HandlerStore,
   { name, entry, schemas }: NewEntry,
 ): readonly MapChange[] {
   const batch = schemas && batchOf(entry);
@@ -48,8 +50,13 @@ export function acceptedChanges(
     const control = store.livingControl(reader);
     return control !== null && mayHaveData(control.value, name);
   });
-  for (const { reader, version } of [...schemasIn(name, schemas), ...ofStoredData])
-    changed.set(reader, withRange(latest(reader), { version, from, until: from + batch.count }));
+  for (const { reader, version } of [...schemasIn(name, schemas), ...ofStoredData]) {
+    const before = latest(reader);
+    // Pruning takes reads, so it only happens when a log gets its first record of a further version.
+    const grows = before.versions.length > 0 && before.versions.every((range) => range.version !== version);
+    const kept = grows ? withoutRangesBefore(before, firstReachable(store, reader, name)) : before;
+    changed.set(reader, withRange(kept, { version, from, until: from + batch.count }));
+  }
   const callee = calleeOf(batch.records);
   if (callee !== undefined && !mayApplyCall(latest(callee), from))
     changed.set(callee, { ...latest(callee), firstCall: from });
@@ -60,6 +67,18 @@ export function acceptedChanges(
     const stored = { version: index, timestamp, due: null, value: key.encode(accepted) };
     return schema.metadata(logOfEntry(entry, index)).at(key.key).put(stored);
   });
+}
+
+/**
+ * The first record that a handler can still get. A trim alone does not rule that out. A dead letter has a
+ * copy of its record, which older code must not retry after a rollback. And a running job may yet fail.
+ */
+function firstReachable(store: HandlerStore, handler: string, log: string): number {
+  const source = store.livingControl(handler) && store.source(handler, log);
+  if (source === null) return 0;
+  const cursors = store.cursorsOf(handler);
+  const [letter] = lettersIn(cursors, letterPrefix(log));
+  return Math.min(source.incarnation.state.earliest, cursors.peek(source).position, letter?.seq ?? Infinity);
 }
 
 /** Lets a handler apply the calls from `firstCall` on. Must be called in a transaction of the handler. */

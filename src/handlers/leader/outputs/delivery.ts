@@ -32,7 +32,7 @@ export function* deliver(turn: TurnContext, source: HandlerSource, outbox: Outbo
   const now = turn.deps.host.now();
   const retry = unlessResumed(outbox.retry, source.control);
   // An operator who resumes after `TOO_OLD` accepts the risk of duplicates, so the six days start again.
-  const decidedAt = outbox.retry?.error === TOO_OLD && retry === null ? now : outbox.decidedAt;
+  const decidedAt = outbox.retry?.reason === "old-outbox" && retry === null ? now : outbox.decidedAt;
   // An old outbox is retried instead of stopped, because it may only look old on this leader's clock.
   const isTooOld = mayBeForgotten(decidedAt, now);
   const verdicts = isTooOld ? new Map<Numbered, Verdict>() : yield* sendFirsts(turn, outbox);
@@ -44,7 +44,9 @@ export function* deliver(turn: TurnContext, source: HandlerSource, outbox: Outbo
   const [error] = isTooOld
     ? [TOO_OLD]
     : having("delayed").map(([{ log }, why]) => `Earlier outputs are waiting for ${log}: ${why}`);
-  const failed = error === undefined ? null : unreachedAgain(retry, error, turn.resultContext(source));
+  const reason = isTooOld && ({ reason: "old-outbox" } as const);
+  const failed =
+    error === undefined ? null : { ...unreachedAgain(retry, error, turn.resultContext(source)), ...reason };
   const outputs = outbox.outputs.filter((output) => (verdicts.get(output)?.kind ?? "delayed") === "delayed");
   const rest = outputs.length === 0 ? null : { ...outbox, decidedAt, outputs, retry: failed };
   yield* turn.apply((latest) => {

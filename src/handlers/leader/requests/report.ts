@@ -182,6 +182,7 @@ function readStatus({ cursors, term, handler }: Scheduler, name: string): Handle
     status: retryStatus(retry),
     failure: retry && {
       error: retry.error,
+      ...(retry.reason === "version" && { needsNewerCode: true }),
       at: retry.at,
       attempts: retry.attempts,
       retryAt: retry.backoff?.until ?? null,

@@ -3,7 +3,7 @@
  * a log outside the pattern gets no turns, and a call to a newer state is refused before it is stored.
  */
 
-import { needsNewerCode, tooNewError } from "../../rules/accepted.ts";
+import { tooNewError } from "../../rules/accepted.ts";
 import { type KnownHandler, removalCommand, uncoveredPatterns } from "../../rules/admission.ts";
 import { literalPrefix } from "../../rules/pattern.ts";
 import { handles } from "../../rules/plan.ts";
@@ -32,7 +32,7 @@ function whyTooNew(
   logs: readonly HandlerLogStatus[],
 ): string | null {
   for (const { name: log, failure } of logs)
-    if (failure !== null && needsNewerCode(failure)) return `The log ${log} waits. ${failure.error}`;
+    if (failure?.needsNewerCode) return `The log ${log} waits. ${failure.error}`;
 
   const { stateVersion } = store.cursorsOf(name).progress;
   if (declared === undefined || declared.version >= stateVersion) return null;

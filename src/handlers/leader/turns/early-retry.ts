@@ -3,7 +3,6 @@
  * tenant's bytes, so it is hardly ever retried. Once that is repaired, a new call must not wait for so long.
  */
 
-import { failsToMigrate, needsNewerCode } from "../../rules/accepted.ts";
 import type { HandlerSource } from "../../rules/position.ts";
 import { hasBytesAgain } from "./tenant-limits.ts";
 import type { TurnContext } from "./turn-context.ts";
@@ -22,7 +21,7 @@ export function mayRetryEarly(turn: TurnContext, source: HandlerSource): boolean
  */
 function mayHaveNewCode({ item, deps }: TurnContext, { incarnation }: HandlerSource): boolean {
   const { retry } = item.cursor;
-  if (retry === null || !(needsNewerCode(retry) || failsToMigrate(retry))) return false;
+  if (retry?.reason !== "version" && retry?.reason !== "state") return false;
 
   const hasNewRecord = item.tail > 0 && deps.logs.tail(incarnation.id).timestamp > retry.at;
   return hasNewRecord && deps.host.now() - retry.at >= NEW_CODE_CHECK_MS;

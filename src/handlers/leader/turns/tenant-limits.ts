@@ -30,19 +30,20 @@ export function* admitJob(turn: TurnContext, source: HandlerSource): Coroutine<n
   // Suppose that another log of the tenant emits without end, and always has the turn before this one. If
   // this log had to find the bucket refilled, it would never run.
   const before = unlessResumed(cursor.retry, source.control);
-  if (!isFull && before?.error === BEYOND_RATE) return 1;
+  if (!isFull && before?.reason === "tenant-rate") return 1;
 
   const context = turn.resultContext(source);
   const failed = unreachedAgain(before, isFull ? BEYOND_BYTES : BEYOND_RATE, context);
   const ms = isFull ? untilNextCheck(failed.since, context.now) : quotas.reserveTurn(log);
-  const retry = { ...failed, backoff: { until: context.now + ms, ms } };
+  const reason = isFull ? "tenant-bytes" : "tenant-rate";
+  const retry = { ...failed, reason, backoff: { until: context.now + ms, ms } } as const;
   yield* turn.finish((latest) => onlyCursor({ ...latest, retry }));
   return 0;
 }
 
 /** Whether a log waits for bytes that its tenant may have by now. */
 export const hasBytesAgain = ({ item: { log, cursor }, deps }: TurnContext): boolean =>
-  cursor.retry?.error === BEYOND_BYTES && deps.quotas.allowance(log) !== "full";
+  cursor.retry?.reason === "tenant-bytes" && deps.quotas.allowance(log) !== "full";
 
 /**
  * A full tenant is checked ever more rarely. The intervals are powers of two, and have no jitter. So all its
