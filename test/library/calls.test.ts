@@ -26,6 +26,8 @@ test("an account is never overdrawn, and pays another with emit, but not with a 
   expect((await handlers("ls")).stdout).toMatch(/record 2 of accounts\/anna .+could wait for itself/);
   expect((await handlers("get", "ledger")).stdout).toMatch(/last failed call.+could wait for itself/s);
   expect((await handlers("replay", "ledger")).stderr).toContain("can't be computed again");
+  await handlers("call", "ledger", "accounts/cleo", '{"amount":1}', "--caller", "cleo");
+  expect((await program.run("read", "accounts/cleo", "--json")).stdout).toContain('"ledger cleo"');
   await bank.client.handler("ledger").pause();
   const pending = await handlers("call", "ledger", "accounts/ben", '{"amount":1}', "--timeout", "1s");
   expect(pending).toMatchObject({ code: 4, stderr: expect.stringMatching(/paused\. Pass the id with --id/) });

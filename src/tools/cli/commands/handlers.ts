@@ -54,12 +54,13 @@ export const handlers = commandSet("Show and control the functions that your Wor
       log: argument("<log>", "the name of the log"),
       value: argument("<value>", "the record's JSON value"),
       id: option("--id <ID>", "an idempotency key: a repeat gets the first result (default: random)"),
+      caller: option("--caller <ID>", "the user that the handler gets as `caller`; needs the admin token"),
       timeout: option("--timeout <DURATION>", "how long to wait for the result (default: 1m)", duration),
     },
-    async run({ name, log, value, id, timeout }) {
+    async run({ name, log, value, id, caller, timeout }) {
       const result = await connect()
         .timberline.handler(name)
-        .call(log, { jsonText: checkedJson(value) }, { id, timeout });
+        .call(log, { jsonText: checkedJson(value) }, { id, caller, timeout });
       await printOutput({ result }, () =>
         result === undefined ? `${name} returned nothing.` : indentedJson(result),
       );
