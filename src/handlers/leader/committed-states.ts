@@ -16,7 +16,7 @@ import type { Declaration } from "../rules/invocation.ts";
 import { handlerKeys, sourceKeys } from "../rules/keys.ts";
 import { handles } from "../rules/plan.ts";
 import type { LogCursor } from "../rules/state.ts";
-import { hasShape, isAgreed, viewOf, viewsOf } from "../rules/views.ts";
+import { handlerView, hasShape, isAgreed, viewsOf } from "../rules/views.ts";
 import { type VisibleFields, visibleFields, visibleState } from "../wire/exposure.ts";
 import type { HandlerHost } from "./host.ts";
 
@@ -41,7 +41,7 @@ export class CommittedStates implements LayerStates {
     const stored = log === null ? null : sourceKeys.state(handler, name).get(logs);
     const cursor = log === null ? null : mapKeys.cursors(log).at(handler).get(logs.map);
     const state = stored?.value.state;
-    const view = declared ? viewOf(declared) : 0;
+    const view = declared ? handlerView(declared) : 0;
     const maySend = declared && state && cursor && isAgreed(newest, view) && isUsable(state, declared, logs);
 
     const knownVersion = newest?.version ?? 0;

@@ -17,7 +17,7 @@ export const DISPUTE_MS = 60_000;
 const MODULUS = 2 ** 44 - 17;
 
 /** Only the application chooses the input, so a polynomial hash will do. SHA-256 would slow a cold start. */
-export function viewOf({ name, pattern, version, stateShape, expose }: Declaration): number {
+export function handlerView({ name, pattern, version, stateShape, expose }: Declaration): number {
   const text = JSON.stringify([name, pattern, version, stateShape?.initial.fields, expose?.state]);
   let hash = 0;
   for (let at = 0; at < text.length; at += 1) hash = (hash * 257 + text.charCodeAt(at)) % MODULUS;
@@ -25,7 +25,7 @@ export function viewOf({ name, pattern, version, stateShape, expose }: Declarati
 }
 
 export const viewsOf = (handlers: readonly Declaration[]): readonly number[] =>
-  handlers.filter(({ hasState }) => hasState).map(viewOf);
+  handlers.filter(({ hasState }) => hasState).map(handlerView);
 
 /** The code that has sent a request. Runners, sessions and other shards don't send their views. */
 interface Code {

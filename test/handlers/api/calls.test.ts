@@ -288,7 +288,8 @@ describe("a call is applied once, and answered within three seconds,", () => {
       "GET",
       `/v1/handlers/bill/logs/${encodeURIComponent(log)}/state`,
     );
-    expect(read.json).toEqual({ state: { sum: 2 }, position: 1 });
+    const order = { epoch: expect.any(Number), index: expect.any(Number) };
+    expect(read.json).toEqual({ state: { sum: 2 }, position: 1, ...order });
   });
 });
 

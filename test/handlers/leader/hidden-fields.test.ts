@@ -56,10 +56,11 @@ it("a deployment and a rollback that leave the view alone cause no signal", asyn
 });
 
 it("a read by new code is enough to signal a quiet state", async () => {
+  await app.addThrough(DEPLOYED, sameCode());
   const views = viewsOf([app.definition({ ...open, ...migrating })]);
   app.ask({ kind: "state", handler: "bill", name: "in/b", version: NEWER, views });
   await app.pass(100);
-  expect(newsOf(socket)).toEqual(["state-changed"]);
+  expect(newsOf(socket)).toMatchObject([{ sum: 2 }, "state-changed"]);
 });
 
 it("a socket of code that the shard does not know yet gets a signal", async () => {

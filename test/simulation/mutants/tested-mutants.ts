@@ -19,6 +19,7 @@ import { restoreMutants } from "./restore-mutants.ts";
 import { sicknessMutants } from "./sickness-mutants.ts";
 import { testedSnapshotMutants } from "./snapshot-mutants.ts";
 import { stateClientMutants } from "./state-client-mutants.ts";
+import { stateReaderMutants } from "./state-reader-mutants.ts";
 import { storeMutants } from "./store-mutants.ts";
 
 export const testedMutants: readonly TestedMutant[] = [
@@ -30,6 +31,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...gapMutants,
   ...mixedCodeMutants,
   ...layerMutants,
+  ...stateReaderMutants,
   {
     name: "handlers: a replay runs a call that has failed",
     file: "src/handlers/leader/metadata/app-state.ts",

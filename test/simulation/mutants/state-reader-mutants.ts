@@ -1,0 +1,83 @@
+import type { TestedMutant } from "./mutant.ts";
+
+const views = "src/handlers/rules/views.ts";
+const committed = "src/handlers/leader/committed-states.ts";
+const followed = "src/node/reading/followed-states.ts";
+const hiddenTests = "test/handlers/leader/hidden-fields.test.ts";
+const readerTests = "test/handlers/leader/followed-states.test.ts";
+
+/** Faults in what a node sends to the readers of a state (decision 65). */
+export const stateReaderMutants: readonly TestedMutant[] = [
+  {
+    name: "sent states: a node trusts its own list of fields",
+    file: committed,
+    original: "isAgreed(newest, view) && ",
+    fault: "",
+    tests: hiddenTests,
+    named: "hides a field.*gradual deployment",
+  },
+  {
+    name: "sent states: a rollback hides nothing",
+    file: views,
+    original: " && !known.dispute?.views.includes(view)",
+    fault: "",
+    tests: hiddenTests,
+    named: "hides a field.*gradual rollback",
+  },
+  {
+    name: "sent states: a dispute ends while older code still writes",
+    file: views,
+    original: " && Math.abs(now - at) < DISPUTE_MS",
+    fault: "",
+    tests: hiddenTests,
+    named: "has been silent",
+  },
+  {
+    name: "sent states: the list is applied to a state of another version",
+    file: views,
+    original: "stored.version === initial.version && ",
+    fault: "",
+    tests: hiddenTests,
+    named: "new version.*hibernated",
+  },
+  {
+    name: "sent states: a socket of unknown code gets the old fields",
+    file: committed,
+    original: "if (version > knownVersion) return signal;",
+    fault: "",
+    tests: hiddenTests,
+    named: "does not know yet",
+  },
+  {
+    name: "sent states: a deployment concerns no quiet state",
+    file: followed,
+    original: "this.#deployment === before ?",
+    fault: "true ?",
+    tests: hiddenTests,
+    named: "quiet state",
+  },
+  {
+    name: "sent states: a reader goes on in a new log of the same name",
+    file: followed,
+    original: "position.log !== log?.id",
+    fault: "log === null",
+    tests: readerTests,
+    named: "ends with its log",
+  },
+  {
+    name: "sent states: a node that is behind sends an older state",
+    file: "src/node/reading/fan-out.ts",
+    original: "reader.position.minIndex > index",
+    fault: "false",
+    tests: readerTests,
+    named: "does not go back",
+  },
+  {
+    name: "sent states: a node without a leader keeps its readers",
+    file: followed,
+    original: "LEADERLESS_MS_MAX ? this.#all",
+    fault: "Infinity ? this.#all",
+    tests: readerTests,
+    named: "lost its leader",
+  },
+];
