@@ -41,7 +41,10 @@ test("the repeating timer survives a failed charge and a failed tick, and is nev
   };
   const afterAMonth = () => renewals.fireTimers().then(payments);
   for (const json of ["start", "start"]) await renewals.call("plans/anna", { json });
-  expect(await payments()).toBe(1);
+  expect(await Array.fromAsync(renewals.timers())).toMatchObject([
+    { name: "renewal", everyMs: null, cron: "0 0 1 * *" },
+  ]);
+  expect(await afterAMonth()).toBe(1);
 
   await client.log("broken/charging").create();
   expect(await afterAMonth()).toBe(1);
@@ -51,12 +54,12 @@ test("the repeating timer survives a failed charge and a failed tick, and is nev
   expect([await payments(), await afterAMonth()]).toEqual([3, 4]);
 
   await client.log("broken/renewals").create();
-  await expect(afterAMonth()).rejects.toThrow("broken");
+  expect(await afterAMonth()).toBe(4);
   await client.log("broken/renewals").delete();
-  await renewals.resume();
+  await renewals.retryDeadLetters();
   expect([await payments(), await afterAMonth()]).toEqual([5, 6]);
 
   for (const json of ["stop", "start"]) await renewals.call("plans/anna", { json });
-  expect([await payments(), await afterAMonth()]).toEqual([7, 8]);
+  expect([await payments(), await afterAMonth()]).toEqual([6, 7]);
   expect(await renewals.get()).toMatchObject({ timers: 1, deadLetters: 0 });
 });

@@ -45,7 +45,7 @@ export class RolloutError extends Error {}
  * Classifies a thrown value. An invalid argument would be the same in a retry. Any other `TypeError` may be a
  * failed `fetch`.
  */
-export function failureOf(thrown: unknown): RecordFailure {
+function failureOf(thrown: unknown): RecordFailure {
   if (thrown instanceof RolloutError) return { error: thrown.message, cause: "rollout", delayMs: null };
   const isPermanent =
     thrown instanceof ArgumentError ||
@@ -53,6 +53,26 @@ export function failureOf(thrown: unknown): RecordFailure {
     (thrown instanceof Error && isNonRetryable(thrown));
   const delayMs = thrown instanceof RetryAfterError ? thrown.delayMs : null;
   return { error: describeThrown(thrown), cause: isPermanent ? "permanent" : "record", delayMs };
+}
+
+/** What a run threw. The value is wrapped because a handler can throw null too. */
+export interface Thrown {
+  readonly anything: unknown;
+  readonly wasOutage: boolean;
+}
+
+export const lacksSubrequests = ({ error }: RecordFailure): boolean =>
+  /Too many (subrequests|API requests)/.test(error);
+
+/** Classifies the failure of a run with `count` records. */
+export function classify({ anything, wasOutage }: Thrown, count: number, failsFast: boolean): RecordFailure {
+  const failure = failureOf(anything);
+  if (failure.cause === "rollout") return failure;
+  const deservesRetry = wasOutage || anything instanceof RetryAfterError || lacksSubrequests(failure);
+  if (failure.cause === "permanent" || (failsFast && !deservesRetry))
+    return count === 1 ? { ...failure, cause: "permanent" } : { ...failure, cause: "batch", delayMs: 0 };
+  if (wasOutage) return { ...failure, cause: "cluster" };
+  return count === 1 ? failure : { ...failure, cause: "batch" };
 }
 
 /** The class from Workflows can't be imported everywhere, so it is recognized by its name. */

@@ -25,7 +25,7 @@ import {
 import { isLive } from "../rules/named-timers.ts";
 import { handles } from "../rules/plan.ts";
 import type { Definition, HandlerContext } from "./definition.ts";
-import { failureOf, OldCodeError, RetryAfterError } from "./errors.ts";
+import { classify, lacksSubrequests, OldCodeError, type Thrown } from "./errors.ts";
 import { OutputIds } from "./ids.ts";
 import { type JobTimers, RunTimers } from "./named-timers.ts";
 import { dueOf, invalid, Outputs, targetOf } from "./outputs.ts";
@@ -79,12 +79,6 @@ interface Deps {
 
 /** A job ends once its results have this size, so that they stay within 256 KiB. */
 const ENOUGH_RESULT_BYTES = 262_144 - RESULT_BYTES_MAX;
-
-/** What a run threw. The value is wrapped because a handler can throw null too. */
-interface Thrown {
-  readonly anything: unknown;
-  readonly wasOutage: boolean;
-}
 
 /** What one run of the function has done so far. */
 interface Scope {
@@ -346,17 +340,4 @@ export class RunningJob {
     this.#next += 1;
     return this.#hasRoom;
   }
-}
-
-const lacksSubrequests = ({ error }: RecordFailure): boolean =>
-  /Too many (subrequests|API requests)/.test(error);
-
-function classify({ anything, wasOutage }: Thrown, count: number, failsFast: boolean): RecordFailure {
-  const failure = failureOf(anything);
-  if (failure.cause === "rollout") return failure;
-  const deservesRetry = wasOutage || anything instanceof RetryAfterError || lacksSubrequests(failure);
-  if (failure.cause === "permanent" || (failsFast && !deservesRetry))
-    return count === 1 ? { ...failure, cause: "permanent" } : { ...failure, cause: "batch", delayMs: 0 };
-  if (wasOutage) return { ...failure, cause: "cluster" };
-  return count === 1 ? failure : { ...failure, cause: "batch" };
 }

@@ -123,9 +123,10 @@ test("a log shows its state and its timers, and a dead letter its refused output
   await log("reports").append({ json: 0 }, { close: true });
   await log("sales/4").append([{ json: 5 }, { json: 1_000 }]);
   const opened = await openView(browser, cluster.url, "logs/sales/4");
-  const card = opened.page.getByRole("article", { name: "Handler audit" }).filter({ hasText: "Timers1" });
+  const card = opened.page.getByRole("article", { name: "Handler audit" }).filter({ hasText: "Timers2" });
   await card.getByText("State and timers of this log").click();
   await card.filter({ hasText: /"total": 1005.+in 3 d for reviews.+"review": ?1000/s }).waitFor();
+  await card.filter({ hasText: /recount is due .+ and repeats every 7 ?d/ }).waitFor();
   await expectSound(opened);
   await card.getByRole("link", { name: "1 open" }).click();
   const letter = opened.page.getByRole("listitem").filter({ hasText: "An output of record 1 of sales/4" });

@@ -3,11 +3,12 @@ import { client, handle, NonRetryableError } from "../../../src/index.ts";
 export { default, TimberlineNode, TimberlineRunner, TimberlineService } from "../../../src/index.ts";
 
 // It never fails, and is first by its name. A large sale is reported now, and reviewed in three days.
-handle("audit", { logs: "sales/*", state: { total: 0 } }, ({ json }, { state, emit }) => {
+handle("audit", { logs: "sales/*", state: { total: 0 } }, ({ json }, { state, emit, setTimer }) => {
   state.total += Number(json);
   if (Number(json) < 1_000) return;
   emit("reports", { json: { report: json } });
   emit("reviews", { json: { review: json } }, { delay: "3d" });
+  setTimer("recount", { json: 1 }, { every: "7d" });
 });
 
 // A sale of 0 is bad until the log `free` exists. A sale below 0 keeps failing.

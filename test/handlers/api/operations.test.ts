@@ -234,7 +234,15 @@ describe("timers", () => {
       timers: (shard) => ({ timers: [{ ...timer, log: `log${3 - shard}` }], next: null }),
     });
     expect(await collect(handler.timers())).toEqual(
-      shards.map((_, at) => ({ log: `log${at}`, seq: 3, dueAt: 7, output: shownOutput })),
+      shards.map((_, at) => ({
+        log: `log${at}`,
+        seq: 3,
+        dueAt: 7,
+        name: null,
+        everyMs: null,
+        cron: null,
+        output: shownOutput,
+      })),
     );
   });
 

@@ -4,6 +4,7 @@ import { define, type HandlerContext, type HandlerRecord } from "../../../src/ha
 import type { TimerSchedule } from "../../../src/handlers/runner/named-timers.ts";
 import { appendCommand, createCommand } from "../../../src/log/state.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
+import { Quotas } from "../../../src/node/requests/quotas.ts";
 import { searchSize } from "../../suite/nightly.ts";
 import { batchOf, range } from "../rules/records.ts";
 import { HandlerApp, minuteMs, nameIn } from "./handler-app.ts";
@@ -223,6 +224,14 @@ describe("a repeating timer", () => {
     }
     expect(scene.hoursSince(start)).toEqual([1, 2]);
     expect(scene.got[0]?.id).not.toBe(scene.got[1]?.id);
+  });
+
+  it("charges each tick to its log's tenant", async () => {
+    const { scene, app } = await begin();
+    await scene.send(hourly);
+    using charge = vi.spyOn(Quotas.prototype, "charge");
+    await app.pass(2.5 * hourMs);
+    expect(charge.mock.calls).toEqual(range(0, 2).map(() => [log, 1]));
   });
 
   it("moves with a split, and can be cancelled there", async () => {

@@ -14,6 +14,7 @@ import { keyMutants } from "./key-mutants.ts";
 import { layerMutants } from "./layer-mutants.ts";
 import { mixedCodeMutants } from "./mixed-code-mutants.ts";
 import type { TestedMutant } from "./mutant.ts";
+import { namedTimerMutants } from "./named-timer-mutants.ts";
 import { outageMutants } from "./outage-mutants.ts";
 import { restoreMutants } from "./restore-mutants.ts";
 import { sicknessMutants } from "./sickness-mutants.ts";
@@ -405,6 +406,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...restoreMutants,
   ...keyMutants,
   ...callerMutants,
+  ...namedTimerMutants,
   ...testedSnapshotMutants,
   ...catchUpMutants,
 ];

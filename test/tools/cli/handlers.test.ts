@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
+import { timerListing } from "../../../src/tools/cli/commands/handler-text.ts";
 import { startTimberline } from "../../../src/tools/testing.ts";
 import { Program } from "./program.ts";
 
@@ -107,6 +108,12 @@ test("timers are listed, and fired early", async () => {
   expect(await shop.run(...fire)).toContain("Fired 1 timer.");
   await shop.client.handlersIdle();
   expect(await shop.values("reviews")).toEqual([1_000]);
+});
+
+test("a named timer is listed with its schedule", () => {
+  const timer = { log: "a", seq: 0, dueAt: 0, output: { log: "a", records: [] }, everyMs: null };
+  const row = timerListing.row({ ...timer, name: "report", cron: "0 9 * * MON" });
+  expect(row.slice(timerListing.columns.indexOf("name"))).toEqual(["report", "at 0 9 * * MON (UTC)"]);
 });
 
 test("the state of a handler is deleted once it is no longer in the code", async () => {
