@@ -25,8 +25,8 @@ import type { WorkerDeclaration } from "../isolate/declarations.ts";
 import { handlerNamePattern } from "../rules/state.ts";
 import { checkExposure, type Exposure } from "./expose.ts";
 import { type Migrations, stateShapeOf } from "./migration.ts";
-import type { TimerSchedule } from "./named-timers.ts";
 import { stateJson } from "./state.ts";
+import type { EmitOptions, TimerSchedule } from "./timer-options.ts";
 
 /** Which records a handler receives, and what happens when it fails. */
 export interface HandlerOptions<
@@ -146,25 +146,6 @@ export interface HandlerRecord<Json = unknown> extends LogRecord<Json> {
   /** For a tick of this handler's repeating timer: its scheduled time, in ms since the epoch. */
   readonly scheduledAt?: number;
 }
-
-/** When an emitted record is appended: after a `delay` or `at` a time, up to a year ahead. */
-export type EmitOptions =
-  | {
-      /**
-       * Milliseconds, or a string such as `"1d"`. It counts from the commit of the handler's position. A
-       * negative delay is due at once.
-       */
-      readonly delay: Duration;
-      readonly at?: never;
-    }
-  | {
-      /**
-       * A date, or ms since the epoch. A time in the past is due at once. One before 1971 is refused,
-       * because it is probably in seconds.
-       */
-      readonly at: Date | number;
-      readonly delay?: never;
-    };
 
 /** The second argument of a handler's function. */
 export interface HandlerContext<

@@ -16,31 +16,12 @@ import {
   timerNamePattern,
 } from "../rules/named-timers.ts";
 import { firstTick, INTERVAL_MS_MIN } from "../rules/schedule.ts";
-import type { Definition, EmitOptions } from "./definition.ts";
+import type { Definition } from "./definition.ts";
 import { NonRetryableError } from "./errors.ts";
 import { type OutputIds, repeatingTimerId } from "./ids.ts";
 import { checkedRecord, dueOf, InvalidOutput, TIMER_MS_MAX, timerRules, toOutput } from "./outputs.ts";
 import type { JobRecord } from "./records.ts";
-
-/** When a named timer fires: once, like the timer of `emit`, or repeatedly. */
-export type TimerSchedule =
-  | (EmitOptions & { readonly every?: never; readonly cron?: never })
-  | {
-      /**
-       * An interval from a second to a year: milliseconds, or a string such as `"30d"`. It counts from the
-       * `timestamp` of the record that sets the timer, and does not drift.
-       */
-      readonly every: Duration;
-      readonly cron?: never;
-    }
-  | {
-      /**
-       * A cron pattern in UTC: minute, hour, day of the month, month, and day of the week (0 is Sunday).
-       * @example "0 9 * * MON-FRI"
-       */
-      readonly cron: string;
-      readonly every?: never;
-    };
+import type { EmitOptions, TimerSchedule } from "./timer-options.ts";
 
 /** A log's named timers during a job. A run makes a new value, which only counts if that run succeeds. */
 export interface JobTimers {

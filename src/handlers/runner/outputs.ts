@@ -19,9 +19,9 @@ import { isLogName } from "../../protocol/http/log-name.ts";
 import { schemasIn } from "../rules/accepted.ts";
 import type { Handled } from "../rules/invocation.ts";
 import type { Output } from "../rules/state.ts";
-import type { EmitOptions } from "./definition.ts";
 import { NonRetryableError } from "./errors.ts";
 import { OUTPUT_ID_LENGTH, type OutputIds } from "./ids.ts";
+import type { EmitOptions } from "./timer-options.ts";
 
 /** The most logs that one run of a handler's function may emit to. */
 export const EMIT_LOGS_MAX = 100;

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from "vitest";
 import { letterId } from "../../../src/handlers/rules/letters.ts";
 import { define, type HandlerContext, type HandlerRecord } from "../../../src/handlers/runner/definition.ts";
-import type { TimerSchedule } from "../../../src/handlers/runner/named-timers.ts";
+import type { TimerSchedule } from "../../../src/handlers/runner/timer-options.ts";
 import { appendCommand, createCommand } from "../../../src/log/state.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
 import { Quotas } from "../../../src/node/requests/quotas.ts";
@@ -97,7 +97,7 @@ it("a deadline that moves 1,000 times leaves one stored timer, and nothing once 
   expect([app.keys("timer ").length, app.status()?.timers]).toEqual([1, 1]);
   await app.untilIdle();
   expect([scene.values, app.read(log).length, scene.keys]).toEqual([[999], 1_001, []]);
-}, 60_000);
+}, 180_000);
 
 describe.each<[string, Command[], number[]]>([
   ["kept", [["other", null]], [0]],

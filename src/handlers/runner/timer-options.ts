@@ -1,0 +1,42 @@
+/** The public types that say when a timer fires. */
+
+import type { Duration } from "../../client/options.ts";
+
+/** When an emitted record is appended: after a `delay` or `at` a time, up to a year ahead. */
+export type EmitOptions =
+  | {
+      /**
+       * Milliseconds, or a string such as `"1d"`. It counts from the commit of the handler's position. A
+       * negative delay is due at once.
+       */
+      readonly delay: Duration;
+      readonly at?: never;
+    }
+  | {
+      /**
+       * A date, or ms since the epoch. A time in the past is due at once. One before 1971 is refused,
+       * because it is probably in seconds.
+       */
+      readonly at: Date | number;
+      readonly delay?: never;
+    };
+
+/** When a named timer fires: once, like the timer of `emit`, or repeatedly. */
+export type TimerSchedule =
+  | (EmitOptions & { readonly every?: never; readonly cron?: never })
+  | {
+      /**
+       * An interval from a second to a year: milliseconds, or a string such as `"30d"`. It counts from the
+       * `timestamp` of the record that sets the timer, and does not drift.
+       */
+      readonly every: Duration;
+      readonly cron?: never;
+    }
+  | {
+      /**
+       * A cron pattern in UTC: minute, hour, day of the month, month, and day of the week (0 is Sunday).
+       * @example "0 9 * * MON-FRI"
+       */
+      readonly cron: string;
+      readonly every?: never;
+    };
