@@ -2,6 +2,7 @@ import { execFile } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
+import { buildEnv } from "./site.ts";
 
 const run = promisify(execFile);
 const projects = readdirSync("examples/projects", { withFileTypes: true }).filter((entry) =>
@@ -11,6 +12,7 @@ const projects = readdirSync("examples/projects", { withFileTypes: true }).filte
 test.each(projects.map(({ name }) => name))("the project %s can be deployed", async (name) => {
   const { stdout } = await run("npx", ["wrangler", "deploy", "--dry-run"], {
     cwd: `examples/projects/${name}`,
+    env: buildEnv,
   });
   expect(stdout).toContain("env.TIMBERLINE_NODES (TimberlineNode)");
 });

@@ -1,9 +1,9 @@
 import { spawn } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll } from "vitest";
+import { afterAll, beforeAll, expect } from "vitest";
 import { Run } from "../tools/cli/program.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -16,17 +16,33 @@ const start: string = scripts.start.replace(" strict.ts", "");
 
 type Variables = Readonly<Record<string, string>>;
 
-/** A project of `examples/projects/` that runs here as if it was deployed, with new logs. */
+/** Lets the build of a page find React, which is one of the extra packages. */
+export const buildEnv = { ...process.env, NODE_PATH: join(ROOT, "test/node_modules") };
+
+/** A copy of a project of `examples/projects/` that runs here as if it was deployed, with new logs. */
 export class Site {
   readonly #directory = mkdtempSync(join(tmpdir(), "timberline-site-"));
-  readonly #cwd: string;
+  readonly #cwd = join(this.#directory, "project");
   readonly #vars: Variables;
   #run: Run | null = null;
   url = "";
 
   constructor(name: string, vars: Variables) {
-    this.#cwd = join(ROOT, "examples/projects", name);
+    const projects = join(ROOT, "examples/projects");
+    // Another test may be building the original.
+    const filter = (path: string) => !["dist", ".wrangler"].includes(basename(path));
+    cpSync(join(projects, name), this.#cwd, { recursive: true, filter });
+    symlinkSync(join(ROOT, "node_modules"), join(this.#cwd, "node_modules"));
+    writeFileSync(join(this.#cwd, "tsconfig.json"), JSON.stringify({ extends: `${projects}/tsconfig.json` }));
     this.#vars = vars;
+  }
+
+  /** Replaces a text in one of the project's files. A running site then deploys the new code. */
+  edit(file: string, before: string, after: string): void {
+    const path = join(this.#cwd, file);
+    const text = readFileSync(path, "utf8");
+    expect(text).toContain(before);
+    writeFileSync(path, text.replace(before, after));
   }
 
   async start(): Promise<void> {
@@ -37,7 +53,7 @@ export class Site {
       ...[this.#withOpenApi(), "--persist-to", this.#directory],
       ...Object.entries(this.#vars).flatMap(([name, value]) => ["--var", `${name}:${value}`]),
     ];
-    const env = { ...process.env, PATH: `${join(ROOT, "node_modules/.bin")}:${process.env.PATH}` };
+    const env = { ...buildEnv, PATH: `${join(ROOT, "node_modules/.bin")}:${process.env.PATH}` };
     // In a process group of its own, so that all that it starts ends with it.
     const how = { cwd: this.#cwd, env, shell: true, detached: true };
     this.#run = new Run(spawn(`${start} ${options.join(" ")}`, how));
