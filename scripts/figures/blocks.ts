@@ -42,6 +42,7 @@ export const blocks: Readonly<Record<string, (figures: Figures) => readonly stri
   logs,
   state,
   accounts,
+  readers,
   bill,
   memory,
 };
@@ -211,6 +212,12 @@ function state({ state: part }: Figures): readonly string[] {
 function accounts({ accounts: part }: Figures): readonly string[] {
   const rows = part.rows.map(({ what, measured }) => [what, `${Number(measured?.toPrecision(2))}`]);
   return [table(["1,000 accounts", "measured"], rows), measuredText(withDistances, part)];
+}
+
+function readers({ readers: part }: Figures): readonly string[] {
+  const rows = part.rows.map(({ what, measured, note }) => [what, `${measured?.toFixed(0)} (${note})`]);
+  const title = "1,000 readers of a state that changes ten times a second";
+  return [table([title, "measured"], rows), measuredText(withDistances, part)];
 }
 
 const rates = { shop: ORDERS_PER_SECOND, tenth: ORDERS_PER_SECOND / 10 };

@@ -2,6 +2,7 @@ import { type Choice, withYardsticks } from "../bench/choice.ts";
 import { compare } from "../bench/compare.ts";
 import { measureAccounts } from "../bench/handlers/accounts.ts";
 import { measureIdleLogs } from "../bench/handlers/idle-logs.ts";
+import { measureStateReaders } from "../bench/handlers/state-readers.ts";
 import { storageDirectory } from "../bench/machine.ts";
 import { measureMemory } from "../bench/memory.ts";
 import { measureReference } from "../bench/reference/bill.ts";
@@ -37,6 +38,7 @@ export const parts = {
   logs: measureManyLogs,
   state: measureState,
   accounts: async () => ({ rows: await measureAccounts(false) }),
+  readers: async () => ({ rows: await measureStateReaders(false) }),
   reference: measureReference,
   bills: async () => ({ shop: await workIn("shop"), tenth: await workIn("tenth") }),
   idle: async () => (await measureIdleLogs(false))[0],

@@ -6,6 +6,7 @@ import { measureCallOutages, measureCalls, measureTimers } from "./ledger.ts";
 import { measureBadLogs, measureSlowJobs, measureWideBacklog } from "./many-logs.ts";
 import { neighborGoals } from "./neighbors.ts";
 import { withShop } from "./shop.ts";
+import { measureStateReaders } from "./state-readers.ts";
 import { measureLatencies, measureOutages } from "./times.ts";
 
 /** The rows for handlers, by their names in `--only`. `trace` prints the Worker's log. */
@@ -22,5 +23,6 @@ export const handlerGoals = {
   accounts: measureAccounts,
   "call-outages": measureCallOutages,
   timers: measureTimers,
+  "state-readers": measureStateReaders,
   ...neighborGoals,
 };
