@@ -14,7 +14,7 @@ import { type Chromium, type OpenPage, useChromium } from "./chromium.ts";
 const browsers = { ann: useChromium(), ben: useChromium() };
 
 const entry = "src/worker/index.ts";
-const handlers = "src/worker/handlers.ts";
+const stock = "src/worker/stock.ts";
 
 const firstWorker = `import { Hono } from "hono";
 
@@ -89,7 +89,7 @@ test("after init, an invoice reaches only its user, even after a logout, and Vit
   await expect.poll(() => sumsIn(ben.page, "Invoices")).toEqual(["$189.00"]);
   expect([...ann.errors, ...ben.errors]).toEqual([]);
 
-  shop.write(handlers, shop.read(handlers).replace("* quantity", "* quantity + 500"));
+  shop.write(stock, shop.read(stock).replace("* quantity", "* quantity + 500"));
   await vite.until("stdout", /hot updated/);
   await order(ann.page, "Lantern");
   await expect.poll(() => sumsIn(ann.page, "Invoices")).toEqual(["$44.00", "$39.00"]);

@@ -38,8 +38,9 @@ test("each customer has a running total", async () => {
       .append(amounts.map((cents) => ({ json: { cents } })));
   await Promise.all([buy("purchases/anna", [10, 20, 30]), buy("purchases/ben", [5])]);
   await client().handlersIdle();
-  expect(await valuesIn("totals/anna")).toEqual([{ cents: 10 }, { cents: 30 }, { cents: 60 }]);
-  expect(await valuesIn("totals/ben")).toEqual([{ cents: 5 }]);
+  const totals = client().handler("totals");
+  expect(await totals.state("purchases/anna")).toEqual({ state: { cents: 60 }, position: 3 });
+  expect(await totals.state("purchases/ben")).toEqual({ state: { cents: 5 }, position: 1 });
 });
 
 test("after a day, only the unpaid order is cancelled, and can't be paid any more", async () => {
@@ -49,7 +50,7 @@ test("after a day, only the unpaid order is cancelled, and can't be paid any mor
   const pay = (i: number) => checkout.call(`orders/${i}`, { json: "pay" });
   await pay(0);
   expect(await checkout.fireTimers({ within: "23h" })).toEqual({ count: 0 });
-  expect(await checkout.fireTimers({ within: "1d" })).toEqual({ count: 2 });
+  expect(await checkout.fireTimers({ within: "1d" })).toEqual({ count: 1 });
   await client().handlersIdle();
   expect(await atOnce(2, pay)).toEqual(["paid", "cancelled"]);
   expect(await valuesIn("cancellations")).toEqual(["1"]);

@@ -6,15 +6,18 @@ import * as z from "zod";
 const logs = defineLog("orders/:id", z.enum(["place", "pay", "expire"]));
 const initial: { status: "new" | "unpaid" | "paid" | "cancelled" } = { status: "new" };
 
-export const checkout = handle("checkout", { logs, state: initial }, (record, { state, emit, params }) => {
-  const { json, emittedBy } = record;
+export const checkout = handle("checkout", { logs, state: initial }, ({ json, emittedBy }, context) => {
+  const { state, setTimer, cancelTimer, emit, params } = context;
   if (json === "place" && state.status === "new") {
     state.status = "unpaid";
-    emit(logs.of(params), { json: "expire" }, { delay: "1d" });
+    setTimer("expire", { json: "expire" }, { delay: "1d" });
   }
-  if (json === "pay" && state.status === "unpaid") state.status = "paid";
-  // Only our own timer counts. It also fires for a paid order, and then does nothing.
-  if (json === "expire" && emittedBy === "checkout" && state.status === "unpaid") {
+  if (json === "pay" && state.status === "unpaid") {
+    state.status = "paid";
+    cancelTimer("expire");
+  }
+  // Only our own timer counts.
+  if (json === "expire" && emittedBy === "checkout") {
     state.status = "cancelled";
     emit("cancellations", { json: params.id });
   }

@@ -8,23 +8,28 @@ export type Product = z.infer<typeof Product>;
 /** In cents. */
 export const prices: Record<Product, number> = { Compass: 2400, Lantern: 3900, Tent: 18900 };
 
-export const Order = z.object({ product: Product, quantity: z.int().min(1).max(99) });
-export type Order = z.infer<typeof Order>;
+const quantity = z.int().min(1).max(99);
 
-/** An order's number is its position in its product's log. */
-export const Payment = z.object({ product: Product, number: z.int() });
-
-const Invoice = Order.extend({
+const Invoice = z.object({
+  product: Product,
+  quantity,
+  /** The order's position in its product's log. */
   number: z.int(),
   cents: z.int(),
   status: z.enum(["unpaid", "paying", "paid", "cancelled"]),
 });
 export type Invoice = z.infer<typeof Invoice>;
 
-const Command = z.discriminatedUnion("type", [
-  Order.extend({ type: z.literal("order"), user: z.string() }),
-  z.object({ type: z.enum(["pay", "expire", "charged", "declined"]), user: z.string(), number: z.int() }),
+/** What a user may send. */
+export const UserCommand = z.discriminatedUnion("type", [
+  z.object({ type: z.literal("order"), quantity }),
+  z.object({ type: z.literal("pay"), number: z.int() }),
 ]);
+export type UserCommand = z.infer<typeof UserCommand>;
+
+const Command = UserCommand.or(
+  z.object({ type: z.enum(["expire", "charged", "declined"]), number: z.int() }),
+);
 
 /** All orders for a product share one log, so they are decided one at a time. */
 export const products = defineLog("products/:product", Command);

@@ -17,16 +17,39 @@ beforeAll(() => applyD1Migrations(env.DB, inject("migrations")));
 // The first call creates the cluster, which can take seconds on a busy machine.
 beforeAll(() => client.handlersIdle());
 
-function send(cookie: string, method: string, path: string, body?: object | string): Promise<Response> {
+function send(cookie: string, method: string, path: string, body?: object | string, headers = {}) {
   return exports.default.fetch(`https://shop.example/api/${path}`, {
     method,
-    headers: { "Content-Type": "application/json", Cookie: cookie },
+    headers: { "Content-Type": "application/json", Cookie: cookie, ...headers },
     body: typeof body === "string" ? body : JSON.stringify(body),
   });
 }
 
 const password = "correct horse";
-const order = { id: "3f2b8c1e-5d4a-4e6f-9a7b-0c1d2e3f4a5b", product: "Lantern", quantity: 2 };
+const order = { type: "order", quantity: 2 };
+const notPayable = { refusal: "This order is not waiting for your payment." };
+
+interface User {
+  readonly id: string;
+  readonly cookie: string;
+}
+
+const callsOf = (product: string) => `products/v1/handlers/stock/logs/products%2F${product}/calls`;
+
+function call({ cookie }: User, product: string, json: object, id: string = crypto.randomUUID()) {
+  return send(cookie, "POST", callsOf(product), { json }, { "Idempotency-Key": id });
+}
+
+async function resultOf(response: Response) {
+  expect(response.status).toBe(200);
+  return (await response.json<{ result: { invoice: Invoice; refusal?: string } }>()).result;
+}
+
+const place = (user: User, product: string, quantity: number, id?: string) =>
+  call(user, product, { type: "order", quantity }, id).then(resultOf);
+
+const pay = (user: User, { product, number }: Invoice) =>
+  call(user, product, { type: "pay", number }).then(resultOf);
 
 async function signUp(name: string) {
   const response = await send("", "POST", "users", { name, password });
@@ -34,7 +57,7 @@ async function signUp(name: string) {
   return { id, cookie: response.headers.getSetCookie()[0].split(";")[0] };
 }
 
-async function invoicesOf(user: { id: string }): Promise<Invoice[]> {
+async function invoicesOf(user: User): Promise<Invoice[]> {
   await client.handlersIdle();
   const { records } = await client.log(invoices.of({ id: user.id })).page();
   return records.map(({ json }) => json);
@@ -42,15 +65,16 @@ async function invoicesOf(user: { id: string }): Promise<Invoice[]> {
 
 test("an order that is sent and paid several times gets one invoice, and counts once in D1", async () => {
   const ann = await signUp("Ann");
-  const place = async () => (await send(ann.cookie, "POST", "orders", order)).status;
-  expect(await Promise.all([place(), place()])).toEqual([201, 201]);
-  expect(await place()).toBe(201);
-  expect((await send(ann.cookie, "POST", "orders", { ...order, quantity: 3 })).status).toBe(422);
+  const repeat = () => place(ann, "Lantern", 2, "first");
+  const results = [...(await Promise.all([repeat(), repeat()])), await repeat()];
+  const changed = await call(ann, "Lantern", { ...order, quantity: 3 }, "first");
+  expect(await changed.text()).toContain("batch-mismatch");
 
   const [invoice] = await invoicesOf(ann);
+  expect(results).toEqual(Array(3).fill({ invoice }));
   expect(invoice).toMatchObject({ product: "Lantern", quantity: 2, cents: 7800, status: "unpaid" });
-  expect((await send(ann.cookie, "POST", "payments", invoice)).status).toBe(202);
-  expect((await send(ann.cookie, "POST", "payments", invoice)).status).toBe(409);
+  expect(await pay(ann, invoice)).toHaveProperty("invoice.status", "paying");
+  expect(await pay(ann, invoice)).toEqual(notPayable);
 
   expect(await invoicesOf(ann)).toEqual([
     invoice,
@@ -63,24 +87,19 @@ test("an order that is sent and paid several times gets one invoice, and counts 
 
 test("twelve orders race for five tents, and the unpaid ones go back on sale", async () => {
   const joe = await signUp("Joe");
-  const place = (quantity: number) =>
-    send(joe.cookie, "POST", "orders", { id: crypto.randomUUID(), product: "Tent", quantity });
-  const responses = await Promise.all(Array.from({ length: 12 }, () => place(1)));
-  expect(responses.map(({ status }) => status).sort()).toEqual([
-    ...Array(5).fill(201),
-    ...Array(7).fill(409),
-  ]);
+  const results = await Promise.all(Array.from({ length: 12 }, () => place(joe, "Tent", 1)));
+  expect(results.flatMap(({ refusal }) => refusal ?? [])).toEqual(Array(7).fill("Sold out."));
 
   const [first, second] = await invoicesOf(joe);
-  await send(joe.cookie, "POST", "payments", first);
+  await pay(joe, first);
   await client.handlersIdle();
   await client.handler("stock").fireTimers({ within: "15m" });
 
   const statuses = (await invoicesOf(joe)).map(({ status }) => status);
   expect(statuses).toEqual([...Array(5).fill("unpaid"), "paying", "paid", ...Array(4).fill("cancelled")]);
-  expect((await send(joe.cookie, "POST", "payments", second)).status).toBe(409);
-  expect(await (await place(5)).text()).toBe("Only 4 left.");
-  expect((await place(4)).status).toBe(201);
+  expect(await pay(joe, second)).toEqual(notPayable);
+  expect(await place(joe, "Tent", 5)).toEqual({ refusal: "Only 4 left." });
+  expect(await place(joe, "Tent", 4)).toHaveProperty("invoice");
 });
 
 test("a provider that takes the money but answers with errors charges once, and the order waits", async () => {
@@ -91,11 +110,11 @@ test("a provider that takes the money but answers with errors charges once, and 
   });
   onTestFinished(() => failing.mockRestore());
   const mia = await signUp("Mia");
-  const invoice = await (await send(mia.cookie, "POST", "orders", order)).json<Invoice>();
-  await send(mia.cookie, "POST", "payments", invoice);
+  const { invoice } = await place(mia, "Lantern", 2);
+  await pay(mia, invoice);
   await vi.waitFor(() => expect(failing).toHaveBeenCalled(), 10_000);
   await client.handler("stock").fireTimers();
-  expect((await send(mia.cookie, "POST", "payments", invoice)).status).toBe(409);
+  expect(await pay(mia, invoice)).toEqual(notPayable);
 
   failing.mockRestore();
   const history = await vi.waitFor(() => invoicesOf(mia), 15_000);
@@ -106,18 +125,16 @@ test("a provider that takes the money but answers with errors charges once, and 
 
 test("a declined card puts the order back on sale", async () => {
   const max = await signUp("Max");
-  const place = () =>
-    send(max.cookie, "POST", "orders", { id: crypto.randomUUID(), product: "Compass", quantity: 99 });
-  await send(max.cookie, "POST", "payments", await (await place()).json<Invoice>());
+  await pay(max, (await place(max, "Compass", 99)).invoice);
   expect((await invoicesOf(max)).map(({ status }) => status)).toEqual(["unpaid", "paying", "cancelled"]);
-  expect((await place()).status).toBe(201);
+  expect(await place(max, "Compass", 99)).toHaveProperty("invoice");
 });
 
 test("users see and pay only their own invoices, and can't write any", async () => {
   const [ben, eve] = [await signUp("Ben"), await signUp("Eve")];
-  const invoice = await (await send(ben.cookie, "POST", "orders", order)).json<Invoice>();
-  expect((await send(eve.cookie, "POST", "payments", invoice)).status).toBe(409);
-  expect((await send(ben.cookie, "POST", "payments", invoice)).status).toBe(202);
+  const { invoice } = await place(ben, "Lantern", 2);
+  expect(await pay(eve, invoice)).toEqual(notPayable);
+  expect(await pay(ben, invoice)).toHaveProperty("invoice.status", "paying");
   await client.handlersIdle();
 
   const path = `log/v1/logs/${encodeURIComponent(`users/${ben.id}/invoices`)}/records`;
@@ -128,11 +145,13 @@ test("users see and pay only their own invoices, and can't write any", async () 
   expect(await (await send(eve.cookie, "GET", "spending")).json()).toEqual([]);
 });
 
-test("a bad order is refused", async () => {
-  const { cookie } = await signUp("Kim");
-  expect((await send(cookie, "POST", "orders", "{")).status).toBe(400);
-  expect((await send(cookie, "POST", "orders", { ...order, quantity: true })).status).toBe(400);
-  expect((await send(cookie, "POST", "orders", { ...order, note: "x".repeat(2000) })).status).toBe(413);
+test("a bad order is refused, and so is a command that only handlers may send", async () => {
+  const kim = await signUp("Kim");
+  expect((await send(kim.cookie, "POST", callsOf("Lantern"), "{")).status).toBe(400);
+  expect((await call(kim, "Lantern", { ...order, quantity: true })).status).toBe(422);
+  expect((await call(kim, "Lantern", { ...order, note: "x".repeat(2000) })).status).toBe(413);
+  expect((await call(kim, "Yacht", order)).status).toBe(404);
+  expect((await call(kim, "Lantern", { type: "charged", number: 0 })).status).toBe(422);
 });
 
 test("a login needs the password, and ends with the logout", async () => {
@@ -142,5 +161,5 @@ test("a login needs the password, and ends with the logout", async () => {
   expect((await send("", "POST", "session", { name, password: "another one" })).status).toBe(401);
   expect((await send("", "POST", "session", { name, password })).status).toBe(200);
   await send(cookie, "DELETE", "session");
-  expect((await send(cookie, "POST", "orders", order)).status).toBe(401);
+  expect((await send(cookie, "POST", callsOf("Lantern"), { json: order })).status).toBe(401);
 });

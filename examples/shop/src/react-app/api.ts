@@ -1,18 +1,29 @@
 import { type SubmitEvent, useState } from "react";
 import { Timberline } from "timberline/client";
+import { products, type UserCommand } from "../logs.ts";
+import type { stock } from "../worker/stock.ts";
 
+/** Reads the user's own logs. */
 export const client = new Timberline({ url: "/api/log" });
+
+/** Calls the products' logs, which all users share. */
+export const productClient = new Timberline({ url: "/api/products" });
+
+/** A command that is sent twice with one id counts once, and gets the same result. */
+export function callStock(product: string, json: UserCommand, id?: string) {
+  return productClient.handler<typeof stock>("stock").call(products.of({ product }).name, { json }, { id });
+}
 
 export interface User {
   readonly id: string;
   readonly name: string;
 }
 
-/** Calls a route of the Worker. If it refuses, throws with its message, and its status as the cause. */
+/** Calls a route of the Worker. If it refuses, throws with its message. */
 export async function api<Result>(method: string, path: string, body?: object): Promise<Result> {
   const headers = { "Content-Type": "application/json" };
   const response = await fetch(`/api/${path}`, { method, headers, body: JSON.stringify(body) });
-  if (!response.ok) throw new Error(await response.text(), { cause: response.status });
+  if (!response.ok) throw new Error(await response.text());
   return response.json();
 }
 

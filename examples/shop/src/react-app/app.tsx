@@ -1,5 +1,5 @@
 import { useState } from "react";
-import { api, client, type User, useSubmit } from "./api.ts";
+import { api, client, productClient, type User, useSubmit } from "./api.ts";
 import { Shop } from "./shop.tsx";
 
 export function App({ initialUser }: { initialUser: User | null }) {
@@ -7,6 +7,7 @@ export function App({ initialUser }: { initialUser: User | null }) {
   function changeUser(next: User | null) {
     // An open connection keeps the permissions that it began with, even though the cookie has changed.
     client.reset();
+    productClient.reset();
     setUser(next);
   }
   return (

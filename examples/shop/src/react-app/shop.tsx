@@ -1,7 +1,7 @@
 import { useState } from "react";
 import { useLog } from "timberline/react";
 import { type Invoice, invoices, Product, prices } from "../logs.ts";
-import { api, client, type User, useSubmit } from "./api.ts";
+import { api, callStock, client, type User, useSubmit } from "./api.ts";
 
 const dollars = (cents: number) => (cents / 100).toLocaleString("en", { style: "currency", currency: "USD" });
 const dates = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
@@ -40,7 +40,11 @@ function Invoices({ user }: { user: User }) {
 
 function InvoiceRow({ invoice, changedAt }: { invoice: Invoice; changedAt: number }) {
   const { product, number, quantity, cents, status } = invoice;
-  const { submit, error, isPending } = useSubmit(() => api("POST", "payments", { product, number }));
+  const { submit, error, isPending } = useSubmit(async () => {
+    // This only starts the payment. Its outcome arrives in the user's invoices.
+    const { refusal } = await callStock(product, { type: "pay", number });
+    if (refusal) throw new Error(refusal);
+  });
   return (
     <li className={status}>
       <div>
@@ -67,13 +71,11 @@ function OrderForm() {
   const [id, setId] = useState(() => crypto.randomUUID());
   const beginOrder = () => setId(crypto.randomUUID());
   const { submit, error, isPending } = useSubmit(async (form) => {
-    const order = { id, product: form.get("product"), quantity: Number(form.get("quantity")) };
-    await api("POST", "orders", order).catch((failure: Error) => {
-      // "Sold out" is a result too. The same id would get it again, even once the product is back.
-      if (failure.cause === 409) beginOrder();
-      throw failure;
-    });
+    const quantity = Number(form.get("quantity"));
+    const { refusal } = await callStock(String(form.get("product")), { type: "order", quantity }, id);
+    // "Sold out" is a result too. The same id would get it again, even once the product is back.
     beginOrder();
+    if (refusal) throw new Error(refusal);
   });
   return (
     <form className="card" onSubmit={submit} onChange={beginOrder}>
