@@ -23,7 +23,7 @@ export async function followState(
   followed: FollowedState,
   first: { readonly index: number; readonly ttl_s?: number },
 ): Promise<Response> {
-  const { c, ctx, grant, handler, log } = followed;
+  const { c, grant, handler, log } = followed;
   const headers = { "Content-Type": `${mediaTypes.events}; charset=utf-8`, "Cache-Control": "no-store" };
   if (c.req.method === "HEAD") return new Response(null, { headers });
 
