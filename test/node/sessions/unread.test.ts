@@ -150,8 +150,12 @@ describe("the sessions of a tenant", () => {
     scene.asked.length = 0;
     await settled();
     setFlagsFromString("--expose-gc");
-    runInNewContext("gc")();
+    const survivors = () => {
+      runInNewContext("gc")();
+      return batches.map((batch) => batch.deref() !== undefined);
+    };
+    // V8 does not promise to clear a weak reference in the first collection.
+    await expect.poll(survivors).toEqual([false]);
     expect(kinds()).toEqual([]);
-    expect(batches.map((batch) => batch.deref())).toEqual([undefined]);
   });
 });
