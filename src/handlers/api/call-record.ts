@@ -93,13 +93,14 @@ export async function fittedForUser(
 }
 
 async function fittedAsAllowed(
-  { schema }: WorkerDeclaration,
+  { schema, expose }: WorkerDeclaration,
   record: RawRecord,
   allowed: Fitted,
 ): Promise<Fitted> {
   const fitted = await fittedTo(schema, record);
   const sent: unknown = JSON.parse(decodeText(record.value));
-  if (arrivesAsAllowed(sent, allowed.output, schema ? fitted.output : sent)) return fitted;
+  const again = await fittedTo(expose.call ?? undefined, record);
+  if (arrivesAsAllowed(sent, allowed.output, again.output, schema ? fitted.output : sent)) return fitted;
   throw invalidValue([{ message: "The schema in expose changes this value, unlike the handler's own" }]);
 }
 
@@ -108,12 +109,20 @@ async function fittedAsAllowed(
  *
  * A log stores the input of a schema. Suppose that the exposed one has `type: z.literal("bid").catch("bid")`.
  * It accepts "paid" by turning it into "bid", but the handler would get "paid".
+ *
+ * That goes for a key that both schemas add, too, because they may have renamed `type`. Only a random value
+ * can't be compared. It differs in `again`, which is a second output of the exposed schema.
  */
-function arrivesAsAllowed(sent: unknown, allowed: unknown, handled: unknown): boolean {
+function arrivesAsAllowed(sent: unknown, allowed: unknown, again: unknown, handled: unknown): boolean {
   if (sent === allowed) return true;
-  if (!isNested(sent) || !isNested(allowed)) return comparableText(allowed) === comparableText(handled);
-  return Object.keys(sent).every((key) => arrivesAsAllowed(sent[key], allowed[key], Object(handled)[key]));
+  if (sent === undefined && (handled === undefined || !isSame(allowed, again))) return true;
+  if (!isNested(sent) || !isNested(allowed)) return isSame(allowed, handled);
+  return Object.keys({ ...sent, ...allowed }).every((key) =>
+    arrivesAsAllowed(sent[key], allowed[key], Object(again)[key], Object(handled)[key]),
+  );
 }
+
+const isSame = (a: unknown, b: unknown): boolean => comparableText(a) === comparableText(b);
 
 function invalidValue(all: readonly StandardSchemaV1.Issue[]): ProblemError {
   // Libraries add fields of their own, which may repeat the whole input.

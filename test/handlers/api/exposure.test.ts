@@ -145,6 +145,21 @@ describe("a command can't be smuggled in", () => {
     expect(seen).toEqual([{ amount: 5 }]);
   });
 
+  const anyType = z.object({ type: z.string().default("paid") });
+  const onlyBid = z.object({ type: z.literal("bid").catch("bid") });
+  const renamed = ({ type }: { type: string }) => ({ kind: type, id: crypto.randomUUID() });
+  const lenient = z.object({ type: z.string().transform(() => "bid") });
+
+  test.each([
+    ["renamed", lenient.transform(renamed), anyType.transform(renamed), paid.json],
+    ["left out", onlyBid, anyType, {}],
+  ])("under a key that is %s", async (_, call, schema, json) => {
+    const echo = other((record: HandlerRecord) => record.json, { logs: "lots/*", schema, expose: { call } });
+    const user = (await setUp({}, echo)).as(["call", "admin"], "lots/");
+    expect((await user.sendJson("POST", calls, { json })).json).not.toHaveProperty("result");
+    expect((await user.sendJson("POST", calls, { json: { type: "bid" } })).status).toBe(200);
+  });
+
   test("through another handler of the log", async () => {
     const beside = { logs: "lots/*", expose: { call: z.unknown() } };
     const { app, user, seen } = await auction(bid, beside);

@@ -66,4 +66,12 @@ export const callerMutants: readonly TestedMutant[] = [
     tests: "test/handlers/api/exposure.test.ts",
     named: "of all routes",
   },
+  {
+    name: "caller: a command passes under a key that was not sent",
+    file: "src/handlers/api/call-record.ts",
+    original: "{ ...sent, ...allowed }",
+    fault: "sent",
+    tests: "test/handlers/api/exposure.test.ts",
+    named: "under a key",
+  },
 ];
