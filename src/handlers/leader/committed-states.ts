@@ -37,7 +37,7 @@ export class CommittedStates implements LayerStates {
 
   read(logs: MapReads, handler: string, name: string, log: LogId | null): CommittedState {
     const declared = this.#declaration(handler, name);
-    const newest = handlerKeys.version().get(logs)?.value ?? null;
+    const { value: newest = null, version: deployedAt = 0 } = handlerKeys.version().get(logs) ?? {};
     const stored = log === null ? null : sourceKeys.state(handler, name).get(logs);
     const cursor = log === null ? null : mapKeys.cursors(log).at(handler).get(logs.map);
     const state = stored?.value.state;
@@ -46,7 +46,10 @@ export class CommittedStates implements LayerStates {
 
     const knownVersion = newest?.version ?? 0;
     const changedAt = stored?.version ?? log ?? 0;
-    const signal = { tag: `${changedAt} ${view} ${knownVersion}`, members: null };
+    // Suppose that outgoing code answers the read after a signal, and the state stays quiet. The reader must
+    // ask again when a rollout ends the dispute, or a rollback begins one.
+    const dispute = Number(newest?.dispute !== undefined);
+    const signal = { tag: `${changedAt} ${view} ${knownVersion} ${dispute}`, members: null };
     const tag = `${changedAt} ${view}`;
     const show = (fields: VisibleFields) =>
       maySend ? { tag, members: () => membersOf(state, cursor, fields) } : signal;
@@ -54,7 +57,8 @@ export class CommittedStates implements LayerStates {
     const exposed = show(declared?.expose?.state ?? []);
 
     return {
-      changedAt,
+      // The read of an unused name has the index 0, so it would never count as newer than a deployment.
+      changedAt: log === null ? 0 : Math.max(changedAt, deployedAt),
       bytes: state?.json.length ?? 0,
       shownTo({ grant, version = 0 }) {
         const fields = fieldsFor(grant, declared, name);

@@ -17,7 +17,7 @@ export interface LayerStates {
 }
 
 export interface CommittedState {
-  /** The index of the entry that last changed it, or 0. */
+  /** The index of the entry that last changed it or the code that shows it, or 0. */
   readonly changedAt: number;
   /** The size of what was read. */
   readonly bytes: number;

@@ -165,6 +165,8 @@ describe("the cost of readers", () => {
     const { messages, entries } = app;
     await app.pass(10 * minuteMs);
     const socket = await app.resume(before);
+    await app.pass(minuteMs);
+    socket.say({ kind: "ping" });
     expect(app).toMatchObject({ messages, entries });
     await app.add(2);
     expect(newsOf(socket)).toEqual([{ sum: 3 }]);

@@ -81,3 +81,41 @@ it("states are sent again only once the older code has been silent", async () =>
   await app.addThrough(DEPLOYED, sameCode());
   expect(newsOf(socket).at(-1)).toMatchObject({ sum: 8 });
 });
+
+describe("a quiet state that outgoing code has read is signalled", () => {
+  const migrated = { ...open, ...migrating };
+
+  function readThrough(version: number): number {
+    const views = viewsOf(version === NEWER ? [app.definition(migrated)] : sameCode());
+    const answer = app.ask({ kind: "state", handler: "bill", name: "in/a", version, views });
+    return answer.kind === "state" ? answer.index : expect.unreachable();
+  }
+
+  beforeEach(() => app.deployAll([app.definition(migrated)]));
+
+  it("if a migration has come before the subscription", async () => {
+    const before = readThrough(DEPLOYED);
+    const since = readThrough(NEWER);
+    expect(newsOf(await app.follow({ after: before }))).toEqual(["state-changed"]);
+    expect(newsOf(await app.follow({ after: since }))).toEqual([]);
+  });
+
+  it("after a rollback", async () => {
+    await app.deployAll(sameCode());
+    const late = await app.follow({ after: readThrough(NEWER) });
+    expect(newsOf(late)).toEqual([]);
+    readThrough(DEPLOYED);
+    await app.pass(100);
+    expect(newsOf(late)).toEqual(["state-changed"]);
+  });
+
+  it("once that code is gone", async () => {
+    readThrough(NEWER);
+    const late = await app.follow({ after: readThrough(DEPLOYED) });
+    await app.pass(2 * DISPUTE_MS);
+    expect(newsOf(late)).toEqual([]);
+    readThrough(NEWER);
+    await app.pass(100);
+    expect(newsOf(late)).toEqual(["state-changed"]);
+  });
+});

@@ -80,4 +80,20 @@ export const stateReaderMutants: readonly TestedMutant[] = [
     tests: readerTests,
     named: "lost its leader",
   },
+  {
+    name: "sent states: a deployment just after a read is no news",
+    file: committed,
+    original: "Math.max(changedAt, deployedAt)",
+    fault: "changedAt",
+    tests: hiddenTests,
+    named: "before the subscription",
+  },
+  {
+    name: "sent states: the end of a rollout is no news",
+    file: committed,
+    original: "Number(newest?.dispute !== undefined)",
+    fault: "0",
+    tests: hiddenTests,
+    named: "once that code is gone",
+  },
 ];
