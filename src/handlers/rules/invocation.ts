@@ -84,6 +84,8 @@ export interface Job {
   readonly state: StoredState | null;
   /** The log's named timers, if it has any. */
   readonly liveTimers?: readonly LiveTimer[];
+  /** The leader's time, if a new series can't go by its record's timestamp alone. See `openingTick`. */
+  readonly ticksAfter?: number;
 }
 
 /** Copies a job's records out of the page or message that they lie in, which it would keep in memory. */

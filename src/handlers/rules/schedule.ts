@@ -57,3 +57,22 @@ export function ticksAt(schedule: Schedule, scheduled: number, now: number): Tic
   }
   return ticks;
 }
+
+const AHEAD_MS_MAX = 60_000;
+
+/** A log's timestamps never go back. So after a wrong clock, they can stay ahead of the time for long. */
+export const isFarAhead = (timestamp: number, now: number): boolean => timestamp > now + AHEAD_MS_MAX;
+
+/**
+ * The first tick of a series that a record sets. Throws like `firstTick`. It counts from the record's
+ * timestamp, so the ticks are the same if a restore repeats that record.
+ *
+ * The leader gives its time as `after` if timestamps are far ahead, and for a dead letter. Suppose that
+ * "start" fails in January, and its user sends it again. A retry in March must not repeat March's tick.
+ *
+ * The runner's clock has no say. If it were behind, a tick that sets its timer again would repeat in a loop.
+ */
+export function openingTick(schedule: Schedule, timestamp: number, after = timestamp): number {
+  const tick = firstTick(schedule, Math.ceil(isFarAhead(timestamp, after) ? after : timestamp));
+  return tick > after ? tick : ticksAt(schedule, tick, after).next;
+}

@@ -15,7 +15,7 @@ import {
   taggedId,
   timerNamePattern,
 } from "../rules/named-timers.ts";
-import { firstTick, INTERVAL_MS_MIN } from "../rules/schedule.ts";
+import { INTERVAL_MS_MIN, openingTick } from "../rules/schedule.ts";
 import type { Definition } from "./definition.ts";
 import { NonRetryableError } from "./errors.ts";
 import { type OutputIds, repeatingTimerId } from "./ids.ts";
@@ -59,7 +59,7 @@ export class RunTimers {
       const { log } = job;
       const { live, added } = without(this.timers, name);
       if (live.length >= TIMER_NAMES_MAX) throw new Error(`a log can have ${TIMER_NAMES_MAX} named timers`);
-      const timing = timingOf(options, cause.timestamp, host.now());
+      const timing = timingOf(options, cause.timestamp, this.#run);
       const record = checkedRecord(given, handler.schema, log);
       if (recordBytes(record) > TIMER_RECORD_BYTES_MAX)
         throw new Error(`its record can have at most ${TIMER_RECORD_BYTES_MAX} bytes`);
@@ -104,19 +104,19 @@ function without(timers: JobTimers, name: string): JobTimers {
 
 const scheduleRules = { ...timerRules, every: aDuration, cron: aString };
 
-/** A log's timestamps never go back. So after a wrong clock, they can stay ahead of the time for long. */
-const AHEAD_MS_MAX = 60_000;
-
-/** A series begins at its record's timestamp, so it has the same ticks if a restore repeats that record. */
-function timingOf(options: TimerSchedule, timestamp: number, now: number): Pick<NewTimer, "due" | "repeat"> {
+function timingOf(
+  options: TimerSchedule,
+  timestamp: number,
+  { job, host }: Run,
+): Pick<NewTimer, "due" | "repeat"> {
   const { every, cron } = checkedOptions(options, scheduleRules);
   if (Object.values(options).filter((value) => value !== undefined).length !== 1)
     throw new Error("it needs exactly one of delay, at, every and cron");
-  if (every === undefined && cron === undefined) return { due: dueOf(options as EmitOptions, now) };
+  if (every === undefined && cron === undefined) return { due: dueOf(options as EmitOptions, host.now()) };
 
   const schedule = cron === undefined ? { everyMs: intervalMs(every) } : { cron };
   try {
-    const tick = firstTick(schedule, Math.ceil(timestamp > now + AHEAD_MS_MAX ? now : timestamp));
+    const tick = openingTick(schedule, timestamp, job.ticksAfter);
     return { due: { at: tick }, repeat: { schedule, tick } };
   } catch (error) {
     throw new Error(`"${cron}" is not a valid cron pattern: ${(error as Error).message}`);

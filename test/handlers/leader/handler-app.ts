@@ -79,6 +79,8 @@ export class HandlerApp {
   version = 0;
   /** The handlers that a runner gets when it starts, and then keeps. By default it has those of its node. */
   runnerCode: readonly Definition[] | null = null;
+  /** How far the runners' clocks are behind those of the nodes. */
+  runnerLagMs = 0;
   readonly #runners = new Map<string, { runner: Runner; code: readonly Definition[] | null }>();
   readonly #pool: NodeOptions["pool"];
   #definitions: readonly Definition[] = [];
@@ -324,7 +326,7 @@ export class HandlerApp {
           this.cluster.world.runPromises();
           run();
         }),
-      now: () => this.now,
+      now: () => this.now - this.runnerLagMs,
       outages: () => 0,
       logError: () => {},
     });

@@ -74,9 +74,10 @@ it.each([
 ])("an interval counts from %s", async (_, now, at) => {
   const job = jobOf(["x"]);
   const batches = job.batches.map((batch) => ({ ...batch, timestamp: 1_000_000 }));
-  const result = await runner({ now: () => now }).run(handlerOf(setting({ every: "1s" })), {
+  const result = await runner().run(handlerOf(setting({ every: "1s" })), {
     ...job,
     batches,
+    ticksAfter: now,
   });
   expect(result.timers[0]?.due).toEqual({ at });
 });

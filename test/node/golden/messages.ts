@@ -261,7 +261,7 @@ const invocation: Invocation = {
   handler,
   runner: 1,
   expected,
-  jobs: [{ ...job, accepted, emitsMax: 4, state: appState, liveTimers }],
+  jobs: [{ ...job, accepted, emitsMax: 4, state: appState, liveTimers, ticksAfter: 5 }],
 };
 const schemas = [{ reader: handler, version: 2 }];
 const output = { log: name, seq: 1, count: 1, records: data, isJson: true, schemas };

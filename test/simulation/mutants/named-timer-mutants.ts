@@ -81,4 +81,12 @@ export const namedTimerMutants: readonly TestedMutant[] = [
     tests: "test/handlers/leader/named-timers.test.ts",
     named: "it was stored",
   },
+  {
+    name: "named timers: the retry of a dead letter sets a series in the past",
+    file: "src/handlers/leader/turns/turn.ts",
+    original: ", ticksAfter: turn.deps.host.now()",
+    fault: "",
+    tests: "test/handlers/leader/series.test.ts",
+    named: "old dead letter",
+  },
 ];

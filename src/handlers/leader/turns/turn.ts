@@ -30,6 +30,7 @@ import {
   type RedriveResult,
   unreachedAgain,
 } from "../../rules/results.ts";
+import { isFarAhead } from "../../rules/schedule.ts";
 import type { Cursor, Delay, Output } from "../../rules/state.ts";
 import { DELIVERY_MS } from "../host.ts";
 import { readAccepted } from "../metadata/accepted.ts";
@@ -189,6 +190,7 @@ function hasSpace({ deps, term, handler, item }: TurnContext): boolean {
 function nextJob(turn: TurnContext, source: HandlerSource, batches: readonly StoredBatch[]): Job {
   const { handler, item } = turn;
   const { position, replay, retry } = resumed(item.cursor, source);
+  const now = turn.deps.host.now();
   return {
     log: item.log,
     batches,
@@ -201,6 +203,7 @@ function nextJob(turn: TurnContext, source: HandlerSource, batches: readonly Sto
     secret: secretOf(source.control, source.incarnation),
     state: stateOf(turn),
     ...withTimers(liveTimers(turn.cursors, item.log, position)),
+    ...(isFarAhead(batches.at(-1)?.timestamp ?? 0, now) && { ticksAfter: now }),
   };
 }
 
@@ -256,7 +259,7 @@ function* retryLetter(
   const terms = { omitted: [], accepted, attempts, skipsMax: 0, secret: secretOf(control, incarnation) };
   const job = { log, batches, ...terms, ...emissionOf(letter), state: stateOf(turn) };
   const timers = liveTimers(turn.cursors, log, turn.item.cursor.position).map(forRetry);
-  const result = yield* turn.run({ ...job, ...withTimers(timers) });
+  const result = yield* turn.run({ ...job, ...withTimers(timers), ticksAfter: turn.deps.host.now() });
   return result.kind === "handled" ? (result.failure ?? result) : result.kind;
 }
 
