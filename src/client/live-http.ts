@@ -14,7 +14,9 @@ const shortPollMs = { reader: 1_000, page: 100 };
 
 /** The event streams and long polls of all clients in this page, which share the browser's connections. */
 const held = new Set<object>();
-let lastShortPollAt = 0;
+
+/** The latest turn that a short poll has got, by `performance.now()`. A simulated clock must reset it. */
+export const shortPolls = { lastAt: 0 };
 
 /** Tries to take a permit for an event stream or a long poll. It lasts until the signal aborts. */
 export function holdConnection(connection: Connection, signal: AbortSignal): boolean {
@@ -35,8 +37,8 @@ function isMultiplexed(connection: Connection): boolean {
 /** Waits until a reader without a permit may ask for new records. */
 export function shortPollTurn(signal: AbortSignal): Promise<void> {
   const now = performance.now();
-  lastShortPollAt = Math.max(now + shortPollMs.reader, lastShortPollAt + shortPollMs.page);
-  return pause(lastShortPollAt - now, signal);
+  shortPolls.lastAt = Math.max(now + shortPollMs.reader, shortPolls.lastAt + shortPollMs.page);
+  return pause(shortPolls.lastAt - now, signal);
 }
 
 /** The keep-alive interval that we request for an idle event stream. The server may take twice as long. */

@@ -72,6 +72,32 @@ test("fixed seeds of the handlers and the bank find nothing, and replay to the s
   );
 });
 
+test("fixed seeds of state readers and named timers find nothing, and replay to the same history", async () => {
+  const runs = await runsOf("states", [2, 9, 10, 11, 13, 19, 35, 2]);
+  expect(runs.at(-1)).toEqual(runs[0]);
+  expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
+    expect.arrayContaining([
+      "reached: sockets hibernate",
+      "readers: one got a change as user, via events",
+      "readers: one got a change as user, via poll",
+      "readers: one got a change as user, via websocket",
+      "readers: one lost a hidden field",
+      "readers: one saw a migration",
+      "readers: one saw a new state at the same position",
+      "readers: one saw the end of its log",
+      "readers: one went back after a restore",
+      "readers: one went on in a new shard",
+      "timers: a restore repeated a tick",
+      "timers: a tick followed a failed one",
+      "timers: erased",
+      "timers: fired, and then cancelled",
+      "timers: fired, and then replaced",
+      "timers: missed ticks became one",
+      "timers: moved by a split",
+    ]),
+  );
+});
+
 test("drills compare the verdicts with the truth", async () => {
   const runs = [...(await runsOf("cluster", [7, 56, 84, 105])), ...(await runsOf("handlers", [28]))];
   expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(

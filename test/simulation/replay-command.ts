@@ -11,6 +11,7 @@ export const simulations = {
   cluster: { flag: " --cluster", events: 2_000, program: "cluster/search-worker.ts" },
   snapshots: { flag: " --snapshots", events: 3_000, program: "snapshots/search-worker.ts" },
   handlers: { flag: " --handlers", events: 1_000, program: "cluster/handlers/search-worker.ts" },
+  states: { flag: " --states", events: 2_000, program: "cluster/states/search-worker.ts" },
 };
 
 export type Simulation = keyof typeof simulations;

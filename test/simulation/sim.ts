@@ -17,12 +17,14 @@ struck. Exits with 1 if a check fails, and prints the command that replays the s
   --splits       Simulates several shards that split, instead of one shard
   --cluster      Simulates the whole path: client, Worker, routing, nodes and storage
   --handlers     Simulates handlers on that path: a chain over customers' logs, and a bank
+  --states       Simulates readers of states, and named timers, on that path
   --snapshots    Simulates Raft on the store alone, with members that need snapshots of the map
   --seeds N      The number of seeds (default ${SEEDS})
   --from SEED    The first seed (default 1)
   --events N     The number of events per seed before the faults stop (default ${defaultEvents};
                  with --splits ${splitEvents}, with --cluster ${simulations.cluster.events},
-                 with --handlers ${simulations.handlers.events}, with --snapshots ${simulations.snapshots.events})
+                 with --handlers ${simulations.handlers.events}, with --states ${simulations.states.events},
+                 with --snapshots ${simulations.snapshots.events})
   --jobs N       The number of threads (default: one for each core)
   --trace        Prints every event, and uses a single thread
   --first        Stops at the first finding
@@ -36,6 +38,7 @@ await runProgram(USAGE, async () => {
       splits: { type: "boolean", default: false },
       cluster: { type: "boolean", default: false },
       handlers: { type: "boolean", default: false },
+      states: { type: "boolean", default: false },
       snapshots: { type: "boolean", default: false },
       seeds: { type: "string", default: SEEDS },
       from: { type: "string", default: "1" },
@@ -46,7 +49,8 @@ await runProgram(USAGE, async () => {
     },
   });
   const simulation =
-    (["handlers", "cluster", "splits", "snapshots"] as const).find((flag) => values[flag]) ?? "core";
+    (["states", "handlers", "cluster", "splits", "snapshots"] as const).find((flag) => values[flag]) ??
+    "core";
   const { events, program } = simulations[simulation];
   const range = {
     from: natural("from", values.from),

@@ -2,6 +2,7 @@ import type { TimberlineOptions } from "../../../src/client/options.ts";
 import { handlerApi } from "../../../src/handlers/api/routes.ts";
 import { declarations } from "../../../src/handlers/isolate/declarations.ts";
 import { schemasOf } from "../../../src/handlers/rules/accepted.ts";
+import { viewsOf } from "../../../src/handlers/rules/views.ts";
 import { Clocks, reportingSlow, type SlowCall } from "../../../src/isolate/time.ts";
 import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
 import { createApi } from "../../../src/routing/context.ts";
@@ -33,6 +34,8 @@ export class Edge {
    * a lost alarm, which could hide a fault from the checks of liveness.
    */
   callsForStatus = false;
+  /** What the Worker gets beside its variables. */
+  readonly bindings: Record<string, object> = {};
   readonly #world: SplitWorld;
   #network: ClusterNetwork;
   readonly #region: Region;
@@ -41,6 +44,7 @@ export class Edge {
     random: isolate.random,
     sleep: isolate.sleep,
     schemas: () => schemasOf(declarations),
+    views: () => viewsOf(declarations),
     nodes: () => this.#nodes,
   });
   readonly #app = createApp(this.#api, handlerApi);
@@ -59,6 +63,7 @@ export class Edge {
   /** Imports all routes. That takes real time, so it must be over before the simulated time begins. */
   async load(): Promise<void> {
     await this.#app.descriptions();
+    await import("../../../src/handlers/api/state-events.ts");
   }
 
   /** The isolate forgets all that it knew. Its clients lose their answers, but its calls may still arrive. */
@@ -133,7 +138,7 @@ export class Edge {
 
   /** Hands a request straight to the Worker. */
   async serve(url: string, init: RequestInit): Promise<Response> {
-    const env = varsOf(this.#world.plan);
+    const env = { ...varsOf(this.#world.plan), ...this.bindings };
     const request = new Request(url, { ...init, signal: null });
     const response = await this.#app.fetch(Object.assign(request, { cf: locations[this.#region] }), env);
     const describe = (): string => `${this.#region}: ${request.method} ${url}: ${response.status}`;

@@ -1,4 +1,5 @@
 import { Decoder } from "@msgpack/msgpack";
+import { shortPolls } from "../../../src/client/live-http.ts";
 import type { SplitWorld } from "../splits/world.ts";
 import { epochMs } from "../world/wall-clock.ts";
 import { scopedCallback } from "./request-scope.ts";
@@ -14,6 +15,7 @@ export function simulateGlobals(world: SplitWorld): () => void {
   const undo = [
     replace(Date, { now: () => epochMs + Math.floor(scheduler.now) }),
     replace(performance, { now: () => scheduler.now }),
+    replace(shortPolls, { lastAt: 0 }),
     replace(Math, { random: () => random.float() }),
     // All decoders share a cache of keys, which evicts at random. So earlier seeds could change our draws.
     replace(Reflect.get(new Decoder(), "keyDecoder"), { maxLengthPerKey: Infinity }),

@@ -120,6 +120,11 @@ export class ClusterNetwork extends Network {
     return response;
   }
 
+  /** Evicts the sleeping nodes that have sockets, and keeps those open. No request may be in flight. */
+  hibernate(): void {
+    for (const host of this.#socketHosts.values()) host.hibernate();
+  }
+
   /** One direction of a connection. Frames keep their order and wait at a cut. A loss ends the connection. */
   connection(from: Machine | null, to: Machine | null, arrive: (frame: Frame) => void) {
     const world = this.#world;

@@ -33,7 +33,11 @@ export class SocketHost {
     this.#machine = machine;
     this.#world = world;
     this.#network = network;
-    machine.listener = { stepped: () => this.#stepped(), ended: () => this.#ended() };
+    machine.listener = {
+      stepping: (node) => this.#stepping(node),
+      stepped: () => this.#stepped(),
+      ended: () => this.#ended(),
+    };
   }
 
   /** Handles an upgrade. A machine that is down does not respond. */
@@ -58,6 +62,21 @@ export class SocketHost {
     });
   }
 
+  /** The next instance finds the open sockets, and knows only their attachments. */
+  hibernate(): void {
+    const machine = this.#machine;
+    const open = [...this.#outbound];
+    if (open.length === 0 || !machine.status?.asleep || machine.disk.unsyncedUnits > 0) return;
+    this.#world.coverage.count("reached: sockets hibernate");
+    this.#outbound.clear();
+    machine.crash(0);
+    for (const [socket, outbound] of open) this.#outbound.set(socket, outbound);
+  }
+
+  #stepping(node: Node): void {
+    if (this.#outbound.size > 0) this.#sockets ??= this.#load(node);
+  }
+
   #received(socket: SimulatedSocket, frame: Frame): void {
     const outbound = this.#outbound.get(socket);
     const ofRuntime = socket as unknown as WebSocket;
@@ -75,7 +94,7 @@ export class SocketHost {
     const machine = this.#machine;
     const { instance } = machine;
     const state = {
-      getWebSockets: () => [],
+      getWebSockets: () => [...this.#outbound.keys()],
       acceptWebSocket: (socket: SimulatedSocket) => this.#onAccept(socket),
       setWebSocketAutoResponse: () => {},
     } as unknown as DurableObjectState;

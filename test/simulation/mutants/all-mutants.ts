@@ -7,6 +7,7 @@ import type { Mutant } from "./mutant.ts";
 import { mutants } from "./mutant-list.ts";
 import { snapshotMutants } from "./snapshot-mutants.ts";
 import { splitMutants } from "./split-mutants.ts";
+import { stateMutants } from "./state-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 import { verdictMutants } from "./verdict-mutants.ts";
 
@@ -18,6 +19,7 @@ export const allMutants: readonly Mutant[] = [
   clusterMutants,
   handlerMutants,
   bankMutants,
+  stateMutants,
   loadMutants,
   snapshotMutants,
   testedMutants,

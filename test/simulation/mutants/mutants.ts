@@ -26,6 +26,7 @@ import { mutants } from "./mutant-list.ts";
 import { MutatedCopy } from "./mutated-copy.ts";
 import { snapshotMutants } from "./snapshot-mutants.ts";
 import { type SplitMutant, splitMutants } from "./split-mutants.ts";
+import { hasFeatureFor, stateMutants } from "./state-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 import { type VerdictMutant, verdictMutants } from "./verdict-mutants.ts";
 
@@ -52,6 +53,7 @@ const drillSimulationOf = ({ drill }: VerdictMutant) => (drill in handlerFaults 
 function simulationOf(mutant: Mutant): Simulation {
   if (hasDrill(mutant)) return drillSimulationOf(mutant);
   if (snapshotMutants.includes(mutant)) return "snapshots";
+  if (stateMutants.includes(mutant)) return "states";
   if (allHandlerMutants.includes(mutant)) return "handlers";
   if (wholePathMutants.includes(mutant)) return "cluster";
   return hasSplits(mutant) ? "splits" : "core";
@@ -85,8 +87,10 @@ function* seedsFor(mutant: HandlerMutant): Generator<number> {
     hasDrill(mutant)
       ? drillOf(drillSimulationOf(mutant), seed) === mutant.drill
       : !wholePathMutants.includes(mutant) || mutantsOf(seed).includes(mutant);
+  const hasWhatItNeeds = (seed: number): boolean =>
+    hasFeatureFor(mutant, seed) && (needs?.(drawHandlerPlan(seed)) ?? true);
   for (let seed = hasSplits(mutant) ? mutant.seed : 1; ; seed++)
-    if (isOfItsKind(seed) && suits(drawPlan(seed)) && (needs?.(drawHandlerPlan(seed)) ?? true)) yield seed;
+    if (isOfItsKind(seed) && suits(drawPlan(seed)) && hasWhatItNeeds(seed)) yield seed;
 }
 
 /** The seeds that find nothing in the project itself, each after the name of its simulation. */
@@ -157,6 +161,7 @@ await runProgram(USAGE, async () => {
     ...splitMutants,
     ...wholePathMutants,
     ...allHandlerMutants,
+    ...stateMutants,
     ...snapshotMutants,
     ...verdictMutants,
   ];

@@ -52,10 +52,10 @@ export class Machine extends BaseMachine<Disk> {
   readonly shard: string;
   readonly id: NodeId;
   /**
-   * What lives in the object's memory beside the node. `stepped` runs inside each step of the current
-   * instance, right after the event. `ended` runs when that instance is lost or superseded.
+   * What lives in the object's memory beside the node. `stepping` and `stepped` run inside each step of the
+   * current instance, before and after the event. `ended` runs when that instance is lost or superseded.
    */
-  listener: { stepped(node: Node): void; ended(): void } | null = null;
+  listener: { stepping?(node: Node): void; stepped(node: Node): void; ended(): void } | null = null;
   /** The status after its last step. Null if it has no identity. */
   status: Status | null = null;
   /**
@@ -239,6 +239,7 @@ export class Machine extends BaseMachine<Disk> {
   #run(input: Input): [node: Node, hasFailed: boolean] {
     try {
       const node = this.loadNode(this.#world.plan.options);
+      this.listener?.stepping?.(node);
       input(node);
       this.listener?.stepped(node);
       this.status = node.status();

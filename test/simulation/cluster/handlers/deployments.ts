@@ -59,18 +59,25 @@ export class Deployments {
     const { random } = world;
     // A leader whose clock is a minute off takes a rollout for a rollback.
     this.versions.isPromised = world.plan.clock.jumpEveryMs === 0;
-    world.repeat(3_000, () => {
-      this.#release(drawCode());
-      world.coverage.count("fault: a deployment");
-      const spreadMs = random.pick([0, 2_000]);
-      for (const machine of this.#running.keys())
-        world.scheduler.after(random.float() * spreadMs, () => this.#update(machine));
-    });
+    world.repeat(3_000, () => this.rollOut(drawCode(), random.pick([0, 2_000])));
+  }
+
+  /** Each machine restarts with the new code within `spreadMs`. */
+  rollOut(code: Code, spreadMs: number): void {
+    const { random, scheduler, coverage } = this.#world;
+    this.#release(code);
+    coverage.count("fault: a deployment");
+    for (const machine of this.#running.keys())
+      scheduler.after(random.float() * spreadMs, () => this.#update(machine));
   }
 
   /** Deploys the last code everywhere at once. */
   end(code: Code): void {
     this.#release(code);
+    this.finishRollout();
+  }
+
+  finishRollout(): void {
     for (const machine of this.#running.keys()) this.#update(machine);
   }
 

@@ -23,10 +23,18 @@ import { allLetters, openLetters, progressIn, stoppedLogs, valueIn } from "./sto
 const timeoutMs = 400_000;
 
 /** Longer than any run. */
-const foreverMs = 1e9;
+export const foreverMs = 1e9;
 
 /** Longer than a request can be late at the Worker, be tried there, and hang on its way to the leader. */
 export const drainMs = 45_000;
+
+/**
+ * A read wakes a node without an alarm. If it restarts just then, it does nothing until its next event.
+ * It may still have the alarm for its daily vacuum.
+ */
+export const rests = (machine: Machine): boolean =>
+  machine.status?.asleep ||
+  (!machine.isInMemory && (machine.alarm.at ?? Infinity) > machine.now() + 20 * 3_600_000);
 
 /** The handlers of one cluster. Create it before the first machine. */
 export class Pipeline {
@@ -232,11 +240,6 @@ export class Pipeline {
 
   #isIdle(ledger: Ledger): boolean {
     const running = this.#voters(ledger).filter(({ isUp, isStarted }) => isUp && isStarted);
-    // A read wakes a node without an alarm. If it restarts just then, it does nothing until its next event.
-    // It may still have the alarm for its daily vacuum.
-    const rests = (machine: Machine) =>
-      machine.status?.asleep ||
-      (!machine.isInMemory && (machine.alarm.at ?? Infinity) > machine.now() + 20 * 3_600_000);
     const counts = progressIn(ledger).map((progress) => progress.counts);
     const hasWork =
       valueIn(ledger, handlerKeys.due()) !== null || counts.some((one) => one.waiting + one.timers > 0);
