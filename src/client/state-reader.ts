@@ -55,6 +55,8 @@ export class StateReader {
   #failures = 0;
   /** When an event stream last failed to open although reads work. A proxy may hold streams back. */
   #eventsFailedAt = Number.NEGATIVE_INFINITY;
+  /** How many connections in a row were such streams. */
+  #unopened = 0;
 
   /** Throws a `TypeError` if this runtime does not have the transport that the options force. */
   constructor(connection: Connection, target: StateTarget, options: FollowOptions) {
@@ -112,6 +114,7 @@ export class StateReader {
     this.#signal.throwIfAborted();
     // Don't confirm this with a read, which might find a new log with the same name.
     if (end === "deleted") throw logDeleted();
+    this.#unopened = end === "unopened" ? this.#unopened + 1 : 0;
     if (end === "unopened") this.#eventsFailedAt = performance.now();
     if (end !== "done") this.#lost();
     if (end !== "done" && this.#claim?.session) this.#releaseClaim();
@@ -127,7 +130,9 @@ export class StateReader {
       return true;
     }
     const { via = "events" } = this.#options;
-    const hasEvents = via === "events" && performance.now() - this.#eventsFailedAt > RETRY_MS;
+    // Suppose that one stream fails because the nodes restart. Minutes of polls would keep the shard awake.
+    const retryMs = Math.min(RETRY_MS, SHORT_MS * 4 ** this.#unopened);
+    const hasEvents = via === "events" && performance.now() - this.#eventsFailedAt > retryMs;
     if (!hasEvents || !holdConnection(this.#connection, mailbox.ended)) return false;
     if (claim !== null) claim.onChange = () => claim.session && mailbox.end("done");
     void receiveStateEvents(this.#connection, this.#target.path, mailbox);

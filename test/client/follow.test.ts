@@ -235,3 +235,16 @@ it.each([
   await pass(3_000);
   expect([loop, users]).toMatchObject([expected, []]);
 });
+
+it("a reader soon stops polling if only one event stream has failed to open", async () => {
+  const onAttempt = vi.fn();
+  const { server, loop } = await started({ blocksEvents: true }, { WebSocket: null, onAttempt });
+  server.blocksEvents = false;
+  await pass(12_000);
+  onAttempt.mockClear();
+  await pass(5_000);
+  expect(onAttempt).not.toHaveBeenCalled();
+  server.set(2);
+  await pass(10);
+  expect(loop.seen).toEqual([1, 2]);
+});
