@@ -59,7 +59,14 @@ test("the repeating timer survives a failed charge and a failed tick, and is nev
   await renewals.retryDeadLetters();
   expect([await payments(), await afterAMonth()]).toEqual([5, 6]);
 
+  // A second "start" gets into the log just ahead of the tick, and must not save its sender a month.
+  await renewals.pause();
+  await client.log("plans/anna").append({ json: "start" });
+  await afterAMonth();
+  await renewals.resume();
+  expect(await payments()).toBe(7);
+
   for (const json of ["stop", "start"]) await renewals.call("plans/anna", { json });
-  expect([await payments(), await afterAMonth()]).toEqual([6, 7]);
+  expect([await payments(), await afterAMonth()]).toEqual([7, 8]);
   expect(await renewals.get()).toMatchObject({ timers: 1, deadLetters: 0 });
 });
