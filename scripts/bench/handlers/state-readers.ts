@@ -3,7 +3,7 @@ import { deepEqual, ok } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import type { DeclaredHandler } from "../../../src/client/calls.ts";
 import { steadily } from "../../../src/tools/cli/measure.ts";
-import { Platform } from "../../../src/tools/local/requests.ts";
+import { Distance, Platform } from "../../../src/tools/local/requests.ts";
 import { Client } from "../regions/client.ts";
 import { clientRegions, type DistantCluster, LEADER } from "../regions/cluster.ts";
 import { until } from "../regions/faults.ts";
@@ -114,6 +114,7 @@ async function withReaders<T>(
   count: number,
   use: (audience: readonly Reader[]) => Promise<T>,
 ): Promise<T> {
+  await new Distance(url).useDirectSockets();
   const clients = clientRegions.map((region) => new Client(`${url}/visitors`, region));
   const audience: Reader[] = [];
   const over = new AbortController();

@@ -190,6 +190,9 @@ async function change(route: string, region: string, body: string, env: Env): Pr
       if (!isRegion(body)) return expected(regions);
       chosenRegion = body;
       return null;
+    case "PUT direct-sockets":
+      network.hasDirectSockets = true;
+      return null;
     case "PUT jitter":
       if (!(factor >= 1 && factor <= 3)) return expected(["a number from 1 to 3"]);
       network.jitter = factor;

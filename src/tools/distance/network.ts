@@ -20,6 +20,11 @@ export const network = {
   scale: 1,
   /** Each delay is multiplied by a random factor from 1 up to this one. */
   jitter: 1,
+  /**
+   * Whether new sockets without a delay skip the relay, which only exposes them to faults. A relay polls, so
+   * a few hundred of them would take the whole thread.
+   */
+  hasDirectSockets: false,
   /** The calls to objects so far, by the path of their URL. */
   calls: {} as Record<string, number>,
 };
@@ -132,6 +137,7 @@ export async function carry(
     back.throwIfUnlucky();
     return response;
   }
+  if (network.hasDirectSockets && back.nextDelayMs() === 0) return response;
   const { 0: webSocket, 1: near } = new WebSocketPair();
   void relay(near, far, there, back);
   return new Response(null, { status, headers, webSocket });

@@ -176,6 +176,11 @@ export class Distance extends Control<{ readonly calls: Record<string, number> }
     await this.ask("PUT", name, String(factor));
   }
 
+  /** Makes new sockets within a region cheap enough for thousands. Faults no longer reach them. */
+  async useDirectSockets(): Promise<void> {
+    await this.ask("PUT", "direct-sockets");
+  }
+
   /** The calls to objects so far, by the path of their URL. */
   async calls(): Promise<Record<string, number>> {
     return (await this.ask("GET", "")).calls;
