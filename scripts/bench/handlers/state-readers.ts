@@ -2,8 +2,9 @@
 import { deepEqual, ok } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import type { DeclaredHandler } from "../../../src/client/calls.ts";
+import { EXTENT_ROWS } from "../../../src/store/log-rows.ts";
 import { steadily } from "../../../src/tools/cli/measure.ts";
-import { Distance, Platform } from "../../../src/tools/local/requests.ts";
+import { Distance, Platform, untilServed } from "../../../src/tools/local/requests.ts";
 import { Client } from "../regions/client.ts";
 import { clientRegions, type DistantCluster, LEADER } from "../regions/cluster.ts";
 import { until } from "../regions/faults.ts";
@@ -43,10 +44,12 @@ export async function measureStateReaders(trace: boolean): Promise<readonly Row[
   const followed = await withShop({ worker }, trace, (cluster) => bill(cluster, READERS));
   const note =
     `${alone.rowsWritten} without readers; ${followed.rowsRead} rows read against ${alone.rowsRead}, ` +
-    `${Math.round(followed.requests)} requests against ${Math.round(alone.requests)}`;
+    `${Math.round(followed.requests)} requests against ${Math.round(alone.requests)}; ` +
+    `connecting wrote ${followed.connecting.rowsWritten} rows before`;
   const what = `rows written for ${BILLED_CHANGES} changes, one at a time`;
   return [
     atMost(what, followed.rowsWritten, alone.rowsWritten, note),
+    atMost("their Raft entries", followed.entries, alone.entries, `${alone.entries} without readers`),
     ...(await withShop({ worker: { ...worker, strict: false } }, trace, delays)),
   ];
 }
@@ -55,16 +58,28 @@ export async function measureStateReaders(trace: boolean): Promise<readonly Row[
 async function bill({ url }: DistantCluster, readers: number) {
   const platform = new Platform(url);
   const increment = callerAt(url);
-  await increment();
-  return withReaders(url, readers, async (audience) => {
-    await untilQuiet(platform);
-    await platform.beginDay();
-    // Calls that overlap share their rows, so readers that slow the cluster down would lower its bill.
+  // Calls that overlap share their rows, so readers that slow the cluster down would lower its bill.
+  const oneAtATime = async (count: number): Promise<readonly Observation[]> => {
     const changes: Observation[] = [];
-    while (changes.length < BILLED_CHANGES) changes.push(await increment());
-    await untilSeen(audience, changes);
+    while (changes.length < count) changes.push(await increment());
+    return changes;
+  };
+  const closeBill = async () => {
     await untilQuiet(platform);
-    return platform.usage();
+    const usage = await platform.usage();
+    const status = await untilServed<{ commit_index: number }>(new URL("/v1/cluster", url));
+    await platform.beginDay();
+    return { ...usage, index: status.commit_index };
+  };
+
+  // The first rows of a Raft log exist from the start, so they cost less. Each call takes two.
+  await oneAtATime(EXTENT_ROWS / 2);
+  await closeBill();
+  return withReaders(url, readers, async (audience) => {
+    const connecting = await closeBill();
+    await untilSeen(audience, await oneAtATime(BILLED_CHANGES));
+    const changing = await closeBill();
+    return { ...changing, entries: changing.index - connecting.index, connecting };
   });
 }
 
