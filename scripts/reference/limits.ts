@@ -18,7 +18,7 @@ import {
 } from "../../src/log/limits.ts";
 import { CALL_BYTES_MIN } from "../../src/node/requests/load.ts";
 import { LIVE_READERS_MAX, SOCKETS_MAX } from "../../src/node/sessions/sockets.ts";
-import { unreadBytesMax } from "../../src/node/sessions/unread.ts";
+import { unreadBytesMax, userUnreadBytesMax } from "../../src/node/sessions/unread.ts";
 import { JSON_DEPTH_MAX } from "../../src/protocol/http/json-scanner.ts";
 import type { ProblemName } from "../../src/protocol/http/problem-table.ts";
 import { defaultHeldBackMax, optionsFrom } from "../../src/protocol/platform/node-options.ts";
@@ -149,6 +149,12 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
       ["[live readers wait](sessions.md#unread-messages)"],
     ],
     ["the same, including later responses", mebibytes(unreadBytesMax.all), disconnected],
+    [
+      "unread bytes in the sessions of one user of such a tenant",
+      mebibytes(userUnreadBytesMax.records),
+      ["[that user's live readers wait](sessions.md#unread-messages)"],
+    ],
+    ["the same, including that user's later responses", mebibytes(userUnreadBytesMax.all), disconnected],
   ],
   "A session": [
     ["requests in flight", count(sessionLimits.requests), disconnected],

@@ -18,6 +18,11 @@ const data = "\u0001".repeat(1_000_000);
 /** A masked close frame without a code (RFC 6455 §5.5.1). */
 const closeFrame = Uint8Array.of(0x88, 0x80, 0, 0, 0, 0);
 
+const tokenFor = (prefix: string, claims: object = {}): Promise<string> =>
+  new SignJWT({ actions: ["read", "append", "admin"], prefix, ...claims })
+    .setProtectedHeader({ alg: "HS256" })
+    .sign(new TextEncoder().encode(vars.TIMBERLINE_JWT_SECRET));
+
 /** Opens a live reader whose client does not read, or null if it is refused. */
 function openReader(log: string, token: string): Promise<Socket | null> {
   const headers = {
@@ -42,9 +47,7 @@ function openReader(log: string, token: string): Promise<Socket | null> {
 test.each(["open", "closed"])(
   "unread %s sockets take their tenant's room until they are lost",
   async (log) => {
-    const token = await new SignJWT({ actions: ["read", "append", "admin"], prefix: log })
-      .setProtectedHeader({ alg: "HS256" })
-      .sign(new TextEncoder().encode(vars.TIMBERLINE_JWT_SECRET));
+    const token = await tokenFor(log);
     const own = new Timberline({ url: cluster.url, token }).log(log);
     await own.create();
     await own.append({ data });
@@ -62,3 +65,18 @@ test.each(["open", "closed"])(
     await expect.poll(async () => (await openReader(log, token))?.destroy()).toBeDefined();
   },
 );
+
+test("one user's unread sockets leave room for another user of the tenant", async () => {
+  const [eve, anna] = await Promise.all([tokenFor("lot", { sub: "eve" }), tokenFor("lot", { sub: "anna" })]);
+  const lot = new Timberline({ url: cluster.url, token: anna }).log("lot");
+  await lot.create();
+  await lot.append({ data });
+  const sockets: (Socket | null)[] = [];
+  for (const token of [...Array<string>(8).fill(eve), anna]) {
+    const socket = await openReader("lot", token);
+    sockets.push(socket);
+    if (socket !== null) await expect.poll(() => socket.bytesRead).toBeGreaterThan(10_000);
+  }
+  for (const socket of sockets) socket?.destroy();
+  expect(sockets.slice(-2).map((socket) => socket !== null)).toEqual([false, true]);
+});

@@ -185,8 +185,8 @@ export interface ReaderSession {
   readonly context: SocketContext;
   deliver(message: string | Uint8Array): void;
   /**
-   * Whether the tenant is below its limit of unread bytes (see `unread.ts`). If not, the session's readers
-   * are resumed once it is.
+   * Whether the tenant and the user are below their limits of unread bytes (see `unread.ts`). If not, the
+   * session's readers are resumed once they are.
    */
   askForRoom(): boolean;
   save(): void;

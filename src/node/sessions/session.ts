@@ -157,14 +157,15 @@ export class Session implements ReaderSession {
 
   deliver(message: string | Uint8Array): void {
     if (this.#isOver || this.hasExpired()) return;
-    if (this.#node.unread.hasRoomForAnswers(chargedTenantOf(this.context))) this.#wire.send(message);
-    else this.close(closeCodes.overloaded, "the tenant has too many unread messages");
+    if (this.#node.unread.hasRoomForAnswers(chargedTenantOf(this.context), this.context.user))
+      this.#wire.send(message);
+    else this.close(closeCodes.overloaded, "the user or the tenant has too many unread messages");
   }
 
   askForRoom(): boolean {
     const { unread } = this.#node;
-    if (unread.hasRoomForRecords(chargedTenantOf(this.context))) return true;
-    unread.wait(this.tenant, this.#resume);
+    if (unread.hasRoomForRecords(chargedTenantOf(this.context), this.context.user)) return true;
+    unread.wait(this.tenant, this.#resume, this.context.user);
     return false;
   }
 

@@ -141,7 +141,8 @@ export class Sockets implements SessionNode {
     if (this.#deps.node.hasDiverged) return new Response("diverged", { status: 503 });
     const { tenant = "" } = opening;
     const hasRoom =
-      this.#permits.hasRoom(tenant, 1) && this.unread.hasRoomForRecords(chargedTenantOf(opening));
+      this.#permits.hasRoom(tenant, 1) &&
+      this.unread.hasRoomForRecords(chargedTenantOf(opening), opening.user);
     if (!hasRoom || !this.#spend(tenant, costMs.request, debtMsMax.socket))
       return new Response("too many sockets", { status: 429 });
     return this.#accept(opening);
@@ -215,7 +216,7 @@ export class Sockets implements SessionNode {
   }
 
   #add(socket: WebSocket, state: SessionState): Session {
-    const session = new Session(wireOf(socket, this.unread, chargedTenantOf(state)), this, state);
+    const session = new Session(wireOf(socket, this.unread, chargedTenantOf(state), state.user), this, state);
     this.#sessions.set(socket, session);
     this.#hold(socket, session.tenant);
     this.#firstExpiresAt = Math.min(this.#firstExpiresAt, session.expiresAt);
@@ -284,10 +285,10 @@ function isReleased(state: DurableObjectState, socket: WebSocket): boolean {
  * Wraps a WebSocket so that using it after it was lost does nothing, instead of throwing. The object learns
  * about the loss through a separate event.
  */
-function wireOf(socket: WebSocket, unread: Unread<WebSocket>, tenant: string): Wire {
+function wireOf(socket: WebSocket, unread: Unread<WebSocket>, tenant: string, user?: string): Wire {
   const isOpen = (): boolean => socket.readyState === WebSocket.OPEN;
   return {
-    send: (message) => isOpen() && unread.send(socket, tenant, message),
+    send: (message) => isOpen() && unread.send(socket, tenant, message, user),
     close: (code, reason) => isOpen() && socket.close(code, reason),
     save: (state) => isOpen() && socket.serializeAttachment(toAttachment(state)),
   };

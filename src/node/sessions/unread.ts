@@ -19,6 +19,13 @@ import type { Host } from "../host.ts";
  */
 export const unreadBytesMax = { records: 16_777_216, all: 25_165_824 } as const;
 
+/**
+ * The same limits for one user (`SocketContext.user`). All bidders of an auction are one tenant, and one who
+ * never reads must not pause the others. Closing that socket would free nothing, and a limit for each socket
+ * would only make its user open more. So a user is stopped well before the tenant's readers are.
+ */
+export const userUnreadBytesMax = { records: 2_097_152, all: 10_485_760 } as const;
+
 /** The memory overhead of one buffered message. */
 const MESSAGE_BYTES = 256;
 
@@ -46,6 +53,7 @@ export type UnreadLimit = Omit<Unread<never>, "send">;
 /** The messages that were in a socket's buffer at the last poll, and all that were sent since. */
 interface Backlog {
   readonly tenant: string;
+  readonly user: string | undefined;
   /** The bytes of each message, oldest first. */
   readonly sizes: number[];
   bytes: number;
@@ -55,10 +63,11 @@ export class Unread<Socket extends CountedSocket> {
   readonly #host: Pick<Host, "now" | "after">;
   readonly #isReleased: (socket: Socket) => boolean;
   readonly #pool = new PermitPool(unreadBytesMax.all);
+  readonly #bytesByUser = new Map<string, number>();
   readonly #backlogs = new Map<Socket, Backlog>();
   readonly #watched = new WeakSet<Socket>();
-  /** The callbacks that wait for room, by tenant and oldest first. A timer runs for each of these tenants. */
-  readonly #waiting = new Map<string, Set<() => void>>();
+  /** The waiting callbacks and their users, by tenant and oldest first. A timer runs for each tenant. */
+  readonly #waiting = new Map<string, Map<() => void, string | undefined>>();
   #polledAt = 0;
 
   /** `isReleased` says whether the runtime has released a closed socket, and with it its buffer. */
@@ -67,7 +76,7 @@ export class Unread<Socket extends CountedSocket> {
     this.#isReleased = isReleased;
   }
 
-  send(socket: Socket, tenant: string, message: string | Uint8Array): void {
+  send(socket: Socket, tenant: string, message: string | Uint8Array, user?: string): void {
     if (tenant === "") {
       socket.send(message);
       return;
@@ -75,24 +84,26 @@ export class Unread<Socket extends CountedSocket> {
     const before = bufferedIn(socket);
     socket.send(message);
     const size = bufferedIn(socket) - before;
-    const backlog = this.#backlogs.get(socket) ?? this.#begin(socket, tenant);
+    const backlog = this.#backlogs.get(socket) ?? this.#begin(socket, tenant, user);
     backlog.sizes.push(size);
     backlog.bytes += size;
     this.#pool.take(tenant, size + MESSAGE_BYTES);
+    this.#count(user, size + MESSAGE_BYTES);
   }
 
-  hasRoomForRecords(tenant: string): boolean {
-    return this.#hasRoom(tenant, unreadBytesMax.all - unreadBytesMax.records);
+  hasRoomForRecords(tenant: string, user?: string): boolean {
+    const spare = unreadBytesMax.all - unreadBytesMax.records;
+    return this.#hasRoom(tenant, spare) && this.#heldBy(user) < userUnreadBytesMax.records;
   }
 
-  hasRoomForAnswers(tenant: string): boolean {
-    return this.#hasRoom(tenant, 0);
+  hasRoomForAnswers(tenant: string, user?: string): boolean {
+    return this.#hasRoom(tenant, 0) && this.#heldBy(user) < userUnreadBytesMax.all;
   }
 
-  /** Calls `resume` once, when the tenant has room for records. */
-  wait(tenant: string, resume: () => void): void {
+  /** Calls `resume` once, when the tenant and the user have room for records. */
+  wait(tenant: string, resume: () => void, user?: string): void {
     if (!this.#waiting.has(tenant)) this.#resumeLater(tenant);
-    this.#waiting.set(tenant, (this.#waiting.get(tenant) ?? new Set()).add(resume));
+    this.#waiting.set(tenant, (this.#waiting.get(tenant) ?? new Map()).set(resume, user));
   }
 
   /** Ends a wait without calling `resume`. */
@@ -110,10 +121,21 @@ export class Unread<Socket extends CountedSocket> {
     return this.#pool.heldBy(tenant) === 0 || this.#pool.hasRoom(tenant, spare + 1);
   }
 
-  #begin(socket: Socket, tenant: string): Backlog {
+  #heldBy(user: string | undefined): number {
+    return user === undefined ? 0 : (this.#bytesByUser.get(user) ?? 0);
+  }
+
+  #count(user: string | undefined, change: number): void {
+    if (user === undefined) return;
+    const bytes = this.#heldBy(user) + change;
+    if (bytes > 0) this.#bytesByUser.set(user, bytes);
+    else this.#bytesByUser.delete(user);
+  }
+
+  #begin(socket: Socket, tenant: string, user: string | undefined): Backlog {
     if (!this.#watched.has(socket)) socket.addEventListener("error", () => this.#shrink(socket, 0));
     this.#watched.add(socket);
-    const backlog = { tenant, sizes: [], bytes: 0 };
+    const backlog = { tenant, user, sizes: [], bytes: 0 };
     this.#backlogs.set(socket, backlog);
     return backlog;
   }
@@ -133,7 +155,7 @@ export class Unread<Socket extends CountedSocket> {
   #shrink(socket: Socket, left: number): void {
     const backlog = this.#backlogs.get(socket);
     if (backlog === undefined) return;
-    const { tenant, sizes, bytes } = backlog;
+    const { tenant, user, sizes, bytes } = backlog;
     let count = 0;
     for (const size of sizes) {
       if (backlog.bytes - size < left) break;
@@ -141,14 +163,18 @@ export class Unread<Socket extends CountedSocket> {
       count += 1;
     }
     sizes.splice(0, count);
-    this.#pool.giveBack(tenant, bytes - backlog.bytes + count * MESSAGE_BYTES);
+    const freed = bytes - backlog.bytes + count * MESSAGE_BYTES;
+    this.#pool.giveBack(tenant, freed);
+    this.#count(user, -freed);
     if (sizes.length === 0) this.#backlogs.delete(socket);
   }
 
   #resumeLater(tenant: string): void {
     this.#host.after(POLL_MS, () => {
-      const waiting = this.#waiting.get(tenant) ?? new Set();
-      for (const resume of this.hasRoomForRecords(tenant) ? [...waiting].slice(0, RESUMED_MAX) : []) {
+      const waiting = this.#waiting.get(tenant) ?? new Map<() => void, undefined>();
+      const candidates = this.hasRoomForRecords(tenant) ? [...waiting] : [];
+      const ready = candidates.filter(([, user]) => this.#heldBy(user) < userUnreadBytesMax.records);
+      for (const [resume] of ready.slice(0, RESUMED_MAX)) {
         waiting.delete(resume);
         resume();
       }

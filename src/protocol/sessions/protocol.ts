@@ -13,7 +13,7 @@ export const SESSION_PROTOCOL = "timberline.v1";
 
 /**
  * The limits of a session and of its messages. `session.ts`, `input.ts` and `live-readers.ts` enforce them.
- * What a client leaves unread is limited for each tenant, not for each socket: see `unread.ts`.
+ * What a client leaves unread is limited for each tenant and user, not for each socket: see `unread.ts`.
  */
 export const sessionLimits = {
   /**
@@ -84,6 +84,8 @@ export interface SocketContext extends Omit<RequestHeader, "slot" | "views"> {
   readonly prefix?: string;
   /** The client's permissions. */
   readonly grant: Grant;
+  /** A digest of the token's prefix and subject. Only a session has one, and only if there is a subject. */
+  readonly user?: string;
 }
 
 /** What the Worker tells the node about a socket, after it has checked the token. */

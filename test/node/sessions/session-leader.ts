@@ -128,7 +128,7 @@ export class SessionLeader implements SessionNode {
   open(parts: Partial<SessionState> = {}): { session: Session; wire: FakeWire } {
     const wire = new FakeWire();
     const state = { kind: "session", cluster: "main", grant: everything, readers: [], ...parts } as const;
-    wire.count = (message) => this.unread.send(wire.buffer, chargedTenantOf(state), message);
+    wire.count = (message) => this.unread.send(wire.buffer, chargedTenantOf(state), message, state.user);
     const session = new Session(wire, this, state);
     this.guard(() => session.begin());
     return { session, wire };

@@ -14,8 +14,8 @@ beforeEach(() => {
 });
 
 /** A session of a tenant. */
-function client(tenant: string) {
-  const { session, wire } = scene.open({ tenant });
+function client(tenant: string, user?: string) {
+  const { session, wire } = scene.open({ tenant, ...(user && { user }) });
   const say = async (message: unknown): Promise<void> => {
     scene.guard(() => session.message(JSON.stringify(message)));
     await settled();
@@ -26,9 +26,9 @@ function client(tenant: string) {
 }
 
 /** Another socket of the tenant, with bytes that its client has not read. */
-function stalled(tenant: string, bytes: number = unreadBytesMax.records): FakeBuffer {
+function stalled(tenant: string, bytes: number = unreadBytesMax.records, user?: string): FakeBuffer {
   const buffer = new FakeBuffer();
-  scene.unread.send(buffer, tenant, new Uint8Array(bytes));
+  scene.unread.send(buffer, tenant, new Uint8Array(bytes), user);
   return buffer;
 }
 
@@ -71,6 +71,37 @@ describe("the live readers of a tenant with too many unread bytes", () => {
     const { follow, kinds } = client("b");
     await follow();
     expect(kinds()).toEqual(["following", "records"]);
+  });
+});
+
+describe("a user who does not read", () => {
+  test.each([100_000, 1_000_000, 6_300_000])(
+    "holds up no other user, with any number of sockets and pages of %d bytes",
+    async (bytes) => {
+      while (scene.unread.hasRoomForRecords("a", "eve")) stalled("a", bytes, "eve");
+      while (scene.unread.hasRoomForAnswers("a", "eve")) stalled("a", 10_000, "eve");
+      const [anna, eve] = [client("a", "anna"), client("a", "eve")];
+      for (const { follow } of [anna, eve]) await follow();
+      expect(anna.kinds()).toEqual(["following", "records"]);
+      expect(eve.wire.closed?.code).toBe(closeCodes.overloaded);
+    },
+  );
+
+  test("waits at no cost to the tenant, and goes on after reading", async () => {
+    const buffer = stalled("a", 3_000_000, "eve");
+    const { follow, kinds } = client("a", "eve");
+    await follow();
+    const join = vi.spyOn(scene.fanOut, "join");
+    scene.guard(() => scene.pass());
+    expect([kinds(), join.mock.calls.length]).toEqual([["following"], 0]);
+    buffer.bufferedAmount = 0;
+    scene.guard(() => scene.pass());
+    expect(kinds()).toEqual(["following", "records"]);
+  });
+
+  test("still counts towards the tenant's limit", () => {
+    for (let user = 0; user < 17; user += 1) stalled("a", 1_000_000, `${user}`);
+    expect(scene.unread.hasRoomForRecords("a", "anna")).toBe(false);
   });
 });
 
