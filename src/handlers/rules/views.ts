@@ -27,7 +27,7 @@ export function handlerView({ name, pattern, version, stateShape, expose }: Decl
 export const viewsOf = (handlers: readonly Declaration[]): readonly number[] =>
   handlers.filter(({ hasState }) => hasState).map(handlerView);
 
-/** The code that has sent a request. Runners, sessions and other shards don't send their views. */
+/** The code that has sent a request. Runners, sessions, streams and other shards send no views. */
 interface Code {
   readonly version: number;
   readonly views: readonly number[] | undefined;

@@ -56,8 +56,13 @@ export function executionOf(c: Pick<RequestSource, "executionCtx">): ExecutionCo
   }
 }
 
-/** Begins a call with a deadline in `timeoutMs`. */
-export function callOf(c: RequestSource, world: World, timeoutMs: number): Call {
+/**
+ * Begins a call with a deadline in `timeoutMs`.
+ *
+ * Only a request's first call has `views`. Suppose that an event stream outlives the rollback of its code.
+ * Its next renewal would tell the shard that this code is in use, and so expose a hidden field again.
+ */
+export function callOf(c: RequestSource, world: World, timeoutMs: number, views?: readonly number[]): Call {
   const traceparent = c.get("traceparent");
   const tenant = c.get("tenant");
   const limits = c.get("limits");
@@ -78,7 +83,7 @@ export function callOf(c: RequestSource, world: World, timeoutMs: number): Call 
       ...(tenant && { tenant }),
       ...(limits && { limits }),
       ...(version > 0 && { version }),
-      ...(version > 0 && world.views && { views: world.views() }),
+      ...(version > 0 && views && { views }),
       ...(schemas.length > 0 && { schemas }),
     },
   };
@@ -88,7 +93,7 @@ export function callOf(c: RequestSource, world: World, timeoutMs: number): Call 
 export async function contextOf(c: RequestSource, api: Api, timeoutMs: number): Promise<RequestContext> {
   const checking = api.world.checkSetup?.(c.env, () => executionOf(c));
   if (checking) await checking;
-  const call = callOf(c, api.world, timeoutMs);
+  const call = callOf(c, api.world, timeoutMs, api.world.views?.());
   return { api, call, shard: await firstShardFor(api, call) };
 }
 

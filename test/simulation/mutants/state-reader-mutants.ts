@@ -96,4 +96,20 @@ export const stateReaderMutants: readonly TestedMutant[] = [
     tests: hiddenTests,
     named: "once that code is gone",
   },
+  {
+    name: "sent states: one user who does not read holds up the others",
+    file: "src/node/sessions/unread.ts",
+    original: "this.#count(user, size + MESSAGE_BYTES);",
+    fault: "",
+    tests: "test/node/sessions/unread.test.ts",
+    named: "holds up no other user",
+  },
+  {
+    name: "sent states: an old event stream still reports its views",
+    file: "src/worker/http/request-context.ts",
+    original: "views && { views }",
+    fault: "world.views && { views: world.views() }",
+    tests: "test/worker/api/logs/timed.test.ts",
+    named: "carry no views",
+  },
 ];

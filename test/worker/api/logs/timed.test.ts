@@ -152,3 +152,21 @@ test("an event stream ends after a few renewals, because each is a write", async
   expect(api.nodes.asked.length).toBeLessThan(15);
   await response.text();
 });
+
+test("an event stream's renewals carry no views, because its code may be gone by then", async () => {
+  Object.assign(api.nodes.world, { views: () => [7] });
+  const version: object = { VERSION: { id: "1", tag: "", timestamp: "2024-01-01T00:00:00Z" } };
+  const worker = api.sibling().deployed(version);
+  await worker.appendRecords("a", { data: "2" });
+  expect(api.nodes.asked.at(-1)?.request.views).toEqual([7]);
+
+  vi.useFakeTimers();
+  const headers = { Accept: "text/event-stream" };
+  const response = await worker.request("GET", "/v1/logs/a/records", { headers });
+  api.nodes.asked.length = 0;
+  await vi.advanceTimersByTimeAsync(5_000_000);
+  vi.useRealTimers();
+  await response.text();
+  expect(renewals()).toContain(true);
+  expect(api.nodes.asked.flatMap(({ request }) => request.views ?? [])).toEqual([]);
+});
