@@ -89,4 +89,12 @@ export const namedTimerMutants: readonly TestedMutant[] = [
     tests: "test/handlers/leader/series.test.ts",
     named: "old dead letter",
   },
+  {
+    name: "named timers: a transaction removes any number of them",
+    file: "src/handlers/leader/turns/commit.ts",
+    original: "removedCount(names) * ENTRY_WEIGHT",
+    fault: "0",
+    tests: "test/handlers/leader/commit.test.ts",
+    named: "cancelled timers",
+  },
 ];

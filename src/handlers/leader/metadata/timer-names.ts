@@ -32,6 +32,16 @@ export function liveTimers(cursors: Cursors, log: string, position: number): rea
     .map(({ name, generation, lastTick }) => ({ name, generation, lastTick }));
 }
 
+/** A log's stored names, and those that a job has left. */
+export interface NamesChange {
+  readonly before: readonly TimerName[];
+  readonly live: readonly LiveTimer[];
+}
+
+/** How many waiting timers a job has replaced or cancelled. Each takes an entry to remove. */
+export const removedCount = ({ before, live }: NamesChange): number =>
+  before.filter((old) => old.timerId !== null && !live.some((one) => isSameTimer(one, old))).length;
+
 /**
  * Stores the names that a job has left, and removes the timers that it has replaced or cancelled. Must be
  * called in the transaction that has stored the `added` ones.
@@ -39,11 +49,10 @@ export function liveTimers(cursors: Cursors, log: string, position: number): rea
 export function writeTimerNames(
   cursors: Cursors,
   log: string,
-  live: readonly LiveTimer[],
+  { before, live }: NamesChange,
   added: readonly Timer[],
 ): void {
   const { store, handler } = cursors;
-  const before = readTimerNames(cursors, log);
   const timers = live.flatMap((timer): TimerName[] => {
     const id = added.find(({ name }) => name === timer.name)?.id;
     if (id !== undefined) return [{ ...timer, timerId: id, firedSeq: null }];

@@ -18,7 +18,7 @@ import { carriedBytes, type LoadedCursor } from "../cursors/loaded-cursor.ts";
 import { writeAppState } from "../metadata/app-state.ts";
 import { changeLetters } from "../metadata/letters.ts";
 import type { HandlerStore } from "../metadata/store.ts";
-import { writeTimerNames } from "../metadata/timer-names.ts";
+import { type NamesChange, readTimerNames, removedCount, writeTimerNames } from "../metadata/timer-names.ts";
 import { newTimerId, uniqueName, writeTimer } from "../metadata/timers.ts";
 import { appendHere } from "../outputs/relay.ts";
 
@@ -41,6 +41,7 @@ interface Decided {
   readonly item: LoadedCursor;
   readonly incarnation: Incarnation;
   readonly effects: JobEffects;
+  readonly names: NamesChange | undefined;
   /** The outputs that could not be appended here. */
   readonly delayed: Output[];
   readonly refused: (readonly [Output, why: string])[];
@@ -72,8 +73,11 @@ export function commitSome(
       const source = store.source(cursors.handler, item.log);
       const effects = source && step.decide();
       if (source === null || effects === null) continue;
-      decided.push({ item, incarnation: source.incarnation, effects, delayed: [], refused: [] });
+      const { liveTimers: live } = effects;
+      const names = live && { before: readTimerNames(cursors, item.log), live };
+      decided.push({ item, incarnation: source.incarnation, effects, names, delayed: [], refused: [] });
       weight += weightOf(effects);
+      if (names) weight += removedCount(names) * ENTRY_WEIGHT;
       keys += step.bulkKeys;
       if (weight >= WEIGHT_MAX) break;
     }
@@ -131,12 +135,13 @@ function appendOutputs(store: HandlerStore, decided: readonly Decided[]): void {
   }
 }
 
-function writeRest(cursors: Cursors, { item, incarnation, effects, delayed, refused }: Decided): void {
+function writeRest(cursors: Cursors, decided: Decided): void {
+  const { item, incarnation, effects, delayed, refused } = decided;
   const { handler, store, progress } = cursors;
   const { host, indexes } = store.deps;
   const { name: log } = incarnation;
   const now = host.now();
-  writeTimers(cursors, incarnation, effects);
+  writeTimers(cursors, decided);
   changeLetters(cursors, [...effects.letters, ...refusalLetters(cursors, log, refused)]);
   writeAppState(cursors, incarnation, effects);
   const producer = () => outboxProducer(handler, progress.nonce, incarnation);
@@ -144,7 +149,8 @@ function writeRest(cursors: Cursors, { item, incarnation, effects, delayed, refu
   cursors.set(item, { ...effects.cursor, outbox: outbox ?? effects.cursor.outbox });
 }
 
-function writeTimers(cursors: Cursors, { name: log, state }: Incarnation, effects: JobEffects): void {
+function writeTimers(cursors: Cursors, { incarnation, effects, names }: Decided): void {
+  const { name: log, state } = incarnation;
   const { handler, store } = cursors;
   const now = store.deps.host.now();
   const added: Timer[] = [];
@@ -159,7 +165,7 @@ function writeTimers(cursors: Cursors, { name: log, state }: Incarnation, effect
     writeTimer(cursors, stored);
     added.push(stored);
   }
-  if (effects.liveTimers) writeTimerNames(cursors, log, effects.liveTimers, added);
+  if (names) writeTimerNames(cursors, log, names, added);
 }
 
 /** The dead letters for a log's refused outputs. They must be written in the current transaction. */
