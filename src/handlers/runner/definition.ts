@@ -77,7 +77,7 @@ export interface HandlerOptions<
    */
   readonly migrations?: Migrations;
   /**
-   * What your users may send to the handler, and see of its state.
+   * What your users may send to the handler, and see of its state. All handlers of a log get its calls.
    * @default nothing
    * @example
    * const expose = { call: z.int().positive(), state: ["high"] } as const;
