@@ -119,9 +119,16 @@ function gistDue(query: Query, result: QueryResult, index: number, ledger: Ledge
   if (movedTo !== null) return { movedTo };
   const version = ledger.version(query.name, index);
   if (version === null || !isThere(query.name)) return "no log";
-  const { log, records, state } = version;
+  const { log, records } = version;
+  const state = { ...version.state, earliest: earliestOf(version) };
   if (result.kind === "page") return [log, records.length, state, records.slice(result.from, result.next)];
   return query.kind === "metadata-list" ? metadataOf(version, query) : [log, records.length, state];
+}
+
+/** During a restore, a log begins after its last gap, and after the records that the backup had trimmed. */
+function earliestOf({ records, state: { earliest, restored } }: Version): number {
+  if (restored === null || restored.denseFrom === null) return earliest;
+  return Math.max(earliest, restored.denseFrom, Math.min(restored.trimmedTo, records.length));
 }
 
 const metadataOf = ({ metadata }: Version, { prefix, limit }: MetadataQuery): unknown =>
