@@ -63,7 +63,7 @@ export interface OverdueTimer {
   readonly log: string;
   /** The log that the timer appends to. */
   readonly target: string;
-  /** How long ago it was due. */
+  /** How long ago it was due, or how far ahead a wrong clock has left its series. */
   readonly lateMs: number;
 }
 

@@ -85,7 +85,7 @@ const overdueTimerOutput = z
   .object({
     log: z.string().describe("The log whose record set the timer."),
     target: z.string().describe("The log that the timer appends to."),
-    late_ms: z.int().describe("How long ago it was due."),
+    late_ms: z.int().describe("How long ago it was due, or how far ahead a wrong clock has left its series."),
   })
   .meta(z.named("OverdueTimer"));
 

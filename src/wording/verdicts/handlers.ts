@@ -67,7 +67,7 @@ const checks: readonly Check[] = [
       kind: "timers-overdue",
       log: overdueTimer.log,
       text: overdueTimerText(overdueTimer),
-      advice: `Check that ${overdueTimer.target} takes appends.`,
+      advice: `Check that ${overdueTimer.target} takes appends. If a clock was ahead, set the timer again.`,
     },
   // These can wait. Otherwise one customer's garbage would keep the uptime monitor red, and hide an outage.
   ({ name, deadLetters }) =>

@@ -62,6 +62,40 @@ describe.each<TimerSchedule>([{ cron: "0 * * * *" }, { every: "1h" }])(
   },
 );
 
+it.each<TimerSchedule>([{ cron: "0 * * * *" }, { every: "1h" }])(
+  "the status shows %o while a wrong clock has left it ahead",
+  async (schedule) => {
+    const { app } = await begin(schedule);
+    app.append("in/a", "start");
+    await app.pass(minuteMs);
+    app.cluster.jumpClocks(24 * hourMs);
+    await app.pass(minuteMs);
+    expect(app.status()?.overdueTimer).toBeNull();
+
+    app.cluster.jumpClocks(-24 * hourMs);
+    app.restart();
+    app.append("in/b", "start");
+    await app.pass(2.5 * hourMs);
+    expect(app.status()?.overdueTimer?.log).toBe("in/a");
+    expect(app.status()?.overdueTimer?.lateMs).toBeGreaterThan(21 * hourMs);
+
+    app.append("in/a", "start");
+    await app.pass(minuteMs);
+    expect(app.status()?.overdueTimer).toBeNull();
+  },
+);
+
+it("the status does not show a series that a wrong clock has not reached", async () => {
+  const { app } = await begin({ every: "30d" });
+  app.append("in/a", "start");
+  await app.pass(minuteMs);
+  app.cluster.jumpClocks(24 * hourMs);
+  app.operate({ kind: "pause", at: app.now });
+  app.cluster.jumpClocks(-24 * hourMs);
+  await app.pass(minuteMs);
+  expect(app.status()).toMatchObject({ timers: 1, overdueTimer: null });
+});
+
 async function restoreAs(app: HandlerApp, name: string): Promise<void> {
   const select = (contents: Contents) => oneLog(contents, "in/a", name) ?? allLogs(contents);
   const steps = await stepsFrom(await fileOf(app), {}, select);

@@ -97,4 +97,12 @@ export const namedTimerMutants: readonly TestedMutant[] = [
     tests: "test/handlers/leader/commit.test.ts",
     named: "cancelled timers",
   },
+  {
+    name: "named timers: the status misses a series that a wrong clock has left ahead",
+    file: "src/handlers/leader/outputs/overdue-timers.ts",
+    original: " ?? this.#leftAhead(handler)",
+    fault: "",
+    tests: "test/handlers/leader/series.test.ts",
+    named: "the status shows",
+  },
 ];

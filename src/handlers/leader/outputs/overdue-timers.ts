@@ -6,8 +6,10 @@
  * remembers the oldest of those. A new leader learns of it with that attempt.
  */
 
-import { queues } from "../../rules/due.ts";
+import { LAYER_LOG } from "../../../log/limits.ts";
+import { dueKey, queues } from "../../rules/due.ts";
 import { handlerKeys, parseLogKey } from "../../rules/keys.ts";
+import { firstTick, isFarAhead } from "../../rules/schedule.ts";
 import { type Timer, timerId } from "../../rules/state.ts";
 import type { OverdueTimerStatus } from "../../wire/requests.ts";
 import type { HandlerStore } from "../metadata/store.ts";
@@ -17,6 +19,9 @@ const LATE_MS_MIN = 20_000;
 
 /** How many timers are read at the start of the index. */
 const SAMPLE_MAX = 4;
+
+/** How many are read where a wrong clock has been. */
+const AHEAD_SAMPLE_MAX = 64;
 
 /** The names of handlers, each with the id of a timer. */
 export type PostponedTimers = readonly (readonly [string, string])[];
@@ -42,16 +47,43 @@ export class OverdueTimers {
   }
 
   of(handler: string): OverdueTimerStatus | null {
-    const { logs, host } = this.#store.deps;
-    const first = logs
-      .due({ prefix: queues.timers, after: null, limit: SAMPLE_MAX })
-      .map(({ key }) => parseLogKey(key))
-      .map((parsed) => (parsed?.handler === handler ? this.#read(handler, parsed.id) : null));
+    return this.#mostOverdue(handler) ?? this.#leftAhead(handler);
+  }
+
+  #mostOverdue(handler: string): OverdueTimerStatus | null {
+    const { host } = this.#store.deps;
+    const first = this.#sample(handler, null, SAMPLE_MAX);
     const timers = [...first, this.#oldestPostponed(handler)].filter((timer) => timer !== null);
     const [oldest] = timers.sort((a, b) => a.at - b.at);
     if (oldest === undefined) return null;
     const lateMs = Math.round(host.now() - oldest.at);
     return lateMs < LATE_MS_MIN ? null : { log: oldest.log, target: oldest.output.log, lateMs };
+  }
+
+  /**
+   * Suppose that a clock leaps a day ahead, and comes back. An hourly series has then had tomorrow's tick,
+   * and waits a day for the next. Timestamps never go back, so the layer's log still shows how far that clock
+   * got. Such series come right after that time in the index.
+   */
+  #leftAhead(handler: string): OverdueTimerStatus | null {
+    const { logs, host } = this.#store.deps;
+    const layerLog = logs.incarnation(LAYER_LOG);
+    const reached = layerLog === null ? 0 : logs.tail(layerLog.id).timestamp;
+    if (!isFarAhead(reached, host.now())) return null;
+    for (const timer of this.#sample(handler, dueKey("timers", reached), AHEAD_SAMPLE_MAX)) {
+      const expected = expectedAt(timer, host.now());
+      if (isFarAhead(timer.at, expected))
+        return { log: timer.log, target: timer.output.log, lateMs: Math.round(timer.at - expected) };
+    }
+    return null;
+  }
+
+  /** The handler's timers among the next `limit` in the index. */
+  #sample(handler: string, after: string | null, limit: number): readonly Timer[] {
+    return this.#store.deps.logs
+      .due({ prefix: queues.timers, after, limit })
+      .map(({ key }) => parseLogKey(key))
+      .flatMap((parsed) => (parsed?.handler === handler ? (this.#read(handler, parsed.id) ?? []) : []));
   }
 
   #oldestPostponed(handler: string): Timer | null {
@@ -63,5 +95,14 @@ export class OverdueTimers {
   #read(handler: string, id: string): Timer | null {
     const timer = this.#store.get(handlerKeys.timers(handler).at(id));
     return timer !== null && this.#store.owns(timer.log) ? timer : null;
+  }
+}
+
+/** By when a timer should fire next. A schedule that is no longer valid gets a dead letter at its time. */
+function expectedAt({ at, repeat }: Timer, now: number): number {
+  try {
+    return repeat ? firstTick(repeat.schedule, now) : at;
+  } catch {
+    return at;
   }
 }
