@@ -328,3 +328,34 @@ describe("with several shards", () => {
     expect([copies(app), app.status()?.timers, app.status("main~8")?.timers]).toEqual([0, 1, 1]);
   });
 });
+
+it("an erasure that stops halfway leaves a new log of that name its repeating timer", async () => {
+  const app = new HandlerApp({ nodes: 1 });
+  const ticks: unknown[] = [];
+  await app.deploy({ state: {} }, ({ scheduledAt }, { setTimer }) => {
+    if (scheduledAt) ticks.push(scheduledAt);
+    else setTimer("renew", { json: "tick" }, { every: "1h" });
+  });
+  app.append("in/a", "start");
+  await app.untilAsleep();
+
+  const step = (pass: ErasurePosition["pass"], nonce: number | null) => {
+    const answer = app.ask({
+      kind: "erase",
+      name: "in/",
+      isPrefix: true,
+      position: { pass, after: "", nonce },
+    });
+    return (answer.kind === "erase" && answer.next?.nonce) || null;
+  };
+  step("logs", step("logs", null));
+  app.ask({ kind: "command", command: createCommand("in/a") });
+  app.append("in/a", "start");
+  await app.untilAsleep();
+  expect(app.status()?.timers).toBe(2);
+
+  step("copies", step("copies", null));
+  expect(app.status()?.timers).toBe(1);
+  await app.pass(2.5 * 3_600_000);
+  expect(ticks).toHaveLength(2);
+});

@@ -11,11 +11,19 @@ import type { ShardIndex } from "../../../log/types.ts";
 import { type EraseRequest, erases, type RemovedCopies } from "../../../protocol/transport/erasure.ts";
 import { keysWithOutputsTo } from "../../map/map-keys.ts";
 import { raisedFences } from "../../rules/fences.ts";
-import { handlerKeys, logKeyPrefixes, logOfKey, outputsIn, parseLogKey } from "../../rules/keys.ts";
-import type { Output } from "../../rules/state.ts";
+import {
+  handlerKeys,
+  type LogKey,
+  logKeyPrefixes,
+  logOfKey,
+  outputsIn,
+  parseLogKey,
+} from "../../rules/keys.ts";
+import { type Output, timerId } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { removeKey } from "../metadata/key-writers.ts";
 import type { HandlerStore } from "../metadata/store.ts";
+import { readTimerNames } from "../metadata/timer-names.ts";
 import type { TermContext } from "../term-context.ts";
 
 /** Limits on one step. The node can do nothing else in the meantime. */
@@ -106,6 +114,7 @@ class Step {
     if (parsed === null || value === undefined) return 0;
     const { kind, handler, log } = parsed;
     const cursors = this.#store.cursorsOf(handler);
+    if (this.#isNamedByNewLog(cursors, parsed)) return value.length;
     const outputs = outputsIn(parsed, value);
     if (isOwn) this.#countKept(log, outputs);
 
@@ -114,6 +123,17 @@ class Step {
     if (kind === "pending") this.#clearOutbox(cursors, log, outputs);
     else if (owners.some((owner) => this.#isErased(owner))) removeKey(cursors, parsed);
     return value.length;
+  }
+
+  /**
+   * Suppose that a log is created again during its erasure. The next round deletes it, unless the erasure
+   * stops here, or a backup from now is restored. It would then live on with a timer that never fires.
+   */
+  #isNamedByNewLog(cursors: Cursors, { kind, log, id }: LogKey): boolean {
+    if (kind !== "timer" || !this.#store.owns(log)) return false;
+    const isLiving = this.#store.deps.logs.incarnation(log)?.deleted === false;
+    const names = isLiving ? readTimerNames(cursors, log) : [];
+    return names.some((name) => name.timerId !== null && timerId({ log, id: name.timerId }) === id);
   }
 
   /** The rest of an erased log's cursor, with its error, ended with that log. */
