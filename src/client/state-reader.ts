@@ -126,7 +126,7 @@ export class StateReader {
   #connect(mailbox: Mailbox): boolean {
     const claim = this.#claim;
     if (claim?.subscriptions) {
-      claim.subscriptions.followState(this.#target, this.#latest.index, mailbox);
+      claim.subscriptions.followState(this.#target, mailbox);
       return true;
     }
     const { via = "events" } = this.#options;
@@ -154,8 +154,10 @@ export class StateReader {
         // The read covers whatever has arrived before it begins.
         mailbox.clear();
         nextReadAt = performance.now() + READ_INTERVAL_MS;
-        yield* this.#deliver(await this.#read());
-        if (epoch !== 0 && this.#latest.epoch !== epoch) mailbox.end("lost");
+        const read = await this.#read();
+        // The read may have found a new log of this name, while the end of the old one is in the mailbox.
+        if (read.epoch === push.epoch) yield* this.#deliver(read);
+        else mailbox.end("done");
       }
     }
   }

@@ -248,3 +248,20 @@ it("a reader soon stops polling if only one event stream has failed to open", as
   await pass(10);
   expect(loop.seen).toEqual([1, 2]);
 });
+
+it("a reader does not show a new log, and then the end of the old one", async () => {
+  const { server, loop } = await started();
+  Object.assign(server, { current: stateOf(5, 2), readMs: 500 });
+  server.push("state-changed", { epoch: 1, index: 2 });
+  await pass(100);
+  server.push("deleted");
+  await pass(1_000);
+  expect(loop).toMatchObject({ seen: [1], error: "log-not-found" });
+});
+
+it("a reader gives its session no index, which could be from before a restore", async () => {
+  const { server } = await started();
+  const [request] = server.sockets.flatMap(({ sent }) => sent);
+  expect(request).toMatchObject({ kind: "follow-state" });
+  expect(request).not.toHaveProperty("after");
+});

@@ -133,9 +133,12 @@ export class Subscriptions {
     }
   }
 
-  /** Fills the mailbox until it ends. `after` is the index of the state that the reader has. */
-  followState({ handler, log, path }: StateTarget, after: number, mailbox: Mailbox): void {
-    const subscription = this.#subscribe(log, { next: 0 }, { kind: "follow-state", handler, after });
+  /**
+   * Fills the mailbox until it ends. It sends no `after`: suppose that the cluster was restored since the
+   * reader's last read. That read's index would then suppress the signal for a different state.
+   */
+  followState({ handler, log, path }: StateTarget, mailbox: Mailbox): void {
+    const subscription = this.#subscribe(log, { next: 0 }, { kind: "follow-state", handler });
     if (subscription === null) {
       mailbox.end("lost");
       return;

@@ -86,7 +86,7 @@ const followState = z
     handler: z.string().max(64).describe("The handler's name."),
     log,
     after: natural.optional().meta({
-      description: "The `index` of a state that the client has just read. It gets no signal for that one.",
+      description: "The `index` of a state that was read since the session opened. No signal comes for it.",
     }),
     credit: follow.shape.credit,
   })
