@@ -73,7 +73,7 @@ test("fixed seeds of the handlers and the bank find nothing, and replay to the s
 });
 
 test("fixed seeds of state readers and named timers find nothing, and replay to the same history", async () => {
-  const runs = await runsOf("states", [2, 9, 10, 11, 13, 19, 2]);
+  const runs = await runsOf("states", [2, 6, 9, 10, 11, 13, 18, 19, 2]);
   expect(runs.at(-1)).toEqual(runs[0]);
   expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
     expect.arrayContaining([
