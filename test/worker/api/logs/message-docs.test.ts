@@ -13,7 +13,7 @@ function kindsBelow(heading: string): readonly string[] {
   const [, page = ""] = readFileSync("docs/reference/sessions.md", "utf8").split(`## ${heading}\n`);
   const [section = ""] = page.split("\n## ");
   const rows = section.split("\n").filter((line) => line.startsWith("| `{"));
-  return rows.flatMap((row) => /"kind":([^,}]+)/.exec(row)?.[1]?.match(/\w+/g) ?? []);
+  return rows.flatMap((row) => /"kind":([^,}]+)/.exec(row)?.[1]?.match(/[\w-]+/g) ?? []);
 }
 
 test.each([
