@@ -101,7 +101,7 @@ export function mounted<Bindings extends object>(
   if (!/^\/[^*?#]*$/.test(basePath))
     throw new TypeError(`basePath must be a path such as "/api/log", but is "${basePath}".`);
   const vars = origins && { TIMBERLINE_CORS_ORIGINS: [origins].flat().join(",") };
-  return new Hono<{ Bindings: Bindings }>().all(`${basePath.replace(/\/$/, "")}/*`, (c) => {
+  return new Hono<{ Bindings: Bindings }>().all(`${basePath.replace(/\/$/, "")}/*`, async (c) => {
     const { path, raw } = c.req;
     const depth = patternOf(c).split("/").filter(Boolean).length - 1;
     const prefix = path.split("/", depth + 1).join("/");
@@ -114,8 +114,20 @@ export function mounted<Bindings extends object>(
       path: path.slice(prefix.length) || "/",
       ...(authorize && { authorize: async (request: Request) => authorize(request, c.env) }),
     };
-    return inner.fetch(raw, { ...(c.env as Env), ...vars, mount }, executionOf(c));
+    const response = await inner.fetch(raw, { ...(c.env as Env), ...vars, mount }, executionOf(c));
+    return withEntityTag(raw, response);
   });
+}
+
+/**
+ * Tags a response for the application's middleware. Without a tag, Hono's `etag()` reads the whole body to
+ * compute one, so an event stream would never begin, and a backup would fill the memory. A random tag
+ * promises nothing, because it never matches.
+ */
+function withEntityTag({ method }: Request, response: Response): Response {
+  if (method === "GET" && response.status === 200 && !response.headers.has("ETag"))
+    response.headers.set("ETag", `W/"${crypto.randomUUID()}"`);
+  return response;
 }
 
 /**

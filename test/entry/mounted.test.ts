@@ -165,7 +165,8 @@ describe("with a login of the site", () => {
     for (const path of ["/log/v1/stream/s?offset=-1", "/log/v1/logs/s/records?from=0&limit=1"]) {
       const answer = await api.send("GET", path, { headers });
       expect([answer.status, answer.headers.get("Cache-Control")]).toEqual([200, "private, no-cache"]);
-      expect(answer.headers.get("ETag")).not.toBeNull();
+      const unchanged = { ...headers, "If-None-Match": answer.headers.get("ETag") ?? "" };
+      expect((await api.send("GET", path, { headers: unchanged })).status).toBe(304);
     }
     for (const path of ["/log/v1/logs", "/log/v1/logs/s/consumers", "/log/v1/cluster", "/log/metrics"]) {
       const answer = await api.send("GET", path, { headers });

@@ -69,7 +69,7 @@ export function crossOrigin(app: Hono<AppEnv>, policy: CorsPolicy): MiddlewareHa
   };
   return (c, next) => {
     const origins = originsOf(c.env) ?? policy.originsByDefault;
-    // Browsers do not apply CORS to WebSockets, and the response that opens a WebSocket must not be changed.
+    // Browsers do not apply CORS to WebSockets.
     if (origins === null || c.req.header("Upgrade") !== undefined) return next();
     return shared(c, next, origins);
   };

@@ -65,6 +65,6 @@ function fail(c: Context<AppEnv>, error: unknown): void {
 
 /** Defaults to `no-store`. Cloudflare would cache a response without `Cache-Control` for two hours. */
 function keepOutOfCaches({ status, headers }: Response): void {
-  // The response that opens a WebSocket must not be changed.
+  // No cache keeps the response that opens a WebSocket.
   if (status !== 101 && !headers.has("Cache-Control")) headers.set("Cache-Control", "no-store");
 }

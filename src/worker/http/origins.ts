@@ -82,7 +82,7 @@ export function protectAnswer(c: Context<AppEnv>): void {
  * log.
  */
 function keepPrivate(c: Context): void {
-  // The response that opens a WebSocket must not be changed.
+  // The response that opens a WebSocket has no content to protect.
   if (c.res.status === 101) return;
   const kept = c.res.headers.get("Cache-Control") ?? "no-store";
   c.header("Cache-Control", kept === "no-store" ? kept : "private, no-cache");

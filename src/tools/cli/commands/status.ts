@@ -36,6 +36,7 @@ import { CliError, exitCodes, sentenceOf } from "../failure.ts";
 import { printOutput, say, styled, table } from "../output.ts";
 import { comparisonChecks } from "./compare.ts";
 import { handlerColumns, handlerNotes, handlerRow } from "./handler-text.ts";
+import { socketCheck } from "./socket-check.ts";
 
 /** The refresh interval of `--watch`. */
 const EVERY_MS = 1_000;
@@ -143,7 +144,8 @@ function roleOf(member: ClusterMember): string {
 const labels = { well: "ok", warning: "warn", down: "error" };
 
 export const doctor = command({
-  about: "Check a project's files, and its cluster: address, version, clock, token, nodes and regions.",
+  about:
+    "Check a project's files, and its cluster: address, version, clock, token, nodes, regions and sockets.",
   notes: "This command is read-only. With --url, --context or TIMBERLINE_URL, it checks only that cluster.",
   example: "--context prod",
   takes: {
@@ -270,15 +272,19 @@ function wrongClock(aheadMs: number, { flag }: ShardWording): Health | null {
   return warning(text);
 }
 
-/** Checks the token and the cluster. It asks only for the status, which needs no leader and is quick. */
-async function* clusterChecks({ target: { token }, timberline }: Client): AsyncGenerator<Check> {
+/** Checks the token and the cluster. It begins with the status, which needs no leader and is quick. */
+async function* clusterChecks({ target: { token }, timberline, connection }: Client): AsyncGenerator<Check> {
   const accepted = { what: "token", ...well(tokenText(token)) };
   try {
     const status = await timberline.cluster().status();
     yield accepted;
     yield* leaderClockCheck(status, Date.now());
     yield { what: "regions", ...regionCheck(status) };
-    yield { what: "health", ...healthOf(status) };
+    const health = healthOf(status);
+    yield { what: "health", ...health };
+    // In an outage, a socket that fails says nothing about what is in front of the API.
+    if (health.level !== "down" && shardsIn(status).every(({ leader }) => leader !== null))
+      yield { what: "socket", ...(await socketCheck(connection, ANSWER_MS)) };
   } catch (error) {
     if (isProblem(error, "forbidden")) {
       yield accepted;
