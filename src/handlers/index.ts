@@ -7,6 +7,7 @@ export type {
   HandlerOptions,
   HandlerRecord,
 } from "./runner/definition.ts";
+export { type HandlerErrorSource, onHandlerError } from "./runner/error-listener.ts";
 export { NonRetryableError, RetryAfterError } from "./runner/errors.ts";
 export type { Exposure } from "./runner/expose.ts";
 export { TimberlineRunner } from "./runner/timberline-runner.ts";

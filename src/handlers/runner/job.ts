@@ -25,6 +25,7 @@ import {
 import { isLive } from "../rules/named-timers.ts";
 import { handles } from "../rules/plan.ts";
 import type { Definition, HandlerContext } from "./definition.ts";
+import type { HandlerErrorSource } from "./error-listener.ts";
 import { classify, lacksSubrequests, OldCodeError, type Thrown } from "./errors.ts";
 import { OutputIds } from "./ids.ts";
 import { type JobTimers, RunTimers } from "./named-timers.ts";
@@ -47,7 +48,7 @@ export interface RunnerHost {
   now(): number;
   /** A counter that increases whenever the cluster can't serve the Worker's own client. */
   outages(): number;
-  logError(line: string, thrown: unknown): void;
+  logError(line: string, thrown: unknown, source: HandlerErrorSource): void;
 }
 
 /** How much the jobs of one invocation may compute. */
@@ -152,6 +153,15 @@ export class RunningJob {
     };
   }
 
+  logError(line: string, thrown: unknown, seq = this.#next): void {
+    const source = { handler: this.#handler.name, log: this.#job.log, seq, attempts: this.#attemptsAt(seq) };
+    this.#deps.host.logError(line, thrown, source);
+  }
+
+  #attemptsAt(seq: number): number {
+    return 1 + (seq === this.#first ? this.#job.attempts : 0);
+  }
+
   /** Returns whether this code can use the log's state. */
   #loadState(): boolean {
     const { name, stateShape } = this.#handler;
@@ -160,7 +170,7 @@ export class RunningJob {
       return true;
     } catch (error) {
       const { message } = error as Error;
-      this.#deps.host.logError(`The handler ${name} can't use the state of ${this.#job.log}:`, message);
+      this.logError(`The handler ${name} can't use the state of ${this.#job.log}:`, error);
       this.#failure = {
         error: message,
         cause: error instanceof OldCodeError ? "version" : "state",
@@ -291,7 +301,7 @@ export class RunningJob {
       state: this.#state?.copy(),
       log: this.#job.log,
       params: this.#params,
-      attempts: 1 + (seq === this.#first ? this.#job.attempts : 0),
+      attempts: this.#attemptsAt(seq),
       signal: this.#watchdog.signal,
       env: host.env,
     };
@@ -301,7 +311,7 @@ export class RunningJob {
   #lateOutput(seq: number): Error {
     const error = invalid("the handler has already returned. Await the work that emits");
     const line = `The handler ${this.#handler.name} lost an output at ${seq} of ${this.#job.log}:`;
-    this.#deps.host.logError(line, error);
+    this.logError(line, error, seq);
     return error;
   }
 
@@ -325,7 +335,7 @@ export class RunningJob {
     const seq = this.#next;
     const records = count === 1 ? `record ${seq}` : `records ${seq} to ${seq + count - 1}`;
     const line = `The handler ${this.#handler.name} failed at ${records} of ${this.#job.log}:`;
-    this.#deps.host.logError(line, thrown.anything);
+    this.logError(line, thrown.anything);
     const failure = classify(thrown, count, failsFast);
     // Earlier records have used up the subrequests. Leave this one to the next job, without counting a
     // failed attempt.

@@ -124,7 +124,7 @@ export class Runner {
       return await job.run();
     } catch (error) {
       // A record that can't be decoded, for example, must not cost other logs their results.
-      this.#host.logError("A runner could not finish a job:", error);
+      job.logError("A runner could not finish a job:", error);
       return { kind: "lost" };
     } finally {
       this.#jobs -= 1;

@@ -10,6 +10,7 @@ import { unpackWire } from "../../protocol/transport/wire-format.ts";
 import { declarations } from "../isolate/declarations.ts";
 import type { Invocation, JobResult, Report } from "../rules/invocation.ts";
 import { frameOf } from "../wire/reports.ts";
+import { notifyListener } from "./error-listener.ts";
 import { closeRegistryWhen, registeredHandler } from "./registry.ts";
 import { Runner } from "./runner.ts";
 
@@ -31,7 +32,10 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
     after: byTimer,
     now: () => Date.now(),
     outages,
-    logError: (line, thrown) => console.error(line, thrown),
+    logError: (line, thrown, source) => {
+      console.error(line, thrown);
+      this.ctx.waitUntil(notifyListener(thrown, source));
+    },
   });
   /** The invocations that have got their headers, and not yet started. A reset would lose their jobs. */
   #accepted = 0;

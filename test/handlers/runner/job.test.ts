@@ -25,7 +25,8 @@ describe("a record that fails", () => {
     expect(result).toMatchObject({ next: 12, skipped: [], failure: { cause: "record", delayMs: null } });
     expect(result.failure?.error).toMatch(/^Error: 503\n +at .*job\.test\.ts/);
     expect(valuesIn(result.outputs)).toEqual([0, 1]);
-    expect(logError.mock.calls).toEqual([["The handler bill failed at record 12 of in/a:", error]]);
+    const source = { handler: "bill", log: "in/a", seq: 12, attempts: 1 };
+    expect(logError.mock.calls).toEqual([["The handler bill failed at record 12 of in/a:", error, source]]);
   });
 
   it("for good is skipped, as long as the leader has room for its letter", async () => {
