@@ -129,13 +129,15 @@ test("a local rehearsal takes every step", async () => {
   const { code, stdout, stderr } = await new Run(program).ended;
   expect(code, stdout + stderr).toBe(0);
   const text = readFileSync(report, "utf8");
-  expect(text.match(/^.* \| not run/gm)).toEqual(["| pause: a whole region | not run"]);
+  expect(text.match(/^.* \| not run/gm)).toEqual([
+    "| pause: a whole region | not run",
+    "| processor limit | not run",
+  ]);
   expect(text).not.toMatch(/NaN|undefined|[0-9a-f]{32}/);
   for (const check of [
     "writers and live readers",
     "cache",
     "wake from sleep",
-    "new leader after a reset",
     "slow handlers",
     "a long run",
     "a deployment under load",
@@ -147,11 +149,13 @@ test("a local rehearsal takes every step", async () => {
     "round trip from weur",
     "latency from here",
     "latency from enam",
-    "pause: the leader hangs",
-    "pause: a split",
+    "pause: a large checkpoint",
     "appends a second",
   ])
     expect(text).toContain(`| ${figure} | measured |`);
+  // These verdicts depend on the machine's speed.
+  for (const timed of ["new leader after a reset", "pause: the leader hangs", "pause: a split"])
+    expect(text).toMatch(new RegExp(`${timed} \\| (passed|missed) \\|.*the goal is`));
   // Each of eight appends is stored by at least two nodes.
   expect(
     Number(/billed: rows written \| measured \| ([\d,]+)/.exec(text)?.[1]?.replace(",", "")),

@@ -3,6 +3,7 @@ import { pause } from "../../../client/pause.ts";
 import { span } from "../../../wording/text.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";
 import type { Work } from "../cost.ts";
+import type { ProcessorUse } from "./trial.ts";
 
 /** The codes by which Cloudflare's API says that a Worker or a subdomain does not exist. */
 const notFoundCodes = [10_007, 10_090];
@@ -30,9 +31,23 @@ interface Namespace {
 
 type Sums = readonly { readonly sum: Readonly<Record<string, number>> }[];
 
-interface Analytics {
-  readonly viewer: { readonly accounts: readonly { readonly invocations: Sums; readonly periodic: Sums }[] };
+/** The data sets that the queries ask for, by their aliases. */
+interface DataSets {
+  readonly invocations?: Sums;
+  readonly periodic?: Sums;
+  readonly statuses?: readonly (Sums[number] & { readonly dimensions: { readonly status: string } })[];
+  /** In microseconds. */
+  readonly times?: readonly { readonly quantiles: Readonly<Record<`cpuTimeP${50 | 99 | 999}`, number>> }[];
 }
+
+interface Analytics {
+  readonly viewer: { readonly accounts: readonly DataSets[] };
+}
+
+const sinceYesterday = (): string => `datetime_geq: "${new Date(Date.now() - 86_400_000).toISOString()}"`;
+
+const total = (groups: Sums, field: string): number =>
+  groups.reduce((all, { sum }) => all + (sum[field] ?? 0), 0);
 
 /**
  * A read-only client for the parts of Cloudflare's API that Wrangler has no command for. See
@@ -75,6 +90,27 @@ export class CloudflareApi {
     }
   }
 
+  /** The Worker's requests in the last 24 hours, as far as the analytics have them yet. */
+  async processorUse(worker: string): Promise<ProcessorUse> {
+    const filter = `{ scriptName: "${worker}", ${sinceYesterday()} }`;
+    const dataSet = `workersInvocationsAdaptive(limit: 1000, filter: ${filter})`;
+    const { statuses = [], times = [] } = await this.#analytics(`
+      statuses: ${dataSet} { dimensions { status } sum { requests } }
+      times: ${dataSet} { quantiles { cpuTimeP50 cpuTimeP99 cpuTimeP999 } }
+    `);
+    const requests = total(statuses, "requests");
+    const quantiles = times[0]?.quantiles;
+    if (requests === 0 || quantiles === undefined) throw new Error("The analytics have no requests yet.");
+    const stopped = statuses.filter(({ dimensions }) => dimensions.status.startsWith("exceeded"));
+    return {
+      requests,
+      exceeded: total(stopped, "requests"),
+      medianMs: quantiles.cpuTimeP50 / 1_000,
+      p99Ms: quantiles.cpuTimeP99 / 1_000,
+      p999Ms: quantiles.cpuTimeP999 / 1_000,
+    };
+  }
+
   async #nodesOf(worker: string): Promise<string> {
     for (let page = 1; ; page += 1) {
       const path = `durable_objects/namespaces?per_page=${NAMESPACES_OF_PAGE}&page=${page}`;
@@ -89,8 +125,8 @@ export class CloudflareApi {
   }
 
   async #counted(worker: string, namespace: string): Promise<Work> {
-    const since = `datetime_geq: "${new Date(Date.now() - 86_400_000).toISOString()}"`;
-    const query = `{ viewer { accounts(filter: { accountTag: "${this.#id}" }) {
+    const since = sinceYesterday();
+    const { invocations = [], periodic = [] } = await this.#analytics(`
       invocations: durableObjectsInvocationsAdaptiveGroups(
         limit: 1000, filter: { scriptName: "${worker}", ${since} }
       ) {
@@ -99,16 +135,18 @@ export class CloudflareApi {
       periodic: durableObjectsPeriodicGroups(limit: 1000, filter: { namespaceId: "${namespace}", ${since} }) {
         sum { rowsWritten activeTime }
       }
-    } } }`;
-    const answer = await this.#ask<Analytics>("graphql", { method: "POST", body: JSON.stringify({ query }) });
-    const { invocations = [], periodic = [] } = answer?.viewer.accounts[0] ?? {};
-    const total = (groups: Sums, field: string): number =>
-      groups.reduce((all, { sum }) => all + (sum[field] ?? 0), 0);
+    `);
     return {
       requests: total(invocations, "requests"),
       rows: total(periodic, "rowsWritten"),
       activeS: total(periodic, "activeTime") / 1e6,
     };
+  }
+
+  async #analytics(dataSets: string): Promise<DataSets> {
+    const query = `{ viewer { accounts(filter: { accountTag: "${this.#id}" }) { ${dataSets} } } }`;
+    const answer = await this.#ask<Analytics>("graphql", { method: "POST", body: JSON.stringify({ query }) });
+    return answer?.viewer.accounts[0] ?? {};
   }
 
   #get<T>(path: string): Promise<T | null> {

@@ -94,6 +94,10 @@ export class CloudflareDeployment implements Deployment {
     return unlessAborted((await this.#account()).billed(this.name, requests, signal), signal);
   }
 
+  async processorUse() {
+    return (await this.#account()).processorUse(this.name);
+  }
+
   async close(): Promise<void> {
     for (let attempt = 1; this.#mayExist; attempt += 1) {
       try {

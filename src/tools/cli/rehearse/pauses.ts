@@ -3,7 +3,7 @@ import { pause } from "../../../client/pause.ts";
 import { rounded } from "../../../wording/text.ts";
 import { type Outage, timed } from "../../rehearsal/protocol.ts";
 import { fallsAsleep, leaderOf, POLL_MS, probe, trialStatus } from "./timings.ts";
-import { type Finding, measured, notRun, type Trial } from "./trial.ts";
+import { againstGoal, type Finding, measured, notRun, type Trial } from "./trial.ts";
 
 /**
  * How long a simulated outage lasts. The node only keeps it in memory, so it has to end before the object is
@@ -32,7 +32,9 @@ export async function pauses(trial: Trial): Promise<readonly Finding[]> {
     const outage: Outage = { node, fault, forMs, isAwake };
     const tookMs = await probe(trial, { region, op: outage });
     const took = tookMs < forMs ? `${rounded(tookMs)} ms` : `the whole outage of ${rounded(forMs)} ms`;
-    findings.push(measured(`pause: ${what}`, `${took}, from ${region}; the goal is ${rounded(goalMs)} ms`));
+    const finding = measured(`pause: ${what}`, `${took}, from ${region}`);
+    // A request that waited for the end of a short outage has not shown that the cluster gets around one.
+    findings.push(againstGoal(finding, tookMs < forMs ? tookMs : Infinity, goalMs));
     await pause(Math.max(0, forMs - tookMs), trial.signal);
   }
   return [
@@ -45,6 +47,8 @@ export async function pauses(trial: Trial): Promise<readonly Finding[]> {
   ];
 }
 
+const SPLIT_GOAL_MS = 1_500;
+
 /** Splits the shard while this machine appends to a log in each half of the slots. */
 export async function splitPause(trial: Trial): Promise<readonly Finding[]> {
   const { client, signal } = trial;
@@ -52,10 +56,10 @@ export async function splitPause(trial: Trial): Promise<readonly Finding[]> {
   await Promise.all([append("moved"), append("kept")]);
   const usualMs = await append("kept");
   let isSplit = false;
-  const longest = async (log: string): Promise<string> => {
+  const longest = async (log: string): Promise<number> => {
     let longestMs = 0;
     for (; !isSplit; await pause(POLL_MS / 5, signal)) longestMs = Math.max(longestMs, await append(log));
-    return `${rounded(longestMs)} ms`;
+    return longestMs;
   };
   const split = async (): Promise<void> => {
     await client.cluster().split({ signal });
@@ -64,9 +68,9 @@ export async function splitPause(trial: Trial): Promise<readonly Finding[]> {
       isSplit = (await trialStatus(trial)).shards?.every((one) => one.leader !== null && !one.split) ?? false;
     }
   };
-  const [moved, kept] = await Promise.all([longest("moved"), longest("kept"), split()]);
+  const [movedMs, keptMs] = await Promise.all([longest("moved"), longest("kept"), split()]);
   const result =
-    `a log that moves ${moved} (the goal is 1,500 ms), another ${kept}; before it ` +
+    `a log that moves ${rounded(movedMs)} ms, another ${rounded(keptMs)} ms; before it ` +
     `${rounded(usualMs)} ms`;
-  return [measured("pause: a split", result)];
+  return [againstGoal(measured("pause: a split", result), Math.max(movedMs, keptMs), SPLIT_GOAL_MS)];
 }

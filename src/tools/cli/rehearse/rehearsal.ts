@@ -11,8 +11,10 @@ import { PROBED_LOG } from "../../rehearsal/protocol.ts";
 import { sentenceOf } from "../failure.ts";
 import { say } from "../output.ts";
 import { cache } from "./cache.ts";
+import { checkpointPause } from "./checkpoint.ts";
 import { deploymentUnderLoad, longCall, slowHandlers } from "./handlers.ts";
 import { pauses, splitPause } from "./pauses.ts";
+import { processorTime } from "./processor.ts";
 import { billFindings, steadyAppends, steadyLoad, steadyWork } from "./steady-load.ts";
 import { publicSuite } from "./suite.ts";
 import { failover, latencies, measureWake, roundTrips, throughput, trialStatus } from "./timings.ts";
@@ -82,6 +84,8 @@ function stepsOf({ deployment, directory }: Context): Readonly<Record<string, St
     latency: latencies,
     cache,
     "wake from sleep": measureWake,
+    // A sleep leaves little to replay, so the next checkpoint is one of the full size.
+    "pause: a large checkpoint": checkpointPause,
     "new leader after a reset": failover,
     "slow handlers": slowHandlers,
     "a long run": longCall,
@@ -89,6 +93,7 @@ function stepsOf({ deployment, directory }: Context): Readonly<Record<string, St
     "pause: a split": splitPause,
     "public suite": (trial) => publicSuite(trial, directory),
     "a deployment under load": (trial) => deploymentUnderLoad(trial, deployment),
+    "processor limit": () => processorTime(deployment),
     "appends a second": throughput,
   };
 }

@@ -10,6 +10,7 @@ import { freeDay } from "../../strict/rules.ts";
 import { fullPriceOf, prices, type Work } from "../cost.ts";
 import { exitCodes } from "../failure.ts";
 import { askToConfirm, printOutput, say, table } from "../output.ts";
+import { CHECKPOINT_APPENDS } from "./checkpoint.ts";
 import { CloudflareDeployment } from "./cloudflare.ts";
 import { runTrial } from "./rehearsal.ts";
 import { steadyWork } from "./steady-load.ts";
@@ -21,6 +22,7 @@ import {
   type RehearsalPlan,
   reportText,
   Secrets,
+  shortfalls,
   type TrialWorker,
 } from "./trial.ts";
 
@@ -60,6 +62,7 @@ export async function runRehearsal(options: RehearseOptions): Promise<void> {
   } finally {
     await printOutput(findings, tableOf);
   }
+  for (const line of shortfalls(findings)) say(line);
   say(`The report is in ${output}.`);
   if (findings.some(({ verdict }) => verdict === "failed")) process.exitCode = exitCodes.failed;
   else if (signal.aborted) process.exitCode = exitCodes.interrupted;
@@ -121,6 +124,10 @@ export class LocalDeployment implements Deployment {
     return { requests, rows: rowsWritten, activeS };
   }
 
+  async processorUse(): Promise<never> {
+    throw new Error("Only Cloudflare measures processor time.");
+  }
+
   async close(): Promise<void> {
     await this.#runtime?.stop();
   }
@@ -136,7 +143,7 @@ const REST_MS = 1_200_000;
 function estimatedWork(plan: RehearsalPlan): Work {
   const nodes = plan.regions.length;
   const steady = steadyWork(plan, 0);
-  const appends = throughputAppends(plan);
+  const appends = throughputAppends(plan) + CHECKPOINT_APPENDS;
   return {
     requests: steady.requests + nodes * (appends + restOfNode.requests),
     rows: steady.rows + nodes * (2 * appends + restOfNode.rows),

@@ -17,7 +17,7 @@ import {
 } from "../../rehearsal/protocol.ts";
 import { type Measured, measure } from "../measure.ts";
 import { collect, differenceOf, type WrittenRecord } from "./steady-load.ts";
-import { checked, type Finding, measured, type RehearsalPlan, type Trial } from "./trial.ts";
+import { againstGoal, checked, type Finding, measured, type RehearsalPlan, type Trial } from "./trial.ts";
 
 /** Each latency is the median of this many requests. */
 const SAMPLES = 9;
@@ -27,6 +27,7 @@ const HIBERNATED_MS = 20_000;
 /** How long an idle cluster may take to fall asleep. One that stays awake is billed continuously. */
 const SLEEP_TIMEOUT_MS = 60_000;
 const RESETS_MAX = 5;
+const FAILOVER_GOAL_MS = 700;
 /**
  * The appends of each writer at each level of load. A count is used, not a duration, so that the price is
  * known in advance.
@@ -140,10 +141,9 @@ export async function failover(trial: Trial): Promise<readonly Finding[]> {
     const next = await leaderOf(trial);
     if (next.term === old.term) continue;
     const fault = differenceOf(acknowledged, await collect(log.read({ signal })));
-    const summary =
-      `${rounded(tookMs)} ms until the next append (the goal is 700 ms), ` +
-      `${old.region} to ${next.region}`;
-    return [checked(what, fault === null, `${summary}; ${fault ?? "no record lost or doubled"}`)];
+    const summary = `${rounded(tookMs)} ms until the next append, ${old.region} to ${next.region}`;
+    const finding = checked(what, fault === null, `${summary}; ${fault ?? "no record lost or doubled"}`);
+    return [againstGoal(finding, tookMs, FAILOVER_GOAL_MS)];
   }
   return [checked(what, false, `no election after ${count(RESETS_MAX, "reset")}`)];
 }

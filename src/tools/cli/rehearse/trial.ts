@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { stripVTControlCharacters } from "node:util";
 import type { Region } from "../../../client/cluster-status.ts";
 import type { Timberline } from "../../../client/timberline.ts";
-import { visible } from "../../../wording/text.ts";
+import { rounded, visible } from "../../../wording/text.ts";
 import { manifest } from "../../local/manifest.ts";
 import { resolveFrom } from "../../local/miniflare.ts";
 import type { Work } from "../cost.ts";
@@ -43,8 +43,20 @@ export interface Deployment {
    * `requests`.
    */
   billed(requests: number, signal: AbortSignal): Promise<Work>;
+  /** What the platform has recorded about the Worker's requests so far. Throws if it has nothing. */
+  processorUse(): Promise<ProcessorUse>;
   /** Removes everything that `open` created, even if `open` failed. Throws if something may be left. */
   close(): Promise<void>;
+}
+
+/** The processor time of a Worker's requests. */
+export interface ProcessorUse {
+  readonly requests: number;
+  /** How many the platform has stopped at a limit. It may not say whether that was time or memory. */
+  readonly exceeded: number;
+  readonly medianMs: number;
+  readonly p99Ms: number;
+  readonly p999Ms: number;
 }
 
 /** A running trial cluster. */
@@ -56,10 +68,10 @@ export interface Trial extends RehearsalPlan {
   readonly signal: AbortSignal;
 }
 
-/** A line of the report. A speed is only `measured`: the reader decides whether it is enough. */
+/** A line of the report. A speed without a goal is only `measured`. */
 export interface Finding {
   readonly what: string;
-  readonly verdict: "measured" | "passed" | "failed" | "not run";
+  readonly verdict: "measured" | "passed" | "missed" | "failed" | "not run";
   readonly result: string;
 }
 
@@ -72,6 +84,24 @@ export const checked = (what: string, holds: boolean, result: string): Finding =
 });
 
 export const notRun = (what: string, result: string): Finding => ({ what, verdict: "not run", result });
+
+/** Judges a finding's time too. A failed check stays failed, however fast it was. */
+export function againstGoal({ what, verdict, result }: Finding, tookMs: number, goalMs: number): Finding {
+  const speed = tookMs <= goalMs ? "passed" : "missed";
+  return {
+    what,
+    verdict: verdict === "failed" ? verdict : speed,
+    result: `${result}; the goal is ${rounded(goalMs)} ms`,
+  };
+}
+
+/** A line for the checks that failed, and one for the goals that were missed, if there are any. */
+export function shortfalls(findings: readonly Finding[]): readonly string[] {
+  return Object.entries({ failed: "Failed", missed: "Missed its goal" }).flatMap(([wanted, label]) => {
+    const names = findings.filter(({ verdict }) => verdict === wanted).map(({ what }) => what);
+    return names.length === 0 ? [] : [`${label}: ${names.join("; ")}.`];
+  });
+}
 
 /** Strings to redact from the report, where the error messages of other programs might quote them. */
 export class Secrets {
@@ -95,6 +125,7 @@ export function reportText(title: string, findings: readonly Finding[]): string 
     "",
     `${title}, ${new Date().toISOString()}, from Node ${process.versions.node} on ${process.platform}.`,
     "",
+    ...shortfalls(findings).flatMap((line) => [line, ""]),
     "| what | verdict | result |",
     "|---|---|---|",
     ...findings.map(({ what, verdict, result }) => `| ${what} | ${verdict} | ${cell(result)} |`),

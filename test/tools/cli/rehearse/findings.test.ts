@@ -1,10 +1,12 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { CloudflareApi } from "../../../../src/tools/cli/rehearse/account.ts";
 import { deploymentFinding } from "../../../../src/tools/cli/rehearse/handlers.ts";
+import { processorTime } from "../../../../src/tools/cli/rehearse/processor.ts";
 import { estimateText } from "../../../../src/tools/cli/rehearse/run.ts";
 import { differenceOf } from "../../../../src/tools/cli/rehearse/steady-load.ts";
 import { suiteFinding } from "../../../../src/tools/cli/rehearse/suite.ts";
 import { throughputText } from "../../../../src/tools/cli/rehearse/timings.ts";
+import { againstGoal, checked, reportText } from "../../../../src/tools/cli/rehearse/trial.ts";
 import { bearer } from "../../../../src/tools/local/requests.ts";
 import { accountId, accountToken, Cloudflare } from "./cloudflare.ts";
 
@@ -94,4 +96,39 @@ describe("the bill", () => {
   test("is unknown, not zero, if they never come", async () => {
     await expect(billedAfter()).rejects.toThrow("not complete");
   });
+});
+
+test.each([
+  [true, 700, "passed", null],
+  [true, 1_326, "missed", ["Missed its goal: failover."]],
+  [false, 1, "failed", ["Failed: failover."]],
+  [false, 1_326, "failed", ["Failed: failover."]],
+])("a check that is %s after %i of 700 ms has %s", (holds, tookMs, verdict, summary) => {
+  const report = reportText("Here", [againstGoal(checked("failover", holds, "done"), tookMs, 700)]);
+  expect(report).toContain(`| failover | ${verdict} | done; the goal is 700 ms |`);
+  expect(report.match(/^(Missed|Failed).*/gm)).toEqual(summary);
+});
+
+test.each([
+  [{ success: 90, clientDisconnected: 10 }, 9_000, ["passed", "passed"], "0 of 100 requests"],
+  [{ success: 100 }, 25_000, ["passed", "missed"], "0 of 100 requests"],
+  [{ success: 97, exceededResources: 3 }, 25_000, ["failed", "missed"], "3 of 100 requests"],
+  [{}, 0, ["not run"], "no requests yet"],
+])("the processor time of %j, with a p99.9 of %i µs", async (counts, cpuTimeP999, verdicts, text) => {
+  const cloudflare = new Cloudflare();
+  cloudflare.analytics = (query) => {
+    expect(query).toMatch(/workersInvocationsAdaptive.*scriptName: "trial"/);
+    const statuses = Object.entries(counts).map(([status, requests]) => ({
+      dimensions: { status },
+      sum: { requests },
+    }));
+    const times = [{ quantiles: { cpuTimeP50: 1_000, cpuTimeP99: 2_000, cpuTimeP999 } }];
+    return { data: { viewer: { accounts: [{ statuses, times }] } } };
+  };
+  vi.stubEnv("CLOUDFLARE_API_BASE_URL", (await cloudflare.listen()).CLOUDFLARE_API_BASE_URL);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const account = new CloudflareApi(accountId, bearer(accountToken));
+  const findings = await processorTime({ processorUse: () => account.processorUse("trial") });
+  expect(findings.map(({ verdict }) => verdict)).toEqual(verdicts);
+  expect(findings[0]?.result).toContain(text);
 });

@@ -1,0 +1,25 @@
+/** The rehearsal step that asks Cloudflare how much processor time the Worker's requests took. */
+import { count, rounded } from "../../../wording/text.ts";
+import { sentenceOf } from "../failure.ts";
+import { againstGoal, checked, type Deployment, type Finding, measured, notRun } from "./trial.ts";
+
+/** The free plan's limit for one request. */
+const FREE_PLAN_MS = 10;
+
+/** A paid account stops no such request, so the times say what the free plan would risk. */
+export async function processorTime(
+  deployment: Pick<Deployment, "processorUse">,
+): Promise<readonly Finding[]> {
+  try {
+    const { requests, exceeded, medianMs, p99Ms, p999Ms } = await deployment.processorUse();
+    const stopped = `${rounded(exceeded)} of ${count(requests, "request")} exceeded a limit of the Worker`;
+    const times = `median ${medianMs.toFixed(1)} ms, p99 ${p99Ms.toFixed(1)} ms, p99.9 ${p999Ms.toFixed(1)} ms`;
+    return [
+      checked("processor limit", exceeded === 0, stopped),
+      againstGoal(measured("processor time for the free plan", times), p999Ms, FREE_PLAN_MS),
+    ];
+  } catch (error) {
+    // The cluster is not at fault if a login isn't allowed to read the analytics.
+    return [notRun("processor limit", sentenceOf(error))];
+  }
+}
