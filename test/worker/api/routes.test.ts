@@ -206,6 +206,7 @@ describe("a local crash", () => {
     const headers = { Authorization: "Bearer t" };
     const answer = await deployed.send("POST", "/v1/local/nodes/2/abort", { headers });
     expect(answer).toMatchObject(problem(404, "route-not-found"));
+    expect(answer.json.detail).toContain("TIMBERLINE_LOCAL=on to .dev.vars");
     expect(deployed.nodes.aborted).toEqual([]);
   });
 

@@ -84,6 +84,9 @@ async function termLed(
   return null;
 }
 
+const ONLY_LOCAL =
+  "Only a local cluster has this route. Under Vite or `wrangler dev`, add TIMBERLINE_LOCAL=on to .dev.vars.";
+
 /**
  * `POST /v1/local/nodes/{id}/abort`: crashes a node, in the shard of `?shard=`. Only a local cluster has this
  * route, and the OpenAPI document leaves it out. With `?erase=true` the node also loses its storage. The id
@@ -94,7 +97,7 @@ export const abortNode: Route = (routes, api, { method, path }) => {
   const params = z.object({ id: nodeId.or(z.literal("leader")) });
   const query = z.object({ ...shardQuery, erase: z.optional(z.literal("true")) });
   routes.on(method, path, async (c) => {
-    if (!isLocal(c.env)) return c.notFound();
+    if (!isLocal(c.env)) throw new ProblemError("route-not-found", ONLY_LOCAL);
     await authorize(c, "admin", "");
     const { id } = validated(params, "path", c.req.param());
     const { shard, erase } = validated(query, "query", queryOf(c));
