@@ -11,9 +11,16 @@ import "./handlers/api/status.ts";
 import "./worker/api/logs/append.ts";
 import "./worker/api/logs/logs.ts";
 import "./worker/api/logs/read.ts";
+import { bypassFakeTimers } from "./isolate/time.ts";
 import { distrustExports } from "./routing/setup.ts";
 
 distrustExports();
+
+bypassFakeTimers((ms, run) => {
+  const cancelled = new AbortController();
+  scheduler.wait(ms, { signal: cancelled.signal }).then(run, () => {});
+  return () => cancelled.abort();
+});
 
 export * from "./index.ts";
 export { default } from "./index.ts";

@@ -5,10 +5,26 @@
 /** Calls `run` after `ms`, unless the returned function is called before. */
 export type After = (ms: number, run: () => void) => () => void;
 
+let unfakedTimer: After | null = null;
+
+/**
+ * Gives `byTimer` a timer to use while an application's test fakes `setTimeout`. Nodes run in that test's
+ * isolate, and outlive it. A fake timer is dropped when the test ends, so they would wait for it forever.
+ */
+export function bypassFakeTimers(after: After): void {
+  unfakedTimer = after;
+}
+
+/** Vitest's fake functions each refer to their clock. This is always false in a deployed Worker. */
+export const areTimersFake = (): boolean => unfakedTimer !== null && "clock" in setTimeout;
+
 /** An `After` that sets a timer for each call. */
 export const byTimer: After = (ms, run) => {
+  if (unfakedTimer && areTimersFake()) return unfakedTimer(ms, run);
   const timer = setTimeout(run, ms);
-  return () => clearTimeout(timer);
+  // The global function may be a fake by the time that the timer is cancelled.
+  const clear = clearTimeout;
+  return () => clear(timer);
 };
 
 interface Deadline {

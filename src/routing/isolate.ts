@@ -1,6 +1,6 @@
 // The production implementation of `World`: real Durable Objects, the real clock and real timers.
 
-import { reportingSlow } from "../isolate/time.ts";
+import { byTimer, reportingSlow } from "../isolate/time.ts";
 import type { Outcome } from "../log/outcome.ts";
 import type { AppendCommand } from "../log/types.ts";
 import type { Env } from "../protocol/platform/env.ts";
@@ -57,11 +57,11 @@ export const isolate: World = {
   sleep: (ms, signal) =>
     new Promise((resolve) => {
       const end = (): void => {
-        clearTimeout(timer);
+        cancelTimer();
         signal?.removeEventListener("abort", end);
         resolve();
       };
-      const timer = setTimeout(end, ms);
+      const cancelTimer = byTimer(ms, end);
       signal?.addEventListener("abort", end);
     }),
 };

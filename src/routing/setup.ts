@@ -1,7 +1,7 @@
 // Checks the Worker's variables and bindings before the first call to a node. Without this check, a wrong
 // binding would look like an outage, and each request would be retried until its deadline.
 
-import { inTime } from "../isolate/time.ts";
+import { areTimersFake, inTime } from "../isolate/time.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { checkVariables } from "../protocol/platform/variables.ts";
@@ -37,12 +37,18 @@ export function distrustExports(): void {
   trustsExports = false;
 }
 
+/** The client's retries and an election need time to pass, so a request could hang. */
+const FAKE_TIMERS =
+  "Timberline can't run under vi.useFakeTimers(). Call vi.useRealTimers(), and move the clock with " +
+  "vi.setSystemTime() instead.";
+
 /** Implements `World.checkSetup`. A failure is not cached, because a reload may fix it. */
 export function checkSetup(
   env: Env,
   execution: () => ExecutionContext | undefined,
   needsRunners: boolean,
 ): Promise<void> | null {
+  if (areTimersFake()) return Promise.reject(new ProblemError("misconfigured", FAKE_TIMERS));
   if (checked.get(env.TIMBERLINE_NODES) === needsRunners) return null;
   return check(env, execution()?.exports ?? {}, needsRunners);
 }
