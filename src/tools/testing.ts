@@ -69,7 +69,7 @@ export interface LocalTimberline extends AsyncDisposable {
 const quick = { TIMBERLINE_ELECTION_TIMEOUT_MS: "500", TIMBERLINE_HEARTBEAT_MS: "50" };
 
 /**
- * Starts a cluster for tests, and resolves once it is ready. It needs `wrangler` (or `miniflare`) in the
+ * Starts a cluster for tests, and resolves once it is ready. It needs `cf` or `wrangler` in the
  * project, and Node 22.13 or newer. Throws if it can't start.
  *
  * @example

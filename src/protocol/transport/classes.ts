@@ -18,7 +18,8 @@ export const CLASS_PATH = "/class";
 /** Tells the user how to fix a binding. */
 export const howToBind = (binding: BindingName): string =>
   `In your Wrangler configuration, durable_objects.bindings needs ` +
-  `{ "name": "${binding}", "class_name": "${classOf[binding]}" }.`;
+  `{ "name": "${binding}", "class_name": "${classOf[binding]}" }. ` +
+  "For a cloudflare.config.ts, run `timberline init`.";
 
 /** A node without SQLite throws this instead of starting. So no call to it can have had an effect. */
 export const NO_SQLITE =

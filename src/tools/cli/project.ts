@@ -38,7 +38,7 @@ export function makeProject(
   const existing = paths.filter((path) => existsSync(path));
   if (existing.length > 0)
     throw new Error(`Nothing was written, because these exist: ${existing.join(", ")}
-To add Timberline to an application, name the folder that has its wrangler.jsonc or wrangler.toml.`);
+To add Timberline to an application, name the folder that has its cloudflare.config.ts or Wrangler file.`);
   if (isDryRun) return paths;
   mkdirSync(directory, { recursive: true });
   for (const { path, text } of files) writeFileSync(path, text, { flag: "wx" });
@@ -54,13 +54,13 @@ export function ownDependency(): string {
 
 /** The command that starts a project's own Worker if that contains a cluster, and null otherwise. */
 export function ownDevCommand(directory: string): string | null {
-  const hasNodes = ["toml", "json", "jsonc"]
-    .map((ending) => join(directory, `wrangler.${ending}`))
+  const hasNodes = ["cloudflare.config.ts", "wrangler.toml", "wrangler.json", "wrangler.jsonc"]
+    .map((name) => join(directory, name))
     .some((file) => existsSync(file) && readFileSync(file, "utf8").includes("TimberlineNode"));
   if (!hasNodes) return null;
   const { scripts = {} } =
     readJson<{ scripts?: Record<string, string> }>(join(directory, "package.json")) ?? {};
-  const name = Object.keys(scripts).find((one) => scripts[one]?.includes("wrangler dev"));
+  const name = Object.keys(scripts).find((one) => /\b(cf|wrangler) dev\b/.test(scripts[one] ?? ""));
   if (name === undefined) return null;
   return name === "start" ? "npm start" : `npm run ${name}`;
 }
@@ -97,6 +97,8 @@ export function packIfNeeded(directory: string): void {
 function isFromRegistry(): boolean {
   const modules = dirname(ROOT);
   if (basename(modules) !== "node_modules") return false;
+  // pnpm names a package's folder after its source.
+  if (basename(dirname(modules)).startsWith("timberline@file+")) return false;
   // Only npm writes this file.
   const lock = readJson<{ packages: Record<string, { resolved?: string }> }>(`${modules}/.package-lock.json`);
   return !lock?.packages[`node_modules/${basename(ROOT)}`]?.resolved?.startsWith("file:");

@@ -9,14 +9,18 @@ const MAJOR_MIN = 5;
 
 /**
  * Loads Miniflare, which runs Workers on this machine. It comes from the project or from the project's
- * wrangler. Throws if it is not installed. The package does not depend on it, because it is large and a
- * client does not need it.
+ * wrangler or cf. Throws if it is not installed. The package does not depend on it, because it is large and
+ * a client does not need it.
  */
 export function loadMiniflare(): MiniflareModule {
   const projects = [import.meta.url, join(process.cwd(), "package.json")];
-  const parents = projects.flatMap((project) => [project, resolveFrom(project, "wrangler/package.json")]);
+  const parents = projects.flatMap((project) => [
+    project,
+    resolveFrom(project, "wrangler/package.json"),
+    resolveFrom(project, "cf/package.json"),
+  ]);
   const found = parents.find((parent) => parent !== null && versionAt(parent) >= MAJOR_MIN);
-  if (!found) throw new Error(`A local cluster needs wrangler: ${howToInstall("wrangler")}`);
+  if (!found) throw new Error(`A local cluster needs cf or wrangler: ${howToInstall("wrangler")}`);
   // Miniflare is CommonJS. `import` would scan its 4 MB two more times, to detect its format and exports.
   return createRequire(found)("miniflare");
 }

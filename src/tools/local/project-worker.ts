@@ -19,6 +19,11 @@ export async function startProjectWorker(
   config: string,
   vars: Readonly<Record<string, string>>,
 ): Promise<ProjectWorker> {
+  if (config.endsWith(".ts"))
+    throw new Error(
+      "The option config takes a Wrangler configuration. " +
+        "For a cloudflare.config.ts, use Cloudflare's Vitest plugin: cloudflareTest({ config: true }).",
+    );
   const configPath = resolve(config);
   const root = dirname(configPath);
   const { createTestHarness, experimental_readRawConfig: read } = loadWrangler(configPath);

@@ -83,6 +83,7 @@ function assertConfigured(env: Env): void {
   const how =
     "On your own machine, put the line TIMBERLINE_ADMIN_TOKEN=<a secret> into .dev.vars. " +
     "For a deployment, run `wrangler secret put TIMBERLINE_ADMIN_TOKEN`. " +
+    "With cf, declare it as `bindings.secret()`, and deploy with --secrets-file. " +
     "TIMBERLINE_JWT_SECRET or TIMBERLINE_JWKS_URL works too.";
   throw new ProblemError("misconfigured", `No secret is configured, so every request is refused. ${how}`);
 }

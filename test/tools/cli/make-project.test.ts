@@ -3,6 +3,7 @@ import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { parse } from "yaml";
 import { entry } from "./program.ts";
 
 test("a new project has its regions and the package, which may be in a folder of any name", async () => {
@@ -21,6 +22,11 @@ test("a new project has its regions and the package, which may be in a folder of
   });
   expect(readFileSync(join(root, "project/wrangler.toml"), "utf8")).toMatch(/^TIMBERLINE_REGIONS = "oc"$/m);
   expect(existsSync(join(root, "project", dependencies.timberline.slice("file:".length)))).toBe(true);
+});
+
+test("a new project lets pnpm run the same install scripts as npm", () => {
+  const read = (name: string) => parse(readFileSync(join("templates/project", name), "utf8"));
+  expect(read("pnpm-workspace.yaml")).toEqual({ allowBuilds: read("package.json").allowScripts });
 });
 
 test("`timberline dev` starts no second cluster beside the one of a project's `npm start`", () => {

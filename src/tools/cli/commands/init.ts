@@ -67,6 +67,7 @@ interface Report {
   readonly usesHono: boolean;
   readonly isMounted: boolean;
   readonly devCommand: string;
+  readonly usesCf: boolean;
 }
 
 const adds = ({ diff }: FileChange, key: string): boolean =>
@@ -92,8 +93,12 @@ function reportText(report: Report): string {
   const paragraphs = changes.map(changeText);
   if (changes.length === 0) paragraphs.push("Timberline is set up. Nothing was changed.");
   paragraphs.push(...unfixed.map(findingText));
-  for (const [setting, note] of Object.entries(notes))
-    if (changes.some(({ diff }) => diff.join().includes(setting))) paragraphs.push(note);
+  const changed = changes.flatMap(({ diff }) => diff).join();
+  for (const [setting, note] of Object.entries(notes)) {
+    // `cf` spells the same settings in camel case.
+    const [spelling] = new RegExp(setting.replaceAll("_", "_?"), "i").exec(changed) ?? [];
+    if (spelling !== undefined) paragraphs.push(note.replace(setting, spelling));
+  }
   if (isDryRun) return [...paragraphs, "This was a dry run: nothing was written."].join("\n\n");
 
   if (addsDependency(changes)) paragraphs.push("Install the new dependency: npm install");
@@ -135,12 +140,15 @@ function mountText({ path, entry, usesHono }: Report): string {
   ${mount}`;
 }
 
-function startText({ path, devCommand }: Report): string {
+function startText({ path, devCommand, usesCf }: Report): string {
+  const setSecret = usesCf
+    ? "put it into a file that git ignores, and run\nnpx cf deploy --secrets-file FILE"
+    : "npx wrangler secret put TIMBERLINE_ADMIN_TOKEN";
   const dashboard = path === "/" ? path : `${path}/`;
   return `Start the Worker with: ${devCommand}
 Then open ${dashboard} and sign in with your local TIMBERLINE_ADMIN_TOKEN.
 The command line needs that token as TIMBERLINE_TOKEN, and --url http://localhost:PORT${path}.
-The deployed Worker needs a token of its own: npx wrangler secret put TIMBERLINE_ADMIN_TOKEN`;
+The deployed Worker needs a token of its own: ${setSecret}`;
 }
 
 function newProjectText(directory: string): string {

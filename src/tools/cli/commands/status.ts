@@ -179,7 +179,9 @@ async function* fileChecks(basePath: string, isAsked: boolean): AsyncGenerator<C
   const project = inspectProject(".", basePath) ?? inspectProject(projectFolder(), basePath);
   if (!isAsked && !project?.hasTimberline) return;
   if (project === null)
-    throw new CliError("There is no wrangler.jsonc, wrangler.json or wrangler.toml here.");
+    throw new CliError(
+      "There is no cloudflare.config.ts, wrangler.jsonc, wrangler.json or wrangler.toml here.",
+    );
   const what = "files";
   if (project.findings.length === 0)
     yield { what, ...well(`${project.file} has everything Timberline needs.`) };

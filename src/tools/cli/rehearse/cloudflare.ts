@@ -2,11 +2,13 @@
  * Deploys and removes the trial Worker with Wrangler. This runs in the user's real account, so it must never
  * touch another Worker, and must remove its own even after a failure.
  */
+import { exec } from "node:child_process";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { randomId } from "../../../client/appending.ts";
 import { backoffMs, pause, unlessAborted } from "../../../client/pause.ts";
-import { COMPATIBILITY_DATE, howToInstall } from "../../local/manifest.ts";
+import { COMPATIBILITY_DATE, howToInstall, manifest } from "../../local/manifest.ts";
 import { bearer } from "../../local/requests.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";
 import type { Work } from "../cost.ts";
@@ -17,6 +19,9 @@ import { type Deployment, findTool, runExecutable, type Secrets, type TrialWorke
 
 const WRANGLER_TIMEOUT_MS = 300_000;
 const REMOVAL_ATTEMPTS = 3;
+
+const LOGIN_ADVICE =
+  "Run `npx wrangler login`, or set CLOUDFLARE_API_TOKEN. A rehearsal can't use the login of `cf`. ";
 
 /** The variables that would make wrangler deploy under another name. */
 const renaming = /^(WRANGLER_CI_|CLOUDFLARE_ENV$)/i;
@@ -35,6 +40,7 @@ export class CloudflareDeployment implements Deployment {
   readonly #directory: string;
   readonly #outputFile: string;
   readonly #secrets: Secrets;
+  #tool = findTool("wrangler");
   #accountId = "";
   #mayExist = false;
 
@@ -133,8 +139,7 @@ export class CloudflareDeployment implements Deployment {
    * removal, and leave the Worker behind.
    */
   async #wrangler(...args: readonly string[]): Promise<string> {
-    const tool = findTool("wrangler");
-    if (tool === null) throw new CliError(`A rehearsal needs wrangler: ${howToInstall("wrangler")}`);
+    this.#tool ??= await installWrangler(this.#directory);
     const env = {
       ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !renaming.test(name))),
       WRANGLER_OUTPUT_FILE_PATH: this.#outputFile,
@@ -149,18 +154,34 @@ export class CloudflareDeployment implements Deployment {
       signal: AbortSignal.timeout(WRANGLER_TIMEOUT_MS),
     };
     const { isOk, stdout, stderr } = await runExecutable(
-      tool,
+      this.#tool,
       [...args, "--config", "wrangler.json"],
       options,
     );
     if (isOk) return stdout;
-    const advice = args[0] === "whoami" ? "Run `npx wrangler login`, or set CLOUDFLARE_API_TOKEN. " : "";
+    const advice = args[0] === "whoami" ? LOGIN_ADVICE : "";
     throw new CliError(`wrangler ${args[0]} failed. ${advice}${stderr}`.trim());
   }
 
   #write(name: string, json: object): Promise<void> {
     return writeFile(join(this.#directory, name), JSON.stringify(json), { mode: 0o600 });
   }
+}
+
+/**
+ * Installs Wrangler for one rehearsal, and returns its package.json. A project of `cf` has none, and `cf`
+ * can't take its place: it has no command that prints the token, which the bill's analytics need.
+ */
+async function installWrangler(cwd: string): Promise<string> {
+  const wrangler = `wrangler@${manifest().devDependencies.wrangler}`;
+  say(`Installing ${wrangler} in a temporary folder. A rehearsal uses Wrangler's login, not that of cf.`);
+  const command = `npm install --prefix . --ignore-scripts --prefer-offline --no-audit --no-fund ${wrangler}`;
+  try {
+    await promisify(exec)(command, { cwd, timeout: WRANGLER_TIMEOUT_MS });
+  } catch (error) {
+    throw new CliError(`${describeError(error)}\nA rehearsal needs wrangler: ${howToInstall("wrangler")}`);
+  }
+  return join(cwd, "node_modules/wrangler/package.json");
 }
 
 /** Parses wrangler's credentials. The error of `JSON.parse` is hidden, because it would quote the token. */

@@ -1,5 +1,5 @@
-import type { Environment } from "./config.ts";
 import { type Draft, lacking, type SetupIssue } from "./draft.ts";
+import type { Environment } from "./environment.ts";
 import { matches } from "./patterns.ts";
 import { servesOnlyApi } from "./routes.ts";
 

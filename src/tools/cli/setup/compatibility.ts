@@ -1,5 +1,5 @@
-import type { Environment } from "./config.ts";
 import { lacking, type SetupIssue } from "./draft.ts";
+import type { Environment } from "./environment.ts";
 
 /** The oldest compatibility date that Timberline has been tested with. */
 const OLDEST_DATE = "2025-04-01";

@@ -17,7 +17,7 @@ export interface Addition {
 
 type Table = Record<string, unknown>;
 
-const lineEndOf = (text: string): string => (text.includes("\r\n") ? "\r\n" : "\n");
+export const lineEndOf = (text: string): string => (text.includes("\r\n") ? "\r\n" : "\n");
 
 /** Appends lines to a text, using its line endings. */
 export function withLines(text: string, lines: string): string {

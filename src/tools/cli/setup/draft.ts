@@ -15,6 +15,8 @@ import {
   writeFileSync,
 } from "node:fs";
 import { resolve } from "node:path";
+import { cfAdviceOn, withCfAddition } from "./cf/edit.ts";
+import { CF_CONFIG } from "./cf/source.ts";
 import { type Addition, adviceOn, withAddition } from "./documents.ts";
 import { excludes } from "./patterns.ts";
 
@@ -29,8 +31,10 @@ export interface SetupIssue {
   readonly fix?: (text: string) => string | null;
 }
 
-/** The issue for a JSON or TOML file that is missing a value. */
+/** The issue for a file that is missing a value. For `cf`, the addition is translated. */
 export function lacking(file: string, what: string, addition: Addition): SetupIssue {
+  if (file === CF_CONFIG)
+    return { file, text: `${what} ${cfAdviceOn(addition)}`, fix: (text) => withCfAddition(text, addition) };
   const advice = adviceOn(file, addition);
   return { file, text: `${what} ${advice}`, fix: (text) => withAddition(file, text, addition) };
 }

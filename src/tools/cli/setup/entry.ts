@@ -1,8 +1,9 @@
 /** Checks that the Worker's entry point exports Timberline's Durable Object classes. */
 import { dirname, join, normalize } from "node:path";
-import type { Environment } from "./config.ts";
+import { CF_CONFIG } from "./cf/source.ts";
 import { withLines } from "./documents.ts";
 import type { Draft, SetupIssue } from "./draft.ts";
+import type { Environment } from "./environment.ts";
 import { classNames } from "./objects.ts";
 
 /**
@@ -47,12 +48,13 @@ function isGenerated(draft: Draft, file: string): boolean {
 
 /** The Worker's entry must export `TimberlineNode` and `TimberlineRunner`. */
 export function* entryIssues(
-  { file, name, own: { main } }: Environment,
+  { file, name, own: { main }, computedPart }: Environment,
   draft: Draft,
 ): Generator<SetupIssue> {
   if (main === undefined) {
     // A named environment inherits `main` from the top level, which is checked separately.
-    if (name === null) yield { file, text: "Timberline runs in a Worker. Set `main` to the Worker's entry." };
+    const isMissing = file === CF_CONFIG ? computedPart === undefined : name === null;
+    if (isMissing) yield { file, text: "Timberline runs in a Worker. Set `main` to the Worker's entry." };
     return;
   }
   const entry = normalize(main);

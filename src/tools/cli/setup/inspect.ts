@@ -2,11 +2,13 @@
 import { dirname, resolve, sep } from "node:path";
 import { describeError } from "../failure.ts";
 import { assetIssues } from "./assets.ts";
+import { cfCodeOf, computedIssues, inCfTerms, leftoverIssues } from "./cf/rules.ts";
+import { CF_CONFIG } from "./cf/source.ts";
 import { compatibilityIssues } from "./compatibility.ts";
-import { configFileOf, type Environment, environmentsOf } from "./config.ts";
-import { parseDocument } from "./documents.ts";
+import { configFileOf, environmentsOf } from "./config.ts";
 import { Draft, type SetupIssue } from "./draft.ts";
 import { codeOf, entryIssues } from "./entry.ts";
+import type { Environment } from "./environment.ts";
 import { bindingIssues, classIssues } from "./objects.ts";
 import { observabilityIssues } from "./observability.ts";
 import { devCommandOf, packageIssues } from "./package.ts";
@@ -26,6 +28,9 @@ const rules: readonly Rule[] = [
   secretIssues,
 ];
 
+/** The rules that still apply if the settings can't be read. */
+const computedRules: readonly Rule[] = [computedIssues, variableIssues, entryIssues, secretIssues];
+
 /** An issue, and what was done about it. */
 export interface SetupFinding {
   readonly file: string;
@@ -36,7 +41,7 @@ export interface SetupFinding {
 }
 
 export interface Inspection {
-  /** The name of Wrangler's configuration. */
+  /** The name of the configuration file. */
   readonly file: string;
   /** Whether the configuration already mentioned one of Timberline's objects before any fix. */
   readonly hasTimberline: boolean;
@@ -46,7 +51,7 @@ export interface Inspection {
 }
 
 /**
- * Finds a project's issues and fixes them in a draft. Returns null if the directory has no Wrangler
+ * Finds a project's issues and fixes them in a draft. Returns null if the directory has no
  * configuration. Each rule sees the earlier fixes, so a setting that was added at the top level is not added
  * again to the environments that inherit it. `regions` is the value of `--regions`, if any.
  */
@@ -54,11 +59,13 @@ export function inspectProject(directory: string, basePath: string, regions?: st
   const draft = new Draft(directory);
   const file = configFileOf(draft);
   if (file === undefined) return null;
-  const hasTimberline = /timberline_?(node|runner)/i.test(draft.read(file));
+  const hasTimberline = /timberline_?(node|runner)/i.test(
+    file === CF_CONFIG ? cfCodeOf(draft) : draft.read(file),
+  );
   const findings: SetupFinding[] = [];
   const refused = new Set<string>();
   const chosen: Rule = (one) => (regions === undefined ? [] : regionIssues(one, regions, hasTimberline));
-  for (let issue of issuesOf([chosen, ...rules], draft, file, basePath)) {
+  for (let issue of issuesOf(chosen, draft, file, basePath)) {
     if (refused.has(issue.file)) continue;
     if ((issue.fix || !issue.isWarning) && !draft.isUtf8(issue.file)) {
       refused.add(issue.file);
@@ -69,7 +76,7 @@ export function inspectProject(directory: string, basePath: string, regions?: st
     if (after !== null) draft.write(issue.file, after);
     findings.push({
       file: issue.file,
-      lines: issue.text.split("\n"),
+      lines: (file === CF_CONFIG ? inCfTerms(issue.text) : issue.text).split("\n"),
       isWarning: issue.isWarning ?? false,
       isFixed: after !== null,
     });
@@ -85,8 +92,8 @@ export function applicationAround(directory: string): string | undefined {
     const file = configFileOf(draft);
     if (file === undefined) continue;
     try {
-      const { main } = parseDocument(file, draft.read(file));
-      if (typeof main === "string" && resolve(folder, main).startsWith(inner + sep)) return folder;
+      const main = environmentsOf(draft, file)[0]?.own.main;
+      if (main !== undefined && resolve(folder, main).startsWith(inner + sep)) return folder;
     } catch {
       // Another project's broken configuration does not prevent a new project.
     }
@@ -96,22 +103,18 @@ export function applicationAround(directory: string): string | undefined {
 
 /** The facts about the entry point that `init` needs to explain how to mount the API and start it. */
 export function describeEntry({ draft, file }: Inspection) {
-  const entry = environmentsOf(draft, file)[0]?.settings.main ?? "";
+  const entry = environmentsOf(draft, file)[0]?.settings.main ?? "the Worker's entry";
   const code = codeOf(draft, entry);
   return {
     entry,
     usesHono: /\bnew \w*Hono\b/.test(code),
     isMounted: /\btimberline[(<]/.test(code),
-    devCommand: devCommandOf(draft),
+    devCommand: devCommandOf(draft, file),
+    usesCf: file === CF_CONFIG,
   };
 }
 
-function* issuesOf(
-  all: readonly Rule[],
-  draft: Draft,
-  file: string,
-  basePath: string,
-): Generator<SetupIssue> {
+function* issuesOf(chosen: Rule, draft: Draft, file: string, basePath: string): Generator<SetupIssue> {
   let environments: readonly Environment[];
   try {
     environments = environmentsOf(draft, file);
@@ -126,7 +129,11 @@ https://developers.cloudflare.com/workers/static-assets/migration-guides/migrate
     yield { file, text };
     return;
   }
-  for (const rule of all) {
+  if (environments.length === 0)
+    yield { file, text: "Timberline runs in a Worker. Define one under `worker`." };
+  if (file === CF_CONFIG) yield* leftoverIssues(draft);
+  const isComputed = environments[0]?.computedPart !== undefined;
+  for (const rule of [chosen, ...(isComputed ? computedRules : rules)]) {
     for (const [at, original] of environments.entries()) {
       const environment = environmentsOf(draft, file)[at] ?? original;
       const where = environment.name === null ? "" : `Environment ${environment.name}: `;

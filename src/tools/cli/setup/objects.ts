@@ -1,7 +1,9 @@
 /** Checks Timberline's bindings, and the class declarations of its two Durable Objects. */
 import { classOf } from "../../../protocol/transport/classes.ts";
-import { type Environment, environmentsOf, type WranglerSettings } from "./config.ts";
+import { CF_CONFIG } from "./cf/source.ts";
+import { environmentsOf } from "./config.ts";
 import { type Draft, lacking, type SetupIssue } from "./draft.ts";
+import type { Environment, WranglerSettings } from "./environment.ts";
 
 export const classNames: readonly string[] = Object.values(classOf);
 
@@ -29,7 +31,8 @@ function* bindingIssuesIn(
     } else if (binding.class_name !== className) {
       yield { file, text: `${name} is bound to ${binding.class_name}. Set class_name to "${className}".` };
     } else if (binding.script_name !== undefined) {
-      yield { file, text: `${name} must be bound to this Worker's own class. Remove its script_name.` };
+      const how = file === CF_CONFIG ? "Write its `worker` exactly like `name`." : "Remove its script_name.";
+      yield { file, text: `${name} must be bound to this Worker's own class. ${how}` };
     }
   }
   if (settings.version_metadata === undefined) {
@@ -57,8 +60,8 @@ export function* classIssues(environment: Environment, draft: Draft): Generator<
   }
   if (missing.length === 0) return;
 
-  // Every version of Wrangler supports migrations, so they are the default.
-  const hasExports = environmentsOf(draft, file).some(({ own }) => usesExports(own));
+  // Every version of Wrangler supports migrations, so they are the default. `cf` has none.
+  const hasExports = file === CF_CONFIG || environmentsOf(draft, file).some(({ own }) => usesExports(own));
   if (hasExports && !usesMigrations(settings)) {
     const value = { type: "durable-object", storage: "sqlite" };
     for (const name of missing)

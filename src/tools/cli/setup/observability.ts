@@ -1,5 +1,5 @@
-import type { Environment } from "./config.ts";
 import { lacking, type SetupIssue } from "./draft.ts";
+import type { Environment } from "./environment.ts";
 
 /** Workers Logs includes invocation logs by default. A project that sets them explicitly keeps its choice. */
 export function* observabilityIssues({ file, path, own }: Environment): Generator<SetupIssue> {

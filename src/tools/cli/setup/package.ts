@@ -3,6 +3,7 @@ import { createRequire } from "node:module";
 import { join, posix, resolve } from "node:path";
 import * as z from "zod";
 import { ownDependency } from "../project.ts";
+import { CF_CONFIG } from "./cf/source.ts";
 import { parseDocument, withLines } from "./documents.ts";
 import { type Draft, lacking, type SetupIssue } from "./draft.ts";
 
@@ -103,8 +104,9 @@ function droppedHandlers(sideEffects: unknown): SetupIssue {
  * The command that runs the Worker in a local workerd. That is not always `npm run dev`: the dev servers of
  * Astro, Next.js and Remix run in Node, and never load the Worker's entry.
  */
-export function devCommandOf(draft: Draft): string {
+export function devCommandOf(draft: Draft, configFile: string): string {
   const { scripts, ranges } = manifestOf(draft);
+  if (configFile === CF_CONFIG) return scripts.dev?.includes("cf dev") ? "npm run dev" : "npx cf dev";
   if (VITE_PLUGIN in ranges) return "dev" in scripts ? "npm run dev" : "npx vite";
   const runsWorker = /\b(wrangler dev|opennextjs-cloudflare preview)\b(?!.*--remote)/;
   // `preview` comes before `start`, because it usually builds first.

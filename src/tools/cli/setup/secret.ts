@@ -5,19 +5,27 @@ import { randomBytes } from "node:crypto";
 import { join, relative, resolve } from "node:path";
 import { parseEnv } from "node:util";
 import { asksForToken } from "../../../protocol/auth/asks-for-token.ts";
-import { type Environment, environmentsOf } from "./config.ts";
+import { CF_CONFIG } from "./cf/source.ts";
+import { environmentsOf } from "./config.ts";
 import { withLines } from "./documents.ts";
 import { type Draft, lacking, type SetupIssue } from "./draft.ts";
+import type { Environment } from "./environment.ts";
 import { excludes } from "./patterns.ts";
 
 const SECRET_NAME = "TIMBERLINE_ADMIN_TOKEN";
 
-/** The files that Wrangler loads local secrets from: one `.dev.vars` file, or else all `.env` files. */
-export function secretFilesOf({ name }: Environment, draft: Draft): readonly string[] {
+/** The files that local secrets are loaded from: one `.dev.vars` file, or else all `.env` files. */
+export function secretFilesOf(environment: Environment, draft: Draft): readonly string[] {
+  const name = environment.file === CF_CONFIG ? "development" : environment.name;
   const suffixes = name === null ? [""] : ["", `.${name}`];
   const devVars = suffixes.map((suffix) => `.dev.vars${suffix}`).findLast((file) => draft.has(file));
   if (devVars !== undefined) return [devVars];
   return suffixes.flatMap((one) => [`.env${one}`, `.env${one}.local`]).filter((file) => draft.has(file));
+}
+
+/** Whether `cf` would ignore this name in those files. The admin token is left to `secretIssues`. */
+export function isUndeclared({ file, settings }: Environment, name: string): boolean {
+  return file === CF_CONFIG && name !== SECRET_NAME && settings.secrets?.required?.includes(name) === false;
 }
 
 /** Where a new secret goes. A new `.dev.vars` would hide the `.env` files of all environments. */
@@ -30,8 +38,10 @@ function fileForSecret(environment: Environment, draft: Draft): string {
 
 export function* secretIssues(environment: Environment, draft: Draft): Generator<SetupIssue> {
   const { path, settings } = environment;
-  const texts = secretFilesOf(environment, draft).map((file) => draft.read(file));
-  const vars = Object.assign({}, settings.vars, ...texts.map((text) => parseEnv(text)));
+  const loaded = secretFilesOf(environment, draft)
+    .flatMap((file) => Object.entries(parseEnv(draft.read(file))))
+    .filter(([name]) => !isUndeclared(environment, name));
+  const vars = Object.assign({}, settings.vars, Object.fromEntries(loaded));
   // A cluster in local mode needs no token, and adding one would turn authorization on.
   if (vars.TIMBERLINE_LOCAL === "on" || draft.read("package.json").includes("TIMBERLINE_LOCAL:on")) return;
   if (!asksForToken(vars)) yield missingSecret(fileForSecret(environment, draft), draft);

@@ -7,9 +7,9 @@ import { checkVariables, keysUrlOf, loggedShare } from "../../../protocol/platfo
 import type { Vars } from "../../../protocol/platform/vars.ts";
 import { isLocalVariable } from "../../local/variables.ts";
 import { describeError } from "../failure.ts";
-import type { Environment } from "./config.ts";
 import { type Draft, lacking, type SetupIssue } from "./draft.ts";
-import { secretFilesOf } from "./secret.ts";
+import type { Environment } from "./environment.ts";
+import { isUndeclared, secretFilesOf } from "./secret.ts";
 
 /** The variables must be known, and have values that the Worker accepts. */
 export function* variableIssues(environment: Environment, draft: Draft): Generator<SetupIssue> {
@@ -34,7 +34,7 @@ export function* variableIssues(environment: Environment, draft: Draft): Generat
   if (wrong.length > 0) return;
   // These are only warnings, because the regions can also be set in code, and the audience in a secret.
   for (const text of refusals(vars, [regionsOf, keysUrlOf])) yield { file, text, isWarning: true };
-  yield* localIssues(secretFilesOf(environment, draft), draft, vars);
+  yield* localIssues(environment, draft, vars);
 }
 
 /**
@@ -64,17 +64,27 @@ const unknownVariable = (file: string, name: string): SetupIssue => ({
   text: `Timberline has no variable ${name}. Check its spelling.`,
 });
 
-/** Names that belong only in local files. The command line reads the last two. */
-const localOnly = ["TIMBERLINE_LOCAL", "TIMBERLINE_URL", "TIMBERLINE_TOKEN"];
+const undeclaredVariable = (file: string, name: string): SetupIssue => ({
+  file,
+  isWarning: true,
+  text: `cf ignores ${name}, because it is not declared as a secret. For local use, add to worker.env:
+...(mode === "development" && { ${name}: bindings.secret() }),`,
+});
+
+/** Names in local files that the command line reads, and not the Worker. */
+const forCommandLine = ["TIMBERLINE_URL", "TIMBERLINE_TOKEN"];
 
 /** Checks `.dev.vars` or the `.env` files. Each overrides the configuration and the files before it. */
-function* localIssues(files: readonly string[], draft: Draft, configured: Vars): Generator<SetupIssue> {
+function* localIssues(environment: Environment, draft: Draft, configured: Vars): Generator<SetupIssue> {
   const vars = { ...configured };
   const origins = new Map<string, string>();
-  for (const file of files) {
+  for (const file of secretFilesOf(environment, draft)) {
     const own = parseEnv(draft.read(file));
-    for (const name of Object.keys(own).filter((one) => one.startsWith("TIMBERLINE_")))
-      if (!isLocalVariable(name) && !localOnly.includes(name)) yield unknownVariable(file, name);
+    for (const name of Object.keys(own).filter((one) => one.startsWith("TIMBERLINE_"))) {
+      if (forCommandLine.includes(name)) continue;
+      if (!isLocalVariable(name) && name !== "TIMBERLINE_LOCAL") yield unknownVariable(file, name);
+      else if (isUndeclared(environment, name)) yield undeclaredVariable(file, name);
+    }
     Object.assign(vars, own);
     for (const text of refusals(vars, checks)) origins.set(text, origins.get(text) ?? file);
   }

@@ -31,6 +31,8 @@ export class Cloudflare {
   metadata: unknown;
   /** The rest of the stand-in's deployment, after the upload. It gives the Worker's address. */
   afterUpload = async (_: TrialWorker): Promise<string> => "http://127.0.0.1:1";
+  /** Makes the real wrangler's deployment fail after the upload. */
+  refusesAddress = false;
   refusedDeletions = 0;
   lookUp = (name: string): Response =>
     this.workers.has(name) ? ok({ default_environment: { script: {} } }) : refusal(404, 10_090, "not found");
@@ -87,7 +89,9 @@ export class Cloudflare {
     workers.get("/workers/:name", (c) =>
       ok({ subdomain: { enabled: true, url: `https://${c.req.param("name")}.acme.workers.dev` } }),
     );
-    workers.post("/scripts/:name/subdomain", async (c) => ok(await c.req.json()));
+    workers.post("/scripts/:name/subdomain", async (c) =>
+      this.refusesAddress ? refusal(403, 1, "no address") : ok(await c.req.json()),
+    );
     workers.get("/durable_objects/namespaces", () =>
       ok(
         [...this.workers].flatMap((script) =>
@@ -109,6 +113,7 @@ export class Cloudflare {
   }): Promise<unknown> {
     const option = (name: string): string => args[args.indexOf(name) + 1] ?? "";
     const file = (name: string): string => readFileSync(join(cwd, name), "utf8");
+    if (this.accounts.length === 0) throw new Error("not logged in");
     if (args[0] === "whoami") return { accounts: this.accounts };
     if (args[0] === "auth") return { type: "oauth", token: accountToken };
     if (args[0] === "delete") return this.#delete(option("--name"));

@@ -137,6 +137,12 @@ describe("the deployment at Cloudflare", () => {
     return deployment;
   }
 
+  test("says which login it needs", async () => {
+    const cloudflare = new Cloudflare();
+    cloudflare.accounts = [];
+    await expect(deploymentAt(cloudflare)).rejects.toThrow(/npx wrangler login.*the login of `cf`/);
+  });
+
   test("works with the real wrangler, also where a variable names another Worker", async () => {
     const cloudflare = new Cloudflare();
     vi.stubEnv("WRANGLER_CI_OVERRIDE_NAME", "production").stubEnv("CLOUDFLARE_ENV", "live");

@@ -97,5 +97,7 @@ test.each([
   [{ dev: "remix vite:dev", start: "wrangler dev", preview: "make && wrangler dev" }, {}, "npm run preview"],
   [{ dev: "wrangler dev --remote" }, {}, "npx wrangler dev"],
 ])("with the scripts %j and %j, the Worker starts with `%s`", (scripts, devDependencies, command) => {
-  expect(devCommandOf(new Draft(projectWith({ scripts, devDependencies }).directory))).toBe(command);
+  expect(devCommandOf(new Draft(projectWith({ scripts, devDependencies }).directory), "wrangler.jsonc")).toBe(
+    command,
+  );
 });
