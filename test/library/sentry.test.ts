@@ -33,7 +33,7 @@ const eventsOf = (log: string) =>
     .map(({ tags, exception }) => ({ ...tags, ...exception.values.at(-1) }))
     .sort((a, b) => a.attempts - b.attempts);
 
-test("each failed attempt arrives with its stack and its record's position, but not its content", async () => {
+test("each failed attempt arrives with its stack and position, but not the record's content", async () => {
   await client.log("orders/a").append([{ json: "fine" }, { json: "card of Ada" }]);
   const source = { handler: "billing", seq: 1, stacktrace: { frames: expect.any(Array) } };
   await expect

@@ -228,7 +228,7 @@ export async function openSocket(
   const { name, stub, origin } = openLink(nodes, address);
   const url = `${origin}${paths.socket}?${new URLSearchParams({ opening })}`;
   const headers = { Upgrade: "websocket" };
-  const open = (signal: AbortSignal) => stub.fetch(url, { headers, signal });
+  const open = (signal: AbortSignal | null) => stub.fetch(url, { headers, signal });
   const response = await reach(`node ${name}`, timeoutMs, open, { after });
   // The application's middleware may add headers. Those of a fetched response are immutable, unlike a copy's.
   return response.status === 101 ? new Response(null, response) : response;

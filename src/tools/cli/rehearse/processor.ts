@@ -6,6 +6,8 @@ import { againstGoal, checked, type Deployment, type Finding, measured, notRun }
 /** The free plan's limit for one request. */
 const FREE_PLAN_MS = 10;
 
+const inMs = (ms: number): string => `${ms.toFixed(1)} ms`;
+
 /** A paid account stops no such request, so the times say what the free plan would risk. */
 export async function processorTime(
   deployment: Pick<Deployment, "processorUse">,
@@ -13,7 +15,7 @@ export async function processorTime(
   try {
     const { requests, exceeded, medianMs, p99Ms, p999Ms } = await deployment.processorUse();
     const stopped = `${rounded(exceeded)} of ${count(requests, "request")} exceeded a limit of the Worker`;
-    const times = `median ${medianMs.toFixed(1)} ms, p99 ${p99Ms.toFixed(1)} ms, p99.9 ${p999Ms.toFixed(1)} ms`;
+    const times = `median ${inMs(medianMs)}, p99 ${inMs(p99Ms)}, p99.9 ${inMs(p999Ms)}`;
     return [
       checked("processor limit", exceeded === 0, stopped),
       againstGoal(measured("processor time for the free plan", times), p999Ms, FREE_PLAN_MS),
