@@ -2,6 +2,7 @@
 
 import { choiceOf, contenderNames, workloadNames } from "./bench/choice.ts";
 import { printCheck } from "./bench/commands/check.ts";
+import { printCold } from "./bench/commands/cold.ts";
 import { printComparison } from "./bench/commands/compare.ts";
 import { printMemory } from "./bench/commands/memory.ts";
 import { PROFILE_FILE, printProfile } from "./bench/commands/profile.ts";
@@ -32,6 +33,7 @@ same writes and calls without Raft. Other load on the machine affects both, but 
   --shards COUNTS     Measures instead how shards divide the work of appends to 1,000 logs: --shards 1,4,16
   --retention         Measures instead how late retention is among 30,000 logs
   --storage           Measures bills in simulated time, and the store of one node instead: see below
+  --cold              Measures new isolates instead: their start, their first request, and waking evicted nodes
   --memory            Measures memory instead, while a log grows to a million records
   --profile WORKLOAD  Records a CPU profile of this workload, in ${PROFILE_FILE}; 64 means append-64
   --help              Shows this help
@@ -50,6 +52,9 @@ Clusters: ${setupNames.join(", ")}
 Rows: ${rowNames.join(", ")}
 Rows of handlers: ${handlerRowNames.join(", ")}
 Kinds: ${kindNames.join(", ")}
+
+With --cold:
+  --against FOLDER    Also measures another checkout, in alternating rounds. Run "npm ci" there first
 
 With --storage:
   --only NAMES        Some of: ${storageNames.join(", ")}
@@ -93,6 +98,8 @@ await runProgram(USAGE, async () => {
       shards: { type: "string" },
       retention: { type: "boolean", default: false },
       storage: { type: "boolean", default: false },
+      cold: { type: "boolean", default: false },
+      against: { type: "string" },
       memory: { type: "boolean", default: false },
       profile: { type: "string" },
     },
@@ -101,6 +108,7 @@ await runProgram(USAGE, async () => {
   if (values.bill) return printAgedBill();
   if (values.storage) return printStorage(values.only, values.quick);
   const rounds = values.quick ? 1 : integerOption("rounds", values.rounds, 1, 100);
+  if (values.cold) return printCold(rounds, values.against);
   const asked = values.seconds === undefined ? undefined : integerOption("seconds", values.seconds, 1, 3_600);
   if (values.regions) return printRegions({ ...values, seconds: asked });
   const seconds = values.quick ? 1 : (asked ?? 2);

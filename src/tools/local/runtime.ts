@@ -171,7 +171,7 @@ const GUARD = fileURLToPath(new URL(`./guard${extname(import.meta.url)}`, import
  * Finds the workerd process that Miniflare starts. Miniflare does not expose it, so this watches Node's child
  * processes. Also starts a guard that kills workerd if this process dies without stopping it (`kill -9`).
  */
-function guardRuntime() {
+export function guardRuntime() {
   const context = new AsyncLocalStorage<true>();
   const guard = spawn(process.execPath, [GUARD], { stdio: ["pipe", "ignore", "ignore"], detached: true });
   guard.unref();
