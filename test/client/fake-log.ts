@@ -1,7 +1,7 @@
 import { withFingerprint } from "../../src/log/fingerprint.ts";
 import { appendCommand, createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command, ProducerTuple } from "../../src/log/types.ts";
-import { appendedJson } from "../../src/protocol/records/schemas.ts";
+import { appendedJson } from "../../src/protocol/records/appended.ts";
 import { refusalProblem } from "../../src/routing/refusal.ts";
 import { Machine, run } from "../log/state-machine/machine.ts";
 

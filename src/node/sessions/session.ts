@@ -13,7 +13,7 @@ import { lowered } from "../../base/soft-invariant.ts";
 import { costMs, type PermitPool } from "../../isolate/rate-limiter.ts";
 import { allows, assertAllowed } from "../../protocol/auth/grant.ts";
 import { internalProblem, ProblemError, problemBody } from "../../protocol/http/problem.ts";
-import { appendedJson } from "../../protocol/records/schemas.ts";
+import { appendedJson } from "../../protocol/records/appended.ts";
 import {
   type AppendMessage,
   type FollowMessage,

@@ -3,7 +3,7 @@
  * and none of its translations. Describe a schema for the OpenAPI document with `.meta()`, which needs no
  * other library.
  *
- * This file must import both `zod` and `zod/v4`. It is loaded late, so esbuild initializes Zod lazily. If
+ * This file must import both `zod` and `zod/v4`. Lazy routes use it, so esbuild initializes Zod lazily. If
  * another library in the Worker uses an entry point that is missing here, esbuild does not initialize Zod for
  * it, and the Worker crashes.
  */

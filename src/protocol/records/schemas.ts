@@ -1,4 +1,3 @@
-import type { AppendOutcome } from "../../log/outcome.ts";
 import * as z from "../http/zod.ts";
 
 export const appendedExample = {
@@ -31,11 +30,6 @@ export const appendOutput = z
       .describe("Present if this append created the log. Absent for a duplicate."),
   })
   .meta({ ...z.named("Appended"), example: appendedExample });
-
-export function appendedJson(appended: AppendOutcome): z.infer<typeof appendOutput> {
-  const { start, end, tail, index, term, timestamp, duplicate, closed, created } = appended;
-  return { start, end, tail, index, term, timestamp, duplicate, closed, ...(created && { created }) };
-}
 
 /** A record in JSON, in the form in which it was sent. */
 export const recordOutput = z

@@ -1,5 +1,5 @@
 // Loads routes on demand. Every path is registered at startup, but its module, with all its schemas, is only
-// imported when it is first needed.
+// imported when it is first needed. The tables import only the most common routes directly (decision 12).
 
 import type { OpenAPIRegistry, RouteConfig } from "@asteasolutions/zod-to-openapi";
 import { type Handler, Hono } from "hono";
@@ -10,7 +10,7 @@ import type { Api } from "../../routing/context.ts";
 import type { AppEnv } from "./request-context.ts";
 
 /** Creates the definition of a route or a schema for the OpenAPI document. */
-export type OpenApiPart = () => OpenAPIRegistry["definitions"][number];
+export type OpenApiPart = () => Promise<OpenAPIRegistry["definitions"][number]>;
 
 /** What a module adds to the app: handlers, and their descriptions for the document. */
 export class Routes {
@@ -35,7 +35,7 @@ type Load = (routes: Routes) => Promise<void>;
 
 /**
  * An app that loads a module when the first request for one of its routes comes, or when somebody asks for
- * the document. So a new isolate starts fast, and a node never loads the API.
+ * the document. So an isolate does not pay for routes that it never serves.
  */
 export class LazyApp extends Hono<AppEnv> {
   readonly #modules: (() => Promise<Routes>)[] = [];
@@ -73,22 +73,43 @@ export class LazyApp extends Hono<AppEnv> {
   }
 }
 
+const STREAMS = "/v1/stream";
+
+/** The beginnings of the most common paths. No route may have a parameter in place of one. */
+const commonSections = ["/v1/logs/", "/v1/handlers/"];
+
+const sectionOf = (path: string): string =>
+  isStreamPath(path) ? STREAMS : (commonSections.find((section) => path.startsWith(section)) ?? "/");
+
 /**
- * Two routers in one. Hono's fast router can't handle the routes of streams, whose names have slashes. One
- * such route would make it reject the whole table, so stream paths use the slower trie router.
+ * Builds a small router for each method and section of the API, when a request first needs it. A router for
+ * the whole table would take a new isolate several milliseconds.
  */
 export class ApiRouter<T> implements Router<T> {
   readonly name = "ApiRouter";
-  readonly #all = new TrieRouter<T>();
-  readonly #native = new RegExpRouter<T>();
+  readonly #routes: { readonly method: string; readonly path: string; readonly handler: T }[] = [];
+  /** By method and section. The runtime only accepts a fixed list of methods. */
+  readonly #routers = new Map<string, Router<T>>();
 
   add(method: string, path: string, handler: T): void {
-    this.#all.add(method, path, handler);
-    if (!isStreamPath(path)) this.#native.add(method, path, handler);
+    this.#routes.push({ method, path, handler });
+    this.#routers.clear();
   }
 
   match(method: string, path: string): Result<T> {
-    return (isStreamPath(path) ? this.#all : this.#native).match(method, path);
+    const section = sectionOf(path);
+    return (this.#routers.get(method + section) ?? this.#build(method, section)).match(method, path);
+  }
+
+  #build(method: string, section: string): Router<T> {
+    // Hono's fast router can't handle the routes of streams, whose names have slashes.
+    const router = section === STREAMS ? new TrieRouter<T>() : new RegExpRouter<T>();
+    for (const { method: served, path, handler } of this.#routes) {
+      if (served !== method && served !== "ALL") continue;
+      if (path === "/*" || sectionOf(path) === section) router.add("ALL", path, handler);
+    }
+    this.#routers.set(method + section, router);
+    return router;
   }
 }
 

@@ -15,8 +15,8 @@ import { ProblemError } from "../../../protocol/http/problem.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { batchInput, readBatch } from "../../../protocol/records/append-body.ts";
+import { appendedJson } from "../../../protocol/records/appended.ts";
 import { recordInput } from "../../../protocol/records/record-input.ts";
-import { appendedJson, appendOutput } from "../../../protocol/records/schemas.ts";
 import { execute } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
 import { binary, json, noWrite, queryWith, route } from "../../http/api-route.ts";
@@ -108,7 +108,10 @@ export const appendRecords = route({
       "*/*": binary("Any other type: the body is one record."),
     },
   },
-  responses: { 200: json("The records are committed.", appendOutput) },
+  async responses() {
+    const { appendOutput } = await import("../../../protocol/records/schemas.ts");
+    return { 200: json("The records are committed.", appendOutput) };
+  },
   async handle({ c, params: { log: name }, query, headers, grant, context }) {
     const tail = headers["if-match"];
     if (tail !== undefined && query.expected_seq !== undefined)

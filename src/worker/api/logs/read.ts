@@ -9,8 +9,6 @@ import { incarnationTag } from "../../../log/state.ts";
 import { mediaTypes, type ReadFormat } from "../../../protocol/http/media-type.ts";
 import { logParams } from "../../../protocol/http/parameters.ts";
 import { invalidParameter, invalidRequest } from "../../../protocol/http/validation.ts";
-import * as z from "../../../protocol/http/zod.ts";
-import { recordOutput, snapshotOfPage } from "../../../protocol/records/schemas.ts";
 import type { FoundPage } from "../../../protocol/transport/answers.ts";
 import {
   type Freshness,
@@ -22,13 +20,12 @@ import {
 import { assertInHistory } from "../../../routing/refusal.ts";
 import { authorizeReader } from "../../auth/anonymous.ts";
 import { credentialOfReader, isUpgrade } from "../../auth/credential.ts";
-import { binary, noLog, route } from "../../http/api-route.ts";
+import { noLog, route } from "../../http/api-route.ts";
 import { negotiate, prefersEvents } from "../../http/content-negotiation.ts";
 import type { AppEnv } from "../../http/request-context.ts";
 import { CachedReader } from "../../reading/cached-reader.ts";
 import { openWatch } from "../../reading/open-socket.ts";
 import { cacheOf } from "../../reading/page-cache.ts";
-import { cacheHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../../reading/page-header-docs.ts";
 import { PageReader } from "../../reading/page-reader.ts";
 import {
   type AskedPage,
@@ -50,31 +47,6 @@ import { followByEvents, followThroughCache } from "./follow.ts";
 /** The default number of records in a page. */
 const LIMIT_DEFAULT = 1_000;
 
-const pageOutput = z
-  .object({
-    snapshot: snapshotOfPage,
-    records: z.array(recordOutput),
-    next: z.int().min(0).describe("Where the next page begins."),
-    tail: z
-      .int()
-      .min(0)
-      .describe(
-        "The log's next sequence number. For a cached page, this is the value when the page was cached.",
-      ),
-    complete: z.boolean().describe("False if a limit cut the page short."),
-    closed: z.boolean().describe("True if the log is closed and this page reaches its end."),
-  })
-  .meta({
-    ...z.named("Page"),
-    example: {
-      records: [{ seq: 0, timestamp: 1767225600000, headers: {}, json: { id: 1 } }],
-      next: 1,
-      tail: 2,
-      complete: false,
-      closed: false,
-    },
-  });
-
 /** `GET …/logs/{log}/records`. */
 export const readRecords = route({
   summary: "Read records",
@@ -88,34 +60,7 @@ export const readRecords = route({
   params: logParams,
   query: readQuery,
   headers: readRequestHeaders,
-  responses: {
-    200: {
-      description: "Records, in the format that `Accept` asks for.",
-      headers: { ...pageHeaderDocs, ...cacheHeaderDocs, ...rawHeaderDocs },
-      content: {
-        [mediaTypes.json]: { schema: pageOutput },
-        [mediaTypes.ndjson]: { schema: recordOutput.meta({ description: "One record per line." }) },
-        [mediaTypes.raw]: binary("The bytes of one record."),
-        [mediaTypes.framed]: binary("Each record is preceded by its length (4 bytes, big-endian)."),
-        [mediaTypes.events]: {
-          schema: {
-            type: "string",
-            description:
-              "Follows the log, with one `record` event per record. With `from=snapshot`, a " +
-              "`snapshot` event comes first if the log has one. A `caught-up` event follows the " +
-              "records that the log had at the start. The last event is `closed`, `deleted` or " +
-              "`trimmed`. If the stream ends without one of these, reconnect.",
-          },
-        },
-      },
-    },
-    204: {
-      description:
-        "For raw bytes: there is no record yet. For events: the reader has seen all of a closed log.",
-      headers: pageHeaderDocs,
-    },
-    304: { description: "The cached page is still valid.", headers: cacheHeaderDocs },
-  },
+  responses: async () => (await import("./read-responses.ts")).readResponses,
   async handle({ c, api, params: { log }, query, grant: { expiresAt }, context }) {
     const format = readingForm(c);
     const limit = query.limit ?? (format === "raw" ? 1 : LIMIT_DEFAULT);

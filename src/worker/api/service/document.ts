@@ -25,7 +25,7 @@ const documents = new WeakMap<LazyApp, string>();
 
 /** `GET /openapi.json`, made from the schemas that validate the requests. */
 export async function serveDocument(c: Context<AppEnv>, app: LazyApp): Promise<Response> {
-  const document = documents.get(app) ?? documentOf(await app.descriptions()).slice(1);
+  const document = documents.get(app) ?? (await documentOf(await app.descriptions())).slice(1);
   documents.set(app, document);
   const servers = JSON.stringify([{ url: prefixOf(c.env) || "/" }]);
   return c.body(constantBody(document, `{"servers":${servers},`), 200, {
@@ -33,7 +33,7 @@ export async function serveDocument(c: Context<AppEnv>, app: LazyApp): Promise<R
   });
 }
 
-function documentOf(descriptions: readonly OpenApiPart[]): string {
+async function documentOf(descriptions: readonly OpenApiPart[]): Promise<string> {
   const registry = new OpenAPIRegistry();
   registry.registerComponent("securitySchemes", "bearer", {
     type: "http",
@@ -42,6 +42,9 @@ function documentOf(descriptions: readonly OpenApiPart[]): string {
       "The admin token, or a JWT with the claims `actions` and `prefix`, signed with your secret " +
       "(HS256) or by your identity provider (RS256, ES256, EdDSA).",
   });
-  const definitions = [...registry.definitions, ...descriptions.map((describe) => describe())];
+  const definitions = [
+    ...registry.definitions,
+    ...(await Promise.all(descriptions.map((describe) => describe()))),
+  ];
   return JSON.stringify(new OpenApiGeneratorV31(definitions).generateDocument(documentConfig));
 }
