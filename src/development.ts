@@ -8,9 +8,7 @@ import "./node/sessions/sockets.ts";
 import "./worker/api/consumers.ts";
 import "./handlers/api/idle.ts";
 import "./handlers/api/status.ts";
-import "./worker/api/logs/append.ts";
 import "./worker/api/logs/logs.ts";
-import "./worker/api/logs/read.ts";
 import { bypassFakeTimers } from "./isolate/time.ts";
 import { distrustExports } from "./routing/setup.ts";
 

@@ -1,5 +1,7 @@
 import { WorkerEntrypoint } from "cloudflare:workers";
 import type { Env } from "../protocol/platform/env.ts";
+import { openWatch } from "../worker/reading/open-socket.ts";
+import { answerMiss } from "../worker/reading/page-cache.ts";
 import { api } from "./isolate-api.ts";
 
 /**
@@ -17,10 +19,6 @@ import { api } from "./isolate-api.ts";
 export class TimberlineCache extends WorkerEntrypoint<Env> {
   /** Reads a page that the cache does not have. */
   override async fetch(request: Request): Promise<Response> {
-    const [{ answerMiss }, { openWatch }] = await Promise.all([
-      import("../worker/reading/page-cache.ts"),
-      import("../worker/reading/open-socket.ts"),
-    ]);
     return answerMiss(request, this.env, api, openWatch);
   }
 

@@ -4,6 +4,9 @@ import { viewsOf } from "../handlers/rules/views.ts";
 import { createApi } from "../routing/context.ts";
 import { isolate } from "../routing/isolate.ts";
 import { checkSetup } from "../routing/setup.ts";
+import { warmUp } from "./warm-up.ts";
+
+warmUp();
 
 /** The state of this isolate. It remembers which nodes lead. */
 export const api = createApi({

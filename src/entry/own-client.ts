@@ -1,7 +1,7 @@
 import { exports, env as ownEnv, waitUntil } from "cloudflare:workers";
 import { directCalls, type OwnOptions } from "../client/calls.ts";
 import { Timberline } from "../client/timberline.ts";
-import type { serveDirectCall } from "../handlers/api/direct-calls.ts";
+import { serveDirectCall } from "../handlers/api/direct-calls.ts";
 import { handlerApi } from "../handlers/api/routes.ts";
 import { countOutage } from "../isolate/outages.ts";
 import { everything } from "../protocol/auth/grant.ts";
@@ -24,16 +24,10 @@ function withMount(bindings: object): Env {
   return Object.assign(env, { mount });
 }
 
-/** Like a route, this is only loaded when it is first needed. */
-let direct: { serveDirectCall: typeof serveDirectCall } | undefined;
-
 const options: OwnOptions = {
   url: "https://timberline",
   fetch: (url, init) => serveOwn(ownRequest(url, init), ownEnv as unknown as Env),
-  async [directCalls](call) {
-    direct ??= await import("../handlers/api/direct-calls.ts");
-    return direct.serveDirectCall(api, { env: withMount(ownEnv), executionCtx: execution() }, call);
-  },
+  [directCalls]: (call) => serveDirectCall(api, { env: withMount(ownEnv), executionCtx: execution() }, call),
   onAttempt: countOutage,
 };
 

@@ -1,7 +1,8 @@
-// What handlers add to the Worker's API. Every Worker loads this file, so it imports all others lazily.
+// What handlers add to the Worker's API. Every Worker loads this file, so all but calls load lazily.
 
 import type { LayerApi } from "../../worker/api/layer-api.ts";
 import { routesIn } from "../../worker/http/lazy-app.ts";
+import { callHandler } from "./calls.ts";
 
 const HANDLER = "/v1/handlers/{handler}";
 
@@ -11,7 +12,7 @@ const routes = [
     listHandlers: "get /v1/handlers",
     getHandler: `get ${HANDLER}`,
   }),
-  routesIn(() => import("./calls.ts"), "handlers", {
+  routesIn(async () => ({ callHandler }), "handlers", {
     callHandler: `post ${HANDLER}/logs/{log}/calls`,
   }),
   routesIn(() => import("./states.ts"), "handlers", {

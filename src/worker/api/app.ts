@@ -1,5 +1,5 @@
-// The route table of the native HTTP API. Each entry maps an exported route to its method and path. A route's
-// module is only imported on first use, which keeps the start of an isolate fast.
+// The route table of the native HTTP API. Each entry maps an exported route to its method and path. Appends
+// and reads load when an isolate starts, and each other module on first use (decision 12).
 
 import type { Context, Hono } from "hono";
 import { getPath } from "hono/utils/url";
@@ -11,6 +11,8 @@ import { ApiRouter, LazyApp, routesIn, routesWith } from "../http/lazy-app.ts";
 import { aroundRoutes, onError } from "../http/middleware.ts";
 import type { AppEnv } from "../http/request-context.ts";
 import type { LayerApi } from "./layer-api.ts";
+import { appendRecords } from "./logs/append.ts";
+import { readRecords } from "./logs/read.ts";
 
 const LOG = "/v1/logs/{log}";
 const CLUSTER = "/v1/cluster";
@@ -33,8 +35,8 @@ const modules = (layer: LayerApi) => [
     getSnapshot: `get ${LOG}/snapshot`,
     deleteSnapshot: `delete ${LOG}/snapshot`,
   }),
-  routesIn(() => import("./logs/append.ts"), "records", { appendRecords: `post ${LOG}/records` }),
-  routesIn(() => import("./logs/read.ts"), "records", { readRecords: `get ${LOG}/records` }),
+  routesIn(async () => ({ appendRecords }), "records", { appendRecords: `post ${LOG}/records` }),
+  routesIn(async () => ({ readRecords }), "records", { readRecords: `get ${LOG}/records` }),
   routesIn(() => import("./logs/export.ts"), "records", { exportRecords: `get ${LOG}/export` }),
   routesIn(() => import("./logs/open-session.ts"), "records", { openSession: "get /v1/sessions" }),
   routesIn(() => import("./consumers.ts"), "consumers", {
