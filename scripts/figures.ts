@@ -8,11 +8,13 @@ import { type PartName, parts } from "./figures/parts.ts";
 import { parseCommandLine, runProgram, UsageError } from "./options.ts";
 
 const partNames = Object.keys(parts) as PartName[];
+const usualParts = partNames.filter((name) => name !== "live-bill");
 
 const USAGE = `Usage: npm run figures -- [options]
 
-Measures the figures of the README and the docs, and writes them and their chart. It takes about fifteen minutes, and needs an idle
+Measures the figures of the README and the docs, and writes them and their chart. It takes about twenty minutes, and needs an idle
 machine. Each part is saved in scripts/bench/figures.json as soon as it ends, with its commit, date and machine.
+The part live-bill takes another 40 minutes, so it only runs if you name it.
 
   --only PARTS  Measures only these, and keeps the others: ${partNames.join(", ")}
   --quick       One round instead of five, for throughput and processor time
@@ -25,7 +27,7 @@ for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.e
 await runProgram(USAGE, async () => {
   const { values } = parseCommandLine({
     options: {
-      only: { type: "string", default: partNames.join() },
+      only: { type: "string", default: usualParts.join() },
       quick: { type: "boolean", default: false },
       saved: { type: "boolean", default: false },
     },

@@ -60,7 +60,7 @@ export function monthlyBill(second: Work, load: Workload, { bytes, keptDays }: R
     ["requests to the Worker", millions(requests), priceOf(prices.workerRequests, requests)],
     ["storage at the end of the month", `${storedGb.toFixed(1)} GB`, priceOf(prices.storedGb, storedGb)],
   ] as const;
-  return { parts, total: parts.reduce<number>((sum, [, , price]) => sum + price, prices.plan) };
+  return { parts, storedGb, total: parts.reduce<number>((sum, [, , price]) => sum + price, prices.plan) };
 }
 
 /** Both for one append, with the full price of a month, and how far the model is off. */

@@ -9,6 +9,7 @@ import { table } from "../reference/table.ts";
 import { CHART_TITLE } from "./chart.ts";
 import { machineText, measuredText, type WithConditions } from "./conditions.ts";
 import { invoiceTimes, longestInvoiceWait } from "./handlers.ts";
+import { incidentDetails, incidentSummary } from "./incidents.ts";
 import type { Figures } from "./parts.ts";
 import { faultTitles, longestWait, msText, outages, type Regions, waitText } from "./regions.ts";
 import {
@@ -26,6 +27,14 @@ import {
  */
 export const blocks: Readonly<Record<string, (figures: Figures) => readonly string[]>> = {
   readme,
+  why: ({ incidents }) => [
+    incidentSummary(incidents.runs),
+    `<sub>The median append (and the 99th percentile) from three regions, with retries, from 30 s into the fault. ${machineText(incidents)}, with [simulated distances and faults](docs/explanation/performance.md#beside-one-durable-object).</sub>`,
+  ],
+  incidents: ({ incidents }) => [
+    incidentDetails(incidents.runs),
+    measuredText(`in single runs, ${withDistances}`, incidents),
+  ],
   summary: (figures) => [
     picture("../images"),
     headlines(figures, "..")
@@ -70,7 +79,7 @@ const picture = (folder: string): string => `<picture>
 </picture>`;
 
 function headlines(
-  { three, handlers: shop, logs: many, reference, bills, processes }: Figures,
+  { three, handlers: shop, logs: many, reference, bills, "live-bill": live, processes }: Figures,
   docs: string,
 ): readonly string[] {
   const { append = [] } = three.rows;
@@ -80,7 +89,7 @@ function headlines(
   };
   const wait = (who: "new" | "open"): string => waitText(longestWait(three, outages, who));
   return [
-    `In [a shop with 1,000 customers](${docs}/development/benchmarks.md#the-reference-application) and three regions, the median append took **${msText(reference.medianMs)}**. Its 26 million orders a month cost **${priceText(bills, "shop")}**, and a tenth of them ${priceText(bills, "tenth")}.`,
+    `In [a shop with 1,000 customers](${docs}/development/benchmarks.md#the-reference-application) and three regions, the median append took **${msText(reference.medianMs)}**. Its 26 million orders a month cost [**$${live.dollarsPerMonth.toFixed(0)}**](${docs}/explanation/cost.md) at first. ${growthText(bills)}`,
     `A handler with a 200 ms \`fetch\` finished **${perSecond(many.jobs, "jobs")}**. In the best case, with one log and no I/O, it reached ${perSecond(shop.backlog[0])}, and an append took ${range(append)}.`,
     `When a region was lost, the longest wait was **${waitText(longestInvoiceWait(shop, outages))}** for an invoice, ${wait("new")} for a new request, and ${wait("open")} on an open connection.`,
     `With each node in [its own process](${docs}/explanation/performance.md#separate-processes) and no distances, appends resumed **${msText(median(processes.timesMs))}** after \`kill -9\` of the leader.`,
@@ -225,14 +234,21 @@ const rates = { shop: ORDERS_PER_SECOND, tenth: ORDERS_PER_SECOND / 10 };
 const priceText = (bills: Figures["bills"], load: keyof typeof rates): string =>
   `$${shopMonth(bills[load], rates[load]).total.toFixed(0)}`;
 
-function bill({ bills }: Figures): readonly string[] {
+function growthText(bills: Figures["bills"]): string {
+  const { storedGb } = shopMonth(bills.shop, rates.shop);
+  return `Storage grows by about ${storedGb.toFixed(0)} GB a month, because it keeps every invoice.`;
+}
+
+function bill({ bills, "live-bill": live }: Figures): readonly string[] {
   const line = (title: string, load: keyof typeof rates) => {
     const { rows, requests } = bills[load];
-    return [title, rows.toFixed(1), requests.toFixed(1), `**${priceText(bills, load)}**`];
+    return [title, rows.toFixed(1), requests.toFixed(1), priceText(bills, load)];
   };
   const rows = [line("ten a second, 26 million a month", "shop"), line("one a second", "tenth")];
   const { date, commit } = bills.conditions;
   return [
+    `At ten orders a second, [a live cluster](../development/benchmarks.md#storage) wrote ${live.rowsPerOrder.toFixed(1)} rows for each. That makes **$${live.dollarsPerMonth.toFixed(0)}** for the first month. ${growthText(bills)}\n${measuredText(withDistances, live)}`,
+    "A simulation, which the tests use, also counts a smaller load:",
     table(["orders", "rows for each", "requests for each", "a month"], rows),
     `Counted on workerd's SQLite, [in simulated time](../development/benchmarks.md#storage) (${date}, commit \`${commit}\`).`,
   ];

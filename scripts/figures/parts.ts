@@ -5,8 +5,10 @@ import { measureIdleLogs } from "../bench/handlers/idle-logs.ts";
 import { measureStateReaders } from "../bench/handlers/state-readers.ts";
 import { storageDirectory } from "../bench/machine.ts";
 import { measureMemory } from "../bench/memory.ts";
+import { measureAgedBill } from "../bench/reference/aged-bill.ts";
 import { measureReference } from "../bench/reference/bill.ts";
 import { setups } from "../bench/regions/cluster.ts";
+import { measureIncidents } from "../bench/regions/incidents.ts";
 import { resultsOf } from "../bench/results.ts";
 import type { BillName } from "../bench/storage/figure.ts";
 import { measureBill } from "../bench/storage/goals.ts";
@@ -24,6 +26,7 @@ export const parts = {
   three: () => measureRegions(setups.three),
   five: () => measureRegions(setups.five),
   sixteen: () => measureRegions(setups.sixteen),
+  incidents: measureIncidents,
   processes: measureFailovers,
   throughput: (rounds: number) =>
     compared({ contenders: ["naive", "timberline"], workloads: [...rateTitles.keys()] }, "on disk", rounds),
@@ -41,6 +44,7 @@ export const parts = {
   readers: async () => ({ rows: await measureStateReaders(false) }),
   reference: measureReference,
   bills: async () => ({ shop: await workIn("shop"), tenth: await workIn("tenth") }),
+  "live-bill": measureAgedBill,
   idle: async () => (await measureIdleLogs(false))[0],
   memory: async () => ({ samples: await measureMemory() }),
 };

@@ -6,7 +6,7 @@ import { pagePath, readmeLinks } from "./links.ts";
 import { sidebar } from "./navigation.ts";
 
 // VitePress takes a link with an unknown extension for one to a page.
-process.env.VITE_EXTRA_EXTENSIONS = "tsx";
+process.env.VITE_EXTRA_EXTENSIONS = "jsx,tsx";
 
 /** `site/types` makes these pages. A test builds the site without them. */
 const types = existsSync(new URL("../../types", import.meta.url))

@@ -5,14 +5,23 @@ import getPort from "get-port";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { linkPackages } from "./packages.ts";
 import { blocksOf } from "./page.ts";
+import { paths } from "./paths.ts";
 import { play } from "./play.ts";
 import { Session } from "./session.ts";
 import { typeErrors } from "./types.ts";
 
 const root = join(import.meta.dirname, "../..");
 
-const pages = globSync(["README.md", "examples/README.md", "docs/**/*.md"], { cwd: root })
-  .map((name) => ({ name, blocks: blocksOf(readFileSync(join(root, name), "utf8")) }))
+const singlePages = globSync(["README.md", "examples/README.md", "docs/**/*.md"], { cwd: root })
+  .filter((name) => !paths.some(({ files }) => files.includes(name)))
+  .map((name) => ({ name, files: [name] }));
+
+const blocksIn = (page: string) =>
+  blocksOf(readFileSync(join(root, page), "utf8")).map((block) => ({ ...block, page }));
+
+/** The pages of a path build one project, so they run as one page. */
+const pages = [...paths, ...singlePages]
+  .map(({ name, files }) => ({ name, blocks: files.flatMap(blocksIn) }))
   .filter(({ blocks }) => blocks.length > 0);
 
 /**
@@ -35,7 +44,7 @@ test.concurrent.for(pages)("the code blocks of $name run", async ({ name, blocks
   try {
     for (const [at, block] of blocks.entries())
       await play(session, block, blocks[at + 1]).catch((error) => {
-        throw new Error(`${name}:${block.line}: ${error.message}`);
+        throw new Error(`${block.page}:${block.line}: ${error.message}`);
       });
   } finally {
     await session.close();

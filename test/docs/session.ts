@@ -32,6 +32,8 @@ export class Session {
       ...Object.fromEntries(inherited),
       HOME: home,
       PACKAGES: packages,
+      // `timberline` is a link, so esbuild would not find its peers, such as React.
+      NODE_PATH: packages,
       PATH: [standIns, join(packages, ".bin"), process.env.PATH].join(":"),
       TIMBERLINE_URL: `http://127.0.0.1:${port}`,
       npm_config_update_notifier: "false",

@@ -1,6 +1,6 @@
 import { integerOption, namesIn } from "../../options.ts";
 import { warnIfBusy } from "../machine.ts";
-import { measureAgedBill } from "../reference/aged-bill.ts";
+import { billGoals, measureAgedBill } from "../reference/aged-bill.ts";
 import { failuresOf, isSuccess } from "../reference/analysis.ts";
 import { Run } from "../reference/run.ts";
 import { type Figure, type Rates, type Scenario, scenarios } from "../reference/scenarios.ts";
@@ -52,7 +52,7 @@ export async function printReference(options: Options): Promise<void> {
 }
 
 export async function printAgedBill(): Promise<void> {
-  printFigures(await measureAgedBill());
+  printFigures(billGoals(await measureAgedBill()));
 }
 
 async function measure(run: Run, scenario: Scenario, rates: Rates): Promise<readonly Figure[]> {

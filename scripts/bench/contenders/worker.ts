@@ -4,13 +4,18 @@ import { type Runtime, startRuntime } from "../../../src/tools/local/runtime.ts"
 import type { Server } from "../contender.ts";
 
 /** Starts a Worker of `../worker/` with one class of objects. */
-export async function startWorker(file: string, className: string, data: string): Promise<Server> {
+export async function startWorker(
+  file: string,
+  className: string,
+  data: string,
+  vars: Readonly<Record<string, string>> = {},
+): Promise<Server> {
   const runtime = await startRuntime({
     name: "bench",
     strict: false,
     script: await bundleWorker(fileURLToPath(new URL(`../worker/${file}`, import.meta.url))),
     objects: { TIMBERLINE_NODES: className },
-    vars: {},
+    vars,
     data,
     port: 0,
   });

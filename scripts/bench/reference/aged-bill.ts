@@ -1,4 +1,4 @@
-/** Confirms the shop's simulated bill on a live cluster: with aged logs, and over several checkpoints. */
+/** Counts the shop's bill on a live cluster: with aged logs, and over several checkpoints. */
 
 import { Timberline } from "../../../src/client/timberline.ts";
 import { Platform } from "../../../src/tools/local/requests.ts";
@@ -24,8 +24,13 @@ const CHECKPOINT_S = 315;
 /** Single appends would take hours. With its padding, a record takes about the room of one of those. */
 const pastBatch = Array(40).fill({ json: { price: 50, padding: "x".repeat(110) } });
 
+export interface AgedBill {
+  readonly rowsPerOrder: number;
+  readonly dollarsPerMonth: number;
+}
+
 /** It takes 40 minutes. The bill begins after two checkpoints, once the Raft log reuses its rows. */
-export function measureAgedBill(): Promise<readonly Figure[]> {
+export function measureAgedBill(): Promise<AgedBill> {
   return withReferenceShop({ client: true, hasHandlers: true, trace: false }, async (shop) => {
     const client = new Timberline({ url: shop.cluster.url });
     const platform = new Platform(shop.cluster.url);
@@ -39,15 +44,17 @@ export function measureAgedBill(): Promise<readonly Figure[]> {
     const orders = dueIn(run.appends, phase);
     if (!orders.every(isSuccess)) throw new Error(`Orders have failed: ${failuresOf(orders)}`);
     const work = scaled({ rows, requests, activeS }, 1 / orders.length);
-    const lags = (await client.handlers()).map(({ lag }) => lag);
-    return [
-      figure("rows for an order", work.rows, 7),
-      figure("dollars a month", shopMonth(work, ORDERS_PER_SECOND).total, 190),
-      // A handler that hangs would be cheap.
-      figure("orders that a handler lags at the end", Math.max(...lags), 10 * ORDERS_PER_SECOND),
-    ];
+    // A handler that hangs would be cheap.
+    for (const { name, lag } of await client.handlers())
+      if (lag > 10 * ORDERS_PER_SECOND) throw new Error(`The handler ${name} lags by ${lag} orders.`);
+    return { rowsPerOrder: work.rows, dollarsPerMonth: shopMonth(work, ORDERS_PER_SECOND).total };
   });
 }
+
+export const billGoals = ({ rowsPerOrder, dollarsPerMonth }: AgedBill): readonly Figure[] => [
+  figure("rows for an order", rowsPerOrder, 7),
+  figure("dollars a month", dollarsPerMonth, 190),
+];
 
 const figure = (what: string, value: number, limit: number): Figure => ({
   what,

@@ -9,13 +9,13 @@ import { Client } from "./client.ts";
 import { type DistantCluster, LEADER } from "./cluster.ts";
 import type { Row } from "./row.ts";
 
-const SETTLE_MS = 30_000;
-const MEASURED_MS = 45_000;
+export const SETTLE_MS = 30_000;
+export const MEASURED_MS = 45_000;
 /** A diagnosis is gone by then. */
 const RECOVERY_MS = 50_000;
 
 /** Three isolates in each region. */
-const senders = producers.slice(0, 9);
+export const senders = producers.slice(0, 9);
 
 const kinds = ["append", "fresh read", "append in a session"] as const;
 
