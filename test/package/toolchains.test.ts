@@ -110,6 +110,8 @@ describe.runIf(isNightly)("a project of cf init, after timberline init", () => {
 test.runIf(isNightly)("a new project installs and starts with pnpm", { timeout: INSTALL_MS }, async () => {
   const project = new Project();
   onTestFinished(() => project.remove(), INSTALL_MS);
+  // Otherwise pnpm leaves a store at the root of the temporary file system.
+  vi.stubEnv("pnpm_config_store_dir", join(project.directory, ".store"));
   const pnpm = `pnpm@${versions.pnpm}`;
   await project.run(process.execPath, cli, "init");
   await project.run("npx", ...npx, pnpm, "install");

@@ -1,6 +1,16 @@
 /** Creates a new project from `templates/project`. */
 import { execSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { readJson } from "../local/data-lock.ts";
@@ -90,15 +100,31 @@ function workerName(directory: string): string {
  */
 export function packIfNeeded(directory: string): void {
   if (isFromRegistry()) return;
+  if (!isTarballOfPnpm()) {
+    pack(ROOT, directory);
+    return;
+  }
+  // pnpm installs equal files as hard links to each other, and `npm pack` crashes on those.
+  const copy = mkdtempSync(join(tmpdir(), "timberline-pack-"));
+  try {
+    cpSync(ROOT, copy, { recursive: true });
+    pack(copy, directory);
+  } finally {
+    rmSync(copy, { recursive: true });
+  }
+}
+
+/** pnpm names a package's folder after its source. */
+const isTarballOfPnpm = (): boolean => basename(resolve(ROOT, "../..")).startsWith("timberline@file+");
+
+function pack(cwd: string, directory: string): void {
   const env = { ...process.env, npm_config_pack_destination: resolve(directory) };
-  execSync("npm pack --ignore-scripts --silent", { cwd: ROOT, env, stdio: ["ignore", "ignore", "inherit"] });
+  execSync("npm pack --ignore-scripts --silent", { cwd, env, stdio: ["ignore", "ignore", "inherit"] });
 }
 
 function isFromRegistry(): boolean {
   const modules = dirname(ROOT);
-  if (basename(modules) !== "node_modules") return false;
-  // pnpm names a package's folder after its source.
-  if (basename(dirname(modules)).startsWith("timberline@file+")) return false;
+  if (basename(modules) !== "node_modules" || isTarballOfPnpm()) return false;
   // Only npm writes this file.
   const lock = readJson<{ packages: Record<string, { resolved?: string }> }>(`${modules}/.package-lock.json`);
   return !lock?.packages[`node_modules/${basename(ROOT)}`]?.resolved?.startsWith("file:");
