@@ -335,8 +335,9 @@ export class RunningJob {
     const seq = this.#next;
     const records = count === 1 ? `record ${seq}` : `records ${seq} to ${seq + count - 1}`;
     const line = `The handler ${this.#handler.name} failed at ${records} of ${this.#job.log}:`;
-    this.logError(line, thrown.anything);
+    // Classify first. The application's listener gets the error, and may rename or redact it.
     const failure = classify(thrown, count, failsFast);
+    this.logError(line, thrown.anything);
     // Earlier records have used up the subrequests. Leave this one to the next job, without counting a
     // failed attempt.
     if (seq > this.#first && lacksSubrequests(failure)) return false;

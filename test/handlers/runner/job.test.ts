@@ -29,6 +29,13 @@ describe("a record that fails", () => {
     expect(logError.mock.calls).toEqual([["The handler bill failed at record 12 of in/a:", error, source]]);
   });
 
+  it("is judged by what was thrown, even if the application's listener changes the error", async () => {
+    const logError = (_: string, error: unknown) =>
+      Object.assign(error as Error, { name: "NonRetryableError", message: "redacted" });
+    const { failure } = await runner({ logError }).run(throwing(new Error("503")), jobOf(["bad"]));
+    expect(failure).toMatchObject({ cause: "record", error: expect.stringContaining("503") });
+  });
+
   it("for good is skipped, as long as the leader has room for its letter", async () => {
     const job = jobOf(["bad", 1, "bad", 3], { skipsMax: 1 });
     const result = await runner().run(throwing(new NonRetryableError("no")), job);
