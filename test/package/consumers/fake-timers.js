@@ -30,6 +30,7 @@ test("work that is in flight when a test fakes the timers is not lost", async ()
   vi.useFakeTimers();
   // The nodes renew their timers several times in this while.
   await scheduler.wait(500);
+  expect(vi.getTimerCount(), "timers that the next line would drop").toBe(0);
   vi.useRealTimers();
   await client.handlersIdle();
   expect((await reminders.state("reminders/b")).state.last).toBe("slow");
