@@ -57,11 +57,13 @@ test.each(["lots/", ""])("of all routes, a bidder with the prefix %j gets only t
         expect(text, path).not.toContain(SECRET);
         continue;
       }
-      expect([text.includes(SECRET), headers.get("ETag"), headers.get("Cache-Control")], path).toEqual([
-        false,
-        null,
-        "no-store",
-      ]);
+      expect([text.includes(SECRET), headers.get("Cache-Control")], path).toEqual([false, "no-store"]);
+      // A tag could betray a hidden field, unless it is the random one of decision 69.
+      const tag = headers.get("ETag");
+      if (tag !== null) {
+        expect(tag, path).toMatch(/^W\/"[\da-f-]{36}"$/);
+        expect((await user.send("GET", path)).headers.get("ETag"), path).not.toBe(tag);
+      }
       if (status === 403) refused += 1;
       else allowed[`${method} ${path}`] = status;
     }
