@@ -69,12 +69,21 @@ async function checkBinding(env: Env, binding: BindingName, exports: object): Pr
   }
   // Usually the binding is the Worker's own export, which we can see without a call. We need a probe only if
   // the class is exported under another name, or by another Worker.
-  if (trustsExports && id === sampleId(Reflect.get(exports, classOf[binding]))) return;
+  const ownId = trustsExports ? sampleId(Reflect.get(exports, classOf[binding])) : null;
+  if (id === ownId) return;
+  // With `cf`, every binding names a Worker. A Preview or a renamed copy may still name production, and would
+  // then write to production's logs.
+  if (ownId !== null) throw new ProblemError("misconfigured", notOwn(binding));
   if (probed.has(binding + id)) return;
   const fault = await probe(inJurisdiction(env, objects), binding);
   if (fault !== null) throw new ProblemError("misconfigured", fault);
   probed.add(binding + id);
 }
+
+const notOwn = (binding: BindingName): string =>
+  `This Worker has its own ${classOf[binding]} objects, but ${binding} leads to others, maybe those of ` +
+  "production. Bind it to this Worker's class. `timberline doctor --files` checks that. " +
+  "If this is a Preview, deploy a Worker with another name instead.";
 
 /** Returns an object id that identifies the namespace, or null if the binding is not a namespace. */
 function sampleId(objects: DurableObjectNamespace | undefined): string | null {

@@ -6,6 +6,7 @@ import { COMPATIBILITY_DATE } from "../../src/tools/local/manifest.ts";
 import { workerScript } from "../../src/tools/local/worker-script.ts";
 
 const of = (className: string, useSQLite = true) => ({ className, useSQLite });
+const nodesIn = (scriptName: string) => ({ ...of("TimberlineNode"), scriptName });
 const nodes = { TIMBERLINE_NODES: of("TimberlineNode") };
 const both = { ...nodes, TIMBERLINE_RUNNERS: of("TimberlineRunner") };
 const bindNodes = '{ "name": "TIMBERLINE_NODES", "class_name": "TimberlineNode" }';
@@ -20,10 +21,12 @@ const wrong: readonly Setup[] = [
   ["nodes-as-runners", { ...both, TIMBERLINE_RUNNERS: of("TimberlineNode") }, bindRunners],
   ["foreign-class", { ...both, TIMBERLINE_RUNNERS: of("Counter") }, bindRunners],
   ["no-sqlite", { ...both, TIMBERLINE_NODES: of("TimberlineNode", false) }, "new_sqlite_classes"],
+  ["copy", { ...both, OWN: of("TimberlineNode"), TIMBERLINE_NODES: nodesIn("named") }, "leads to others"],
   ["bad-plan", both, 'TIMBERLINE_PLAN must be "free" or "paid"'],
 ];
 const right: readonly Setup[] = [
   ["no-handlers", nodes, ""],
+  ["named", { ...both, TIMBERLINE_NODES: nodesIn("named") }, ""],
   ["subclass", { ...both, TIMBERLINE_NODES: of("OwnNode") }, ""],
 ];
 

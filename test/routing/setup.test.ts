@@ -18,6 +18,14 @@ test("the usual set-up is checked once, without a call", async () => {
   expect(fetch).not.toHaveBeenCalled();
 });
 
+test("a Worker that has its own nodes never calls those of another", async () => {
+  const get = vi.fn();
+  const { check } = setup({ TIMBERLINE_NODES: { idFromName: () => "production", newUniqueId: String, get } });
+  await expect(check()).rejects.toThrow("TIMBERLINE_NODES leads to others");
+  await expect(check()).rejects.toMatchObject({ kind: "misconfigured" });
+  expect(get).not.toHaveBeenCalled();
+});
+
 test("an outage is not taken for a wrong set-up", async () => {
   const { check, fetch } = setup({}, false);
   fetch.mockRejectedValue(new Error("Network connection lost."));
