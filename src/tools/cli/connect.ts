@@ -1,5 +1,5 @@
 /** Decides which cluster a command talks to and with which token, and stores the user's named contexts. */
-import { existsSync, mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import type { ClusterStatus } from "../../client/cluster-status.ts";
@@ -121,7 +121,22 @@ function localUrl(): string {
           "To use another cluster, pass its --url.",
       );
   }
+  if (runsUnderCfAndVite(projectFolder()))
+    throw new CliError(
+      "This project runs on Vite's port. Start it with `cf dev`, and pass the address of its API, such as " +
+        "--url http://localhost:5173/api/log. Set TIMBERLINE_TOKEN to your local TIMBERLINE_ADMIN_TOKEN. " +
+        "`timberline context add` saves both.",
+    );
   return "http://127.0.0.1:8787";
+}
+
+/** Vite picks its own port, so a cluster at the default address would belong to another project. */
+function runsUnderCfAndVite(folder: string): boolean {
+  const mentions = (file: string, text: string): boolean =>
+    existsSync(join(folder, file)) && readFileSync(join(folder, file), "utf8").includes(text);
+  return (
+    mentions("cloudflare.config.ts", "TimberlineNode") && mentions("package.json", "@cloudflare/vite-plugin")
+  );
 }
 
 /** The nearest folder with a package.json, or else the working directory. */

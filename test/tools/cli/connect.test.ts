@@ -40,6 +40,17 @@ test("without an address it is the cluster of this machine, and the error says h
   expect(exitCodeOf(error)).toBe(1);
 });
 
+test("a project of cf and Vite never uses the cluster at the default address", () => {
+  const folder = mkdtempSync(join(settings, "cf-"));
+  vi.spyOn(process, "cwd").mockReturnValue(folder);
+  writeFileSync(join(folder, "cloudflare.config.ts"), 'const exportName = "TimberlineNode";');
+  writeFileSync(join(folder, "package.json"), "{}");
+  expect(connect({}).target.url).toBe("http://127.0.0.1:8787");
+  writeFileSync(join(folder, "package.json"), '{ "devDependencies": { "@cloudflare/vite-plugin": "2" } }');
+  expect(() => connect({})).toThrow(/cf dev.*--url/);
+  expect(connect({ url: "http://localhost:5173" }).target.url).toBe("http://localhost:5173");
+});
+
 test("a first write whose connection breaks may have happened", async () => {
   const error = await failing("ECONNRESET")
     .log("a")

@@ -1,8 +1,15 @@
+import { CF_CONFIG } from "./cf/source.ts";
 import { lacking, type SetupIssue } from "./draft.ts";
 import type { Environment } from "./environment.ts";
 
 /** The oldest compatibility date that Timberline has been tested with. */
 const OLDEST_DATE = "2025-04-01";
+
+/** From this date on, a Worker has `ctx.exports`, and can tell whether a binding leads to its own objects. */
+const EXPORTS_DATE = "2025-11-17";
+
+const UNGUARDED = `Without ctx.exports, nothing stops a Preview from using production's cluster.
+Set compatibility_date to "${EXPORTS_DATE}" or later, and don't set the flag disable_ctx_exports.`;
 
 /** The flags that Timberline needs (decision 37). If an application sets the opposite, it gets a warning. */
 const flags = [
@@ -20,8 +27,11 @@ const flags = [
 
 export function* compatibilityIssues({ file, path, own, settings }: Environment): Generator<SetupIssue> {
   const { compatibility_date: date = "", compatibility_flags: present = [] } = settings;
+  const hasExports =
+    date < EXPORTS_DATE ? present.includes("enable_ctx_exports") : !present.includes("disable_ctx_exports");
   // A new date can change how the application behaves, so that is left to its author.
   if (date < OLDEST_DATE) yield { file, text: `Set compatibility_date to "${OLDEST_DATE}" or later.` };
+  else if (file === CF_CONFIG && !hasExports) yield { file, isWarning: true, text: UNGUARDED };
 
   const missing: string[] = [];
   for (const { flag, opposite, risk } of flags) {

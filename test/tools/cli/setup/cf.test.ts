@@ -171,6 +171,13 @@ describe("init leaves a cloudflare.config.ts to the user", () => {
     expect(obstacles.flatMap(({ lines }) => lines).join()).toContain("TIMBERLINE_NODES: bindings.durable");
   });
 
+  test("and accepts the added lines if a spread sets the name", () => {
+    const plain = projectOf(exported(worker()));
+    plain.fix();
+    const text = textOf(plain).replace('name: "shop"', '...{ name: "shop" }');
+    expect(new Project({ [FILE]: text }).fix()).toEqual([expect.stringContaining("not checked")]);
+  });
+
   test("writes nothing, and sets up the other files once the printed lines are added", () => {
     const code = `import { base } from "./base.ts";\n${exported(worker("...base"))}`;
     const project = projectOf(code);
@@ -202,7 +209,11 @@ describe("in a project of cf", () => {
     [nodes('worker: "shop", exportName: "Other"'), "Set exportName"],
     ['exports: { TimberlineNode: { type: "durable-object", storage: "legacy-kv" } }', "no SQLite"],
     ['compatibilityDate: "2024-01-01"', "Set compatibilityDate"],
+    ['compatibilityDate: "2025-11-16"', "nothing stops a Preview"],
+    ['compatibilityFlags: ["disable_ctx_exports"]', "nothing stops a Preview"],
     ['env: { TIMBERLINE_LOCAL: bindings.text("on") }', "open a deployed API"],
+    ["env: { TIMBERLINE_LOCAL: bindings.text(`on`) }", "open a deployed API"],
+    ["env: { TIMBERLINE_LOCAL: bindings.secret() }", 'declare it only if mode is "development"'],
     ['env: { TIMBERLINE_REGIONS: bindings.text("mars") }', "mars"],
     ["env: {", "It can't be read"],
   ])("doctor finds the mistake in %s", (settings, text) => {

@@ -79,6 +79,6 @@ export const inCfTerms = (text: string): string =>
     .replaceAll(/\b(compatibility_date|run_worker_first|version_metadata)\b/g, cfSpelling)
     .replaceAll("class_name", "exportName")
     .replaceAll("`main`", "`entrypoint`")
-    .replaceAll("from vars", "from env")
+    .replaceAll("from vars to .dev.vars", 'to .dev.vars, and declare it only if mode is "development"')
     .replaceAll("Wrangler loads", "cf loads")
     .replaceAll("wrangler secret put", "cf workers secrets update");

@@ -43,7 +43,11 @@ export function cfEnvironments(text: string, assetsDirectory?: string): readonly
   for (const [index, node] of workers.entries()) {
     const { data, error } = literalWorker.safeParse(source.dataOf(node));
     if (error) return unknown(["worker", ...(error.issues[0]?.path.slice(0, 1) ?? [])].join("."));
+    if (source.membersOf(node)?.get("name") === computed) return unknown("worker.name");
     const own = { ...generalSettings(data, assetsDirectory), ...bindingSettings(source, node, data) };
+    // A deployment needs each declared secret, so one that no mode leaves out is deployed like a variable.
+    if (workers.length === 1 && Object(data.env?.TIMBERLINE_LOCAL).type === "secret")
+      own.vars = { ...own.vars, TIMBERLINE_LOCAL: "on" };
     const name = workers.length === 1 ? null : (spellingOf(source, node, "name") ?? String(index + 1));
     environments.push({ file: CF_CONFIG, name, path: [String(index)], own, settings: own });
   }

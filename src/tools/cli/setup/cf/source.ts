@@ -72,6 +72,8 @@ export class ConfigSource {
       case "BooleanLiteral":
       case "NumericLiteral":
         return node.value;
+      case "TemplateLiteral":
+        return node.expressions.length === 0 ? node.quasis[0]?.value.cooked : computed;
       case "ArrayExpression":
         return node.elements.map((element) => this.dataOf(element));
       case "CallExpression":
