@@ -17,12 +17,15 @@ import { Runner } from "./runner.ts";
 // The runtime fills in `exports` once the main module has run.
 closeRegistryWhen(() => Object.keys(exports).length > 0);
 
+/** It includes the application's bindings. Without them, the types of Sentry's wrapper refuse the class. */
+type RunnerEnv = Cloudflare.Env & Env & Pick<NodeVars, "TIMBERLINE_PLAN">;
+
 /**
  * A Durable Object in the pool that runs one handler for one node. It has no storage or alarm. As a separate
  * object, it gives the handler its own connections and subrequests, so the handler can't use up those of a
  * Raft node.
  */
-export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBERLINE_PLAN">> {
+export class TimberlineRunner extends DurableObject<RunnerEnv> {
   readonly #origin = originOf(this.ctx.id);
   readonly #runner = new Runner({
     env: this.env,
