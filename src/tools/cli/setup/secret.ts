@@ -2,6 +2,7 @@
  * Checks that local development has an admin token, and that neither git nor the static assets publish it.
  */
 import { randomBytes } from "node:crypto";
+import { readdirSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { parseEnv } from "node:util";
 import { asksForToken } from "../../../protocol/auth/asks-for-token.ts";
@@ -32,8 +33,16 @@ export function isUndeclared({ file, settings }: Environment, name: string): boo
 function fileForSecret(environment: Environment, draft: Draft): string {
   const last = secretFilesOf(environment, draft).at(-1);
   if (last !== undefined && (last.startsWith(".dev.vars") || draft.isIgnored(last))) return last;
-  const inUse = environmentsOf(draft, environment.file).flatMap((one) => secretFilesOf(one, draft));
-  return inUse.some((file) => file.startsWith(".env")) ? ".env.local" : ".dev.vars";
+  return usesEnvFiles(environment.file, draft) ? ".env.local" : ".dev.vars";
+}
+
+function usesEnvFiles(config: string, draft: Draft): boolean {
+  // Any word can be a mode of `cf`, and its configuration need not name it.
+  const files =
+    config === CF_CONFIG
+      ? readdirSync(draft.directory).filter((file) => file !== ".env.example")
+      : environmentsOf(draft, config).flatMap((one) => secretFilesOf(one, draft));
+  return files.some((file) => file === ".env" || file.startsWith(".env."));
 }
 
 export function* secretIssues(environment: Environment, draft: Draft): Generator<SetupIssue> {

@@ -237,6 +237,13 @@ describe("in a project of cf", () => {
     expect(declared.files()).toMatchObject(files);
   });
 
+  test.each([".env.staging", ".env.production.local"])("no new .dev.vars hides %s", (file) => {
+    const project = projectOf(exported(worker()), { [file]: "KEY=value\n" });
+    expect(project.fix()).toEqual([]);
+    expect(project.files()[".dev.vars"]).toBeUndefined();
+    expect(project.files()[".env.local"]).toContain("TIMBERLINE_ADMIN_TOKEN");
+  });
+
   test("the token is not published with the assets", () => {
     const files = { "wrangler.config.ts": 'export default { assetsDirectory: "." };' };
     const project = projectOf(exported(worker()), files);
