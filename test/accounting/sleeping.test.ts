@@ -53,12 +53,13 @@ describe("an anonymous event stream of a log with a time to live", () => {
   test("stays within its bound if the reader lets the nodes sleep after each page", async ({ annotate }) => {
     const name = randomUUID();
     const log = admin().log(name);
-    await log.create({ public: true, ttlS: 120 });
+    // The stream ends after a tenth of this time. That must leave ample room for two sleeps of 5 s each.
+    await log.create({ public: true, ttlS: 250 });
     // Each record is a page. Escaped as JSON it takes 6 MB, which is more than the sockets can buffer.
     const pageBytes = 6_000_000;
     for (let at = 0; at < 4; at += 1) await log.append({ data: "\x01".repeat(pageBytes / 6) });
     // A read renews a log once a tenth of its time to live has passed.
-    await setTimeout(12_000);
+    await setTimeout(25_000);
     const response = await openStream(`logs/${name}/records?from=0`);
     let bytes = 0;
     let pages = 0;
