@@ -48,6 +48,8 @@ it.each([
   ["events", { WebSocket: null }, 0],
 ])("%s: it hydrates, and shows calls, a repair and the end of the log", async (via, options, count) => {
   const log = `lots/${via}`;
+  // A reader subscribes again if its log is created during a read, and we count subscriptions.
+  await admin().log(log).create();
   const page = await open(log, options);
   await page.shows('live {"high":0}');
   await eventually(page.subscriptions).toBe(count);
