@@ -2,15 +2,15 @@ import { globSync } from "node:fs";
 import { cloudflareTest } from "@cloudflare/vitest-plugin";
 import { defineConfig } from "vitest/config";
 import { buildDashboard } from "./scripts/build-dashboard.ts";
-import { isNightly } from "./test/suite/nightly.ts";
+import { isNightly, searchSize } from "./test/suite/nightly.ts";
 import { LongFirst } from "./test/suite/order.ts";
 import { runsIn } from "./test/suite/sets.ts";
 
 // The Worker imports it.
 buildDashboard();
 
-/** Only a test or a hook that hangs takes this long, even on a busy machine. */
-const testTimeoutMs = 120_000;
+/** Only a test or a hook that hangs takes this long, even on a busy machine. Nightly searches are longer. */
+const testTimeoutMs = searchSize({ usual: 120_000, nightly: 1_200_000 });
 
 /** These are generous, so that a busy machine does not fail a test. */
 const timeouts = {
@@ -62,7 +62,10 @@ const cluster = [
 /** Those of them that start early, in a process of their own: see `test/suite/order.ts`. */
 const longClusters = ["test/cluster/{archive,start}.test.ts"];
 
-/** What the projects `core`, `cluster` and `alone` load first. */
+/** They give a cluster a fixed time to heal. The nightly searches would starve it, so these wait for them. */
+const chaos = ["test/chaos/{chaos,healing}.test.ts"];
+
+/** What the projects `core`, `cluster`, `chaos` and `alone` load first. */
 const setupFiles = ["test/simulation/fatal-invariants.ts", "test/suite/properties.ts"];
 
 /** The files of a project that run in this mode: see `test/suite/sets.ts`. */
@@ -72,9 +75,9 @@ const filesIn = (mode: string, patterns: readonly string[], exclude: readonly st
   );
 
 /**
- * `core`, `cluster` and `alone` run in Node, `package` uses the package as others install it, `workerd`
- * inside the Workers runtime, against real Durable Objects; `conformance` is the public suite of the Durable
- * Streams protocol, against a local cluster.
+ * `core`, `cluster`, `chaos` and `alone` run in Node. `package` uses the package as others install it.
+ * `workerd` runs inside the Workers runtime, against real Durable Objects. `conformance` is the public suite
+ * of the Durable Streams protocol, against a local cluster.
  */
 export default defineConfig(({ mode }) => ({
   test: {
@@ -112,12 +115,21 @@ export default defineConfig(({ mode }) => ({
       },
       {
         test: {
+          name: "chaos",
+          include: filesIn(mode, chaos),
+          setupFiles,
+          sequence: { groupOrder: isNightly ? 1 : 0 },
+          ...timeouts,
+        },
+      },
+      {
+        test: {
           name: "alone",
           include: [
             ...filesIn(
               mode,
               ["test/**/*.test.ts"],
-              [...core, ...cluster, "test/{workerd,conformance,browser,package,examples,docs}/**"],
+              [...core, ...cluster, ...chaos, "test/{workerd,conformance,browser,package,examples,docs}/**"],
             ),
             ...filesIn(mode, [...isolatedFiles, ...longClusters]),
           ],
@@ -132,7 +144,7 @@ export default defineConfig(({ mode }) => ({
           globalSetup: "test/package/archive.ts",
           ...timeouts,
           // They install packages.
-          testTimeout: 300_000,
+          testTimeout: Math.max(300_000, testTimeoutMs),
         },
       },
       {
@@ -149,7 +161,7 @@ export default defineConfig(({ mode }) => ({
           name: "docs",
           include: filesIn(mode, ["test/docs/**/*.test.ts"]),
           ...timeouts,
-          testTimeout: 300_000,
+          testTimeout: Math.max(300_000, testTimeoutMs),
           // Each page has a cluster, and other tests run beside them.
           maxConcurrency: 3,
         },

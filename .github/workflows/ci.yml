@@ -15,7 +15,7 @@ concurrency:
 jobs:
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: ${{ inputs.nightly && 180 || 60 }}
     # .ci/run installs packages of Debian, as root.
     container:
       # The oldest Node that the client supports: its tests use the machine's own. The tools bring Node 24.

@@ -11,8 +11,6 @@ import { appendTo } from "./database/fixture.ts";
 import { DistantShard, MB, MIB } from "./distant-shard.ts";
 import { asking } from "./splitting.ts";
 
-const timeout = searchSize({ usual: 120_000, nightly: 1_200_000 });
-
 /** Times node 3 from its first burst until it has applied what it missed, while clients read and write. */
 function expectSpeed(shard: DistantShard, bytes: number): void {
   const { lastIndex } = storeAt(shard, 1).log;
@@ -31,7 +29,7 @@ function expectSpeed(shard: DistantShard, bytes: number): void {
   shard.until(() => shard.catchUpOf(3) === undefined, 5_000);
 }
 
-describe("a member gets 12 MiB/s over a round trip of 148 ms", { timeout }, () => {
+describe("a member gets 12 MiB/s over a round trip of 148 ms", () => {
   const bytes = searchSize({ usual: 50 * MB, nightly: 200 * MB });
 
   test("of a snapshot", () => {
@@ -68,7 +66,7 @@ describe("a member gets 12 MiB/s over a round trip of 148 ms", { timeout }, () =
   });
 });
 
-test("a node is replaced while clients write 1 MB/s, and no append is refused", { timeout }, () => {
+test("a node is replaced while clients write 1 MB/s, and no append is refused", () => {
   const bytes = searchSize({ usual: 20 * MB, nightly: 1_000 * MB });
   const shard = new DistantShard();
   shard.fill(bytes);
@@ -82,7 +80,7 @@ test("a node is replaced while clients write 1 MB/s, and no append is refused", 
   expect([shard.outcomes(), hasHadSnapshot(shard, 4)]).toEqual([["appended"], true]);
 });
 
-describe("a snapshot goes on where it was", { timeout }, () => {
+describe("a snapshot goes on where it was", () => {
   /** Node 3 has a part of a snapshot, and the others have taken a checkpoint since its base. */
   function halfInstalled(catchUpMax = defaultStoreOptions.catchUpMax) {
     const replayMax = { rows: 4, bytes: MB };

@@ -11,8 +11,9 @@ const seeds = searchSize({ usual: seedsFrom(601, 50), nightly: [...seedsFrom(601
 const events = 3_000;
 /** Each thread has to warm up, which only pays off in a long search. */
 const jobs = searchSize({ usual: 1, nightly: availableParallelism() });
+const timeout = searchSize({ usual: 600_000, nightly: 1_200_000 });
 
-test(`${seeds.length} seeds find nothing, and the faults do strike`, { timeout: 600_000 }, async () => {
+test(`${seeds.length} seeds find nothing, and the faults do strike`, { timeout }, async () => {
   const summary = new Summary();
   const findings: string[] = [];
   const coverage = new Set<string>();

@@ -32,7 +32,7 @@ class CountingDisk extends StoreDisk {
 const ROWS = searchSize({ usual: 20_000, nightly: 240_000 });
 const memberDown = { members: [{ index: toIndex(0), isUp: false }] };
 
-describe(`a log of ${ROWS} rows`, { timeout: 120_000 }, () => {
+describe(`a log of ${ROWS} rows`, () => {
   const disk = new CountingDisk();
   const open = () => disk.open(defaultStoreOptions);
   const directoryBytes = () => Number(firstValue(disk.sql, "SELECT length(data) FROM wal_directory"));

@@ -151,7 +151,7 @@ test("many logs fail for ten minutes", () => {
   });
 });
 
-test("timers that are due next week wake no node, and make no request dearer", { timeout: 600_000 }, () => {
+test("timers that are due next week wake no node, and make no request dearer", () => {
   const remind: Run = ({ seq, json }, { emit }) => {
     // Records with the same delay would share a timer.
     if (json !== 0) emit("reminders", { json }, { delay: 7 * DAY_MS + seq });

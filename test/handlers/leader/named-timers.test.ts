@@ -97,7 +97,7 @@ it("a deadline that moves 1,000 times leaves one stored timer, and nothing once 
   expect([app.keys("timer ").length, app.status()?.timers]).toEqual([1, 1]);
   await app.untilIdle();
   expect([scene.values, app.read(log).length, scene.keys]).toEqual([[999], 1_001, []]);
-}, 180_000);
+});
 
 describe.each<[string, Command[], number[]]>([
   ["kept", [["other", null]], [0]],
