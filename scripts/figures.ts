@@ -12,7 +12,7 @@ const usualParts = partNames.filter((name) => name !== "live-bill");
 
 const USAGE = `Usage: npm run figures -- [options]
 
-Measures the figures of the README and the docs, and writes them and their chart. It takes about twenty minutes, and needs an idle
+Measures the figures of the README and the docs, and writes them and their chart. It takes about half an hour, and needs an idle
 machine. Each part is saved in scripts/bench/figures.json as soon as it ends, with its commit, date and machine.
 The part live-bill takes another 40 minutes, so it only runs if you name it.
 
