@@ -8,8 +8,8 @@ import { standIns } from "./packages.ts";
 /** The commands that start a cluster. */
 const starts = /\b(timberline dev|wrangler dev|npm start)\b( --(?= ))?/g;
 
-/** A script that runs longer than this is considered to hang. */
-const timeoutMs = 100_000;
+/** A script that runs longer than this is considered to hang. Some run a project's whole test suite. */
+const timeoutMs = 200_000;
 
 const manifest = '{ "private": true, "type": "module", "scripts": { "start": "timberline dev" } }';
 
