@@ -67,13 +67,13 @@ async function checkBinding(env: Env, binding: BindingName, exports: object): Pr
     const detail = `The Worker has no Durable Object binding ${binding}. ${howToBind(binding)}`;
     throw new ProblemError("misconfigured", detail);
   }
-  // Usually the binding is the Worker's own export, which we can see without a call. We need a probe only if
-  // the class is exported under another name, or by another Worker.
+  // Usually the binding is the Worker's own export, which we can see without a call.
   const ownId = trustsExports ? sampleId(Reflect.get(exports, classOf[binding])) : null;
   if (id === ownId) return;
   // With `cf`, every binding names a Worker. A Preview or a renamed copy may still name production, and would
   // then write to production's logs.
   if (ownId !== null) throw new ProblemError("misconfigured", notOwn(binding));
+  // The class is exported under another name or by another Worker, or we can't see the exports.
   if (probed.has(binding + id)) return;
   const fault = await probe(inJurisdiction(env, objects), binding);
   if (fault !== null) throw new ProblemError("misconfigured", fault);
