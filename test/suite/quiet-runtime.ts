@@ -1,8 +1,9 @@
-/** What workerd prints when a test ends an object on purpose, and its notes on late alarms. */
+/** What workerd prints when a test ends or breaks an object on purpose, and its notes on late alarms. */
 const expected = [
   /^NOSENTRY/,
   /^(uncaught exception; )?exception = .*(a crash was asked for|the node was erased|the disk is full)/,
   /^(uncaught exception; )?exception = .*the node was decommissioned/,
+  /^uncaught exception; .*storage has a format that this version of Timberline can't read/,
   /^exception = .*other end of WebSocketPipe was destroyed/,
 ];
 

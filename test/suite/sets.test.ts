@@ -12,8 +12,14 @@ test("each file is either fast or slow, and runs if no set is named", () => {
   }
 });
 
-test.each(["raft", "log", "simulation", "workerd", "cluster"])("the fast set has tests of %s", (folder) => {
-  expect(globSync(`test/${folder}/*.test.ts`).filter((file) => runsIn("fast", file))).not.toEqual([]);
+const layers = ["raft", "store", "log", "node", "routing", "worker", "backup", "handlers", "client"];
+
+test.each([...layers, "simulation", "workerd", "cluster"])("the fast set has tests of %s", (folder) => {
+  expect(globSync(`test/${folder}/**/*.test.ts`).filter((file) => runsIn("fast", file))).not.toEqual([]);
+});
+
+test("the fast set has all of Raft's scenarios", () => {
+  expect(globSync("test/raft/**/*.test.ts").filter((file) => !runsIn("fast", file))).toEqual([]);
 });
 
 test("each pattern still matches a file", () => {

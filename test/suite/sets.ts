@@ -9,7 +9,7 @@ export const fast = [
   "test/{base,raft,store,log,isolate,protocol,routing,node,worker,backup,handlers,entry,wording,dashboard}/**",
   "test/site/*",
   "test/{chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*",
-  "test/simulation/{short,snapshots/short}.test.ts",
+  "test/simulation/short.test.ts",
   "test/workerd/{node,sleep,sockets,storage,transport}.test.ts",
   "test/client/{connection,json-text,log,log-definition,producer,react-store,sessions,tail}.test.ts",
   "test/client/{follow,state-store}.test.ts",
@@ -19,22 +19,34 @@ export const fast = [
 ];
 
 /**
- * Those of them that take more than about four seconds of processor time, and that a change seldom breaks
+ * Those of them that take more than about three seconds of processor time, and that a change seldom breaks
  * alone.
  */
 export const tooLong = [
-  "test/worker/api/{costs,cross-origin,memory}.test.ts",
-  "test/worker/api/consumers/consume-model.test.ts",
   "test/backup/api/restore-input.test.ts",
-  "test/backup/format/{shards,round-trip,splits}.test.ts",
-  "test/node/{catching-up,fan-out-model,outage,split-faults,tenants}.test.ts",
-  "test/handlers/fairness/generated.test.ts",
+  "test/backup/format/{epochs,gaps,load,round-trip,salvage,shards,splits}.test.ts",
+  "test/handlers/api/{ended-logs,states}.test.ts",
+  "test/handlers/backup/salvaged-states.test.ts",
   "test/handlers/deployments/*",
-  "test/handlers/leader/many-logs.test.ts",
-  "test/routing/{later-members,lost-nodes,split-names}.test.ts",
+  "test/handlers/fairness/{generated,rare-cases}.test.ts",
+  "test/handlers/leader/{commit,erasure,failures,fairness,forgetting,hold,many-logs,mixed-code}.test.ts",
+  "test/handlers/leader/{named-timers,operations,outputs,renames,restore,retention,shared-cycles}.test.ts",
+  "test/handlers/leader/{timers,transaction-size}.test.ts",
+  "test/log/state-machine/bookkeeping.test.ts",
+  "test/node/comparison/comparison.test.ts",
+  "test/node/writes-during-copies.test.ts",
+  "test/node/{archive,archive-readers,catching-up,decommission,due-keys,entry-size,erased-rows}.test.ts",
+  "test/node/{erasure-steps,fan-out-model,hints,leaderless,obsolete-rows,outage,removal,scrubber}.test.ts",
+  "test/node/{space-holder,split-copy,split-ends,split-faults,splits,tenants,trimmed-records}.test.ts",
+  "test/routing/{later-members,lost-nodes,one-region,refused-forks,shards,split-names,splits}.test.ts",
   "test/simulation/mutants/stale-names.test.ts",
+  "test/store/{deferred-ranges,full-disk,long-log,model,row-counter}.test.ts",
+  "test/worker/api/cluster/shard-commands.test.ts",
+  "test/worker/api/consumers/consume-model.test.ts",
+  "test/worker/api/logs/{fork,long-read}.test.ts",
+  "test/worker/api/{costs,cross-origin,memory}.test.ts",
   "test/worker/http/{cached-reader,held-bytes}.test.ts",
-  "test/worker/streams/verbatim-json.test.ts",
+  "test/worker/streams/{text-flow,verbatim-json}.test.ts",
 ];
 
 /**
