@@ -9,7 +9,7 @@ import "./worker/api/consumers.ts";
 import "./handlers/api/idle.ts";
 import "./handlers/api/status.ts";
 import "./worker/api/logs/logs.ts";
-import { bypassFakeTimers } from "./isolate/time.ts";
+import { bypassFakeTimers } from "./isolate/timers.ts";
 import { distrustExports } from "./routing/setup.ts";
 
 distrustExports();

@@ -47,7 +47,7 @@ const places: Places = {
   ...log,
   ...layer,
   entry: [...inWorker, "node", "handlers"],
-  client: [...pure, "protocol"],
+  client: [...pure, "protocol", "isolate/timers.ts"],
   wording: [...pure, "client"],
   dashboard: [...pure, "protocol", "client", "wording", "handlers/rules"],
   tools: [...pure, "protocol", "routing", "client", "wording", ...pureLayer],
@@ -76,14 +76,14 @@ const above: Readonly<Record<string, RegExp>> = {
   "worker/{auth,http,reading}": /^worker\/(api|streams)\//,
   "worker/api": /^worker\/streams\//,
   "worker/streams": /^worker\/api\//,
-  "client/ai": /^(?!client\/)/,
-  "client/react": /^(?!client\/|react$)/,
+  "client/ai": /^(?!client\/|isolate\/timers)/,
+  "client/react": /^(?!client\/|isolate\/timers|react$)/,
   "tools/local": /^(raft|base|store|log|backup|handlers|routing|protocol\/transport)\//,
 };
 
 /** The folders and files of `node/`, from the bottom up. Each imports only from the rows before its own. */
 const nodeLayers = [
-  ["alarm.ts", "history.ts", "measures.ts"],
+  ["history.ts", "measures.ts"],
   ["database"],
   ["backup.ts", "known-splits.ts", "transactions.ts"],
   ["propose.ts"],
@@ -199,10 +199,23 @@ test("only four files take objects from the bindings, so that no call leaves the
   ]);
 });
 
-test("the client shares two small rules with the server, and a browser loads no other code of it", () => {
+test("deployed code sets its timers through one file, which knows Cloudflare's clock", () => {
+  const files = globSync("**/*.ts", { cwd: src, exclude: ["{tools,dashboard}/**", "development.ts"] });
+  const sets = /^[^*/]*\b(setTimeout|setInterval|scheduler\.wait|AbortSignal\.timeout)\(/;
+  const linesOf = (file: string) => readFileSync(join(src, file), "utf8").split("\n");
+  expect(files.filter((file) => linesOf(file).some((line) => sets.test(line)))).toEqual([
+    "isolate/timers.ts",
+  ]);
+});
+
+test("the client shares its timers and two small rules with the server, and a browser loads no other code of it", () => {
   const targets = reachedFrom(["client/index.ts"], { types: false }).map(({ target }) => target);
   const foreign = new Set(targets.filter((target) => !target.startsWith("client/")));
-  expect([...foreign].sort()).toEqual(["base/soft-invariant.ts", "protocol/transport/settling.ts"]);
+  expect([...foreign].sort()).toEqual([
+    "base/soft-invariant.ts",
+    "isolate/timers.ts",
+    "protocol/transport/settling.ts",
+  ]);
 });
 
 test("only timberline/react needs React, which is an optional peer dependency", () => {

@@ -5,6 +5,7 @@
 // could join it later, the log would refuse the retry as a different batch.
 
 import { lowered } from "../base/soft-invariant.ts";
+import { byTimer } from "../isolate/timers.ts";
 import { type Appended, type AppendTerms, type BatchNumber, randomId, sortedId } from "./appending.ts";
 import { ArgumentError } from "./arguments.ts";
 import type { LogRecord } from "./codec.ts";
@@ -49,7 +50,7 @@ export class Backlog {
   #memory = 0;
   readonly #limits: Required<BatchingOptions>;
   readonly #wake: () => void;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #cancelTimer: (() => void) | undefined;
 
   /** Calls `wake` when a batch is ready. */
   constructor(options: BatchingOptions, wake: () => void) {
@@ -75,7 +76,7 @@ export class Backlog {
     this.#memory += bytes + RECORD_COST;
     batch.closesLog = closesLog;
     if (closesLog || batch.count === this.#limits.batchRecords) this.flush();
-    else this.#timer ??= setTimeout(() => this.flush(), this.#limits.lingerMs);
+    else this.#cancelTimer ??= byTimer(this.#limits.lingerMs, () => this.flush());
     return position;
   }
 
@@ -98,8 +99,8 @@ export class Backlog {
   }
 
   #stopWaiting(): void {
-    clearTimeout(this.#timer ?? 0);
-    this.#timer = undefined;
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
   }
 
   #batchFor(bytes: number): PendingBatch {

@@ -7,6 +7,7 @@
 //   over, the first one's late write is refused, and can't move the position back.
 
 import { advanced } from "../base/soft-invariant.ts";
+import { atIntervals, byTimer } from "../isolate/timers.ts";
 import { randomId } from "./appending.ts";
 import { ArgumentError } from "./arguments.ts";
 import type { LogRecord } from "./codec.ts";
@@ -122,7 +123,7 @@ class Lease {
   readonly #ms: number;
   readonly #holder = randomId();
   readonly #ended = new AbortController();
-  #timer: ReturnType<typeof setInterval> | undefined;
+  #stopSaves: (() => void) | undefined;
   #version = 0;
   /**
    * When the lease expires unless it is renewed. We count from sending the request and the server from
@@ -152,7 +153,7 @@ class Lease {
       try {
         const position = await this.#write(this.#ms, this.signal);
         this.#next = this.#position = this.#saved = position;
-        this.#timer = setInterval(() => this.#saveIfDue(), Math.min(SAVE_MS, this.#ms / 6));
+        this.#stopSaves = atIntervals(Math.min(SAVE_MS, this.#ms / 6), () => this.#saveIfDue());
         return position;
       } catch (error) {
         // The write may have acquired the lease despite the error, so make sure that `end` releases it.
@@ -204,12 +205,12 @@ class Lease {
 
   /** Stores the position and releases the lease, unless it has already expired. */
   async end(): Promise<void> {
-    clearInterval(this.#timer ?? 0);
+    this.#stopSaves?.();
     const leftMs = Math.min(this.#until - Date.now(), END_MS);
-    const timer = setTimeout(() => this.#ended.abort(takenOver), Math.max(leftMs, 0));
+    const cancelTimer = byTimer(leftMs, () => this.#ended.abort(takenOver));
     while (this.#saving !== null) await this.#saving;
     if (leftMs > 0) await this.#save(0);
-    clearTimeout(timer);
+    cancelTimer();
     this.#ended.abort(takenOver);
   }
 

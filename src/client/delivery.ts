@@ -8,6 +8,7 @@
 // have been stored, and can safely be renumbered in a new epoch. The log then refuses any batch of the old
 // epoch that arrives late.
 
+import { byTimer } from "../isolate/timers.ts";
 import { type Appended, apiTerms, appendBatch } from "./appending.ts";
 import {
   Backlog,
@@ -144,8 +145,8 @@ export class Delivery {
     const claim = this.#pool.claim(this.#log, "producer");
     this.#claim = claim;
     if (claim.session !== null || claim.state !== "opening") return claim;
-    const timer = setTimeout(() => claim.onChange(), SLOW_OPENING_MS);
-    await unlessAborted(claim.changed(), this.#signal).finally(() => clearTimeout(timer));
+    const cancelTimer = byTimer(SLOW_OPENING_MS, () => claim.onChange());
+    await unlessAborted(claim.changed(), this.#signal).finally(cancelTimer);
     return claim;
   }
 

@@ -17,6 +17,7 @@ import {
   type Section,
   type WholeShard,
 } from "../backup/format/sections.ts";
+import { byTimer } from "../isolate/timers.ts";
 import { shardIdAt } from "../log/slot.ts";
 import { whileHeld } from "./backup-hold.ts";
 import type { Connection } from "./connection.ts";
@@ -213,7 +214,7 @@ async function* answered(
   { salvage = false }: DownloadOptions,
 ): AsyncGenerator<Received, void, undefined> {
   const lost = new AbortController();
-  const listen = () => setTimeout(() => lost.abort(), salvage ? silenceMs.salvage : silenceMs.backup);
+  const listen = () => byTimer(salvage ? silenceMs.salvage : silenceMs.backup, () => lost.abort());
   const path = "cluster/backup";
   const call = {
     path,
@@ -224,7 +225,7 @@ async function* answered(
     },
   };
   const request = connection.requestOf(call, await connection.token());
-  let timer = listen();
+  let cancelTimer = listen();
   try {
     const answer = await connection.send(call, request, lost.signal).catch((error: unknown) => {
       throw unreachable(connection.url(path), error);
@@ -237,13 +238,13 @@ async function* answered(
     const total = Number(headers.get("Timberline-Size"));
     let isFirst = true;
     for await (const payload of framesOf(body)) {
-      clearTimeout(timer);
+      cancelTimer();
       yield { payload, section: decodeSection(payload, isFirst), total };
       isFirst = false;
-      timer = listen();
+      cancelTimer = listen();
     }
   } finally {
-    clearTimeout(timer);
+    cancelTimer();
     lost.abort();
   }
 }

@@ -1,6 +1,7 @@
 // Reads the response to one HTTP attempt, and classifies a failure: can the request have taken effect, and
 // can a retry help? connection.ts acts on the result.
 
+import { byTimer } from "../isolate/timers.ts";
 import { settlesEarlierAttempts } from "../protocol/transport/settling.ts";
 import { isProblem, type Problem, problemIn, TimberlineError } from "./errors.ts";
 import type { Login } from "./login.ts";
@@ -144,12 +145,12 @@ export async function answerInTime(
     stop = reject;
     answer.then(resolve, reject);
   });
-  const timer = setTimeout(() => stop(new Error(TOO_LATE)), timeoutMs);
+  const cancelTimer = byTimer(timeoutMs, () => stop(new Error(TOO_LATE)));
   const release = login.whenEnded(stop);
   try {
     return await unlessAborted(stoppable, signal);
   } finally {
-    clearTimeout(timer);
+    cancelTimer();
     release();
   }
 }
@@ -169,7 +170,7 @@ export async function fetchBuffered(
   const late = new AbortController();
   const timeOut = (): void => late.abort(new Error(TOO_LATE));
   const release = signal && whenAborted(signal, () => late.abort(signal.reason));
-  let timer = setTimeout(timeOut, timeoutMs);
+  let cancelTimer = byTimer(timeoutMs, timeOut);
   try {
     const response = await send(late.signal);
     const { ok, status, headers } = response;
@@ -177,12 +178,12 @@ export async function fetchBuffered(
     let text = "";
     for await (const piece of piecesOf(response.body, late.signal)) {
       text += piece;
-      clearTimeout(timer);
-      timer = setTimeout(timeOut, SILENCE_MS);
+      cancelTimer();
+      cancelTimer = byTimer(SILENCE_MS, timeOut);
     }
     return { ok, status, headers, text };
   } finally {
-    clearTimeout(timer);
+    cancelTimer();
     release?.();
   }
 }

@@ -1,5 +1,6 @@
 // What a live reader needs without a session: event streams, and a limit on the requests that stay open.
 
+import { byTimer } from "../isolate/timers.ts";
 import { parseRecord, type WireRecord } from "./codec.ts";
 import type { Connection, QueryParameters } from "./connection.ts";
 import { piecesOf } from "./failure.ts";
@@ -97,22 +98,22 @@ async function* eventTexts(
   const releaseLogin = connection.login.whenEnded(lose);
   const call = { path, query: { ...query, wait: BEAT_MS }, headers: { Accept: "text/event-stream" } };
   // The server sends its first bytes immediately, so the first timeout can be shorter.
-  let timer = setTimeout(lose, BEAT_MS);
+  let cancelTimer = byTimer(BEAT_MS, lose);
   try {
     const request = connection.requestOf(call, await connection.token(lost.signal));
     const { ok, body } = await connection.send(call, request, lost.signal);
     let rest = "";
     for await (const piece of piecesOf(ok ? body : null, lost.signal)) {
-      clearTimeout(timer);
+      cancelTimer();
       const text = rest + piece;
       // Only whole events are used. If the connection breaks within an event, that event is read again later.
       const end = text.lastIndexOf("\n\n") + 1;
       rest = text.slice(end);
       yield text.slice(0, end);
-      timer = setTimeout(lose, SILENCE_MS);
+      cancelTimer = byTimer(SILENCE_MS, lose);
     }
   } finally {
-    clearTimeout(timer);
+    cancelTimer();
     release();
     releaseLogin();
     lose();

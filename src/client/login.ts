@@ -3,6 +3,7 @@
 // Invariant: a login never hands out a token after it has ended, nor one that names another user. Suppose
 // that Ada's append is waiting for a retry while she logs out and Bob logs in. It must not be sent as Bob's.
 
+import { byTimer } from "../isolate/timers.ts";
 import { fromBase64Url } from "./codec.ts";
 import { TimberlineError } from "./errors.ts";
 import type { TokenSource } from "./options.ts";
@@ -92,14 +93,16 @@ export class Login {
     this.#call ??= Promise.resolve(refused).then(source).then(tokenIn);
     const call = this.#call;
     calls.push(call);
-    let timer: ReturnType<typeof setTimeout> | undefined;
+    let cancelTimer: (() => void) | undefined;
     const late = new Promise<never>((_, reject) => {
-      timer = setTimeout(() => reject(new Error("It did not answer in time.")), waitsMs[calls.length - 1]);
+      cancelTimer = byTimer(waitsMs[calls.length - 1] ?? 0, () =>
+        reject(new Error("It did not answer in time.")),
+      );
     });
     try {
       return await unlessAborted(Promise.race([call, Promise.any(calls), late]), signal);
     } finally {
-      clearTimeout(timer ?? 0);
+      cancelTimer?.();
       if (this.#call === call) this.#call = null;
     }
   }

@@ -1,10 +1,12 @@
+import { byTimer } from "../isolate/timers.ts";
+
 /** Waits for `ms`, or rejects with the signal's reason as soon as it aborts. */
 export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
-  let timer: ReturnType<typeof setTimeout> | undefined;
+  let cancelTimer: (() => void) | undefined;
   const over = new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, ms);
+    cancelTimer = byTimer(ms, resolve);
   });
-  await unlessAborted(over, signal).finally(() => clearTimeout(timer ?? 0));
+  await unlessAborted(over, signal).finally(() => cancelTimer?.());
 }
 
 const BACKOFF_MS_MIN = 100;

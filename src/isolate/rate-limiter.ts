@@ -2,7 +2,8 @@
 // CPU time, and `PermitPool` shares things that are held for a while, such as sockets and memory.
 
 import { lowered } from "../base/soft-invariant.ts";
-import { type After, Clock } from "./time.ts";
+import { Clock } from "./time.ts";
+import type { After } from "./timers.ts";
 
 /**
  * What work costs an object, in milliseconds of processor time. These are estimates: the platform's clock

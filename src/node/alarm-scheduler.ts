@@ -109,12 +109,18 @@ export class AlarmScheduler {
       this.#sleepIndex = raft.state.lastIndex;
       this.#cancelTimer?.();
       this.#cancelTimer = null;
-    } else if (this.#wasAsleep) this.#cancelTimer = host.after(options.heartbeatMs, this.#endDeferral);
+    } else if (this.#wasAsleep) this.#cancelTimer = host.after(options.heartbeatMs, this.endDeferral);
     this.#wasAsleep = isAsleep;
     return this.#cancelTimer !== null;
   }
 
-  readonly #endDeferral = (): void => {
+  /**
+   * Sets the alarm if it is being deferred. Suppose that a leader wakes up to a long task, and gets no other
+   * event. The task's timers hold the clock back, so the timer for the first heartbeat would be far too late.
+   */
+  readonly endDeferral = (): void => {
+    if (this.#cancelTimer === null) return;
+    this.#cancelTimer();
     this.#cancelTimer = null;
     this.arm();
   };

@@ -12,6 +12,7 @@ import { DurableObject } from "cloudflare:workers";
 import { LRUCache } from "lru-cache";
 import { CodecError } from "../base/packed.ts";
 import { softInvariants } from "../base/soft-invariant.ts";
+import { Alarm } from "../isolate/timers.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import { type NodeVars, optionsFrom } from "../protocol/platform/node-options.ts";
 import { accountLimitIn } from "../protocol/transport/account-limit.ts";
@@ -27,7 +28,6 @@ import type { Message } from "../raft/messages.ts";
 import type { Database } from "../store/database.ts";
 import { corruptFile, isCorruptFile } from "../store/errors.ts";
 import { StoreMemory } from "../store/memory.ts";
-import { Alarm } from "./alarm.ts";
 import { Ballast, isFullError } from "./database/ballast.ts";
 import { misreadRows } from "./database/golden-rows.ts";
 import { NodeTables, UndeletableRows } from "./database/node-tables.ts";
@@ -129,7 +129,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
         id: ctx.id,
         env,
         address: () => this.#node?.identity ?? null,
-        until: (work) => this.#counters.until(work),
+        until: (work) => this.#host.until(work),
         guard: (run) => this.#guard(run),
       }),
       bucket: env.TIMBERLINE_ARCHIVE ?? null,
@@ -191,6 +191,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
     const path = ownPath(request, this.#origin);
     if (path === null) return refuseOutsider();
     this.#counters.requests += 1;
+    this.#host.beginEvent();
     try {
       return await this.#counters.until(this.#route(path, request));
     } catch (error) {
@@ -201,21 +202,26 @@ export class NodeObject extends DurableObject<NodeEnv> {
   }
 
   /** If this throws, the object restarts and the platform retries the alarm. */
-  override async alarm(): Promise<void> {
-    this.#alarm.fired();
+  override async alarm(info?: AlarmInvocationInfo): Promise<void> {
+    // Deadlines run before `fired`. Otherwise one could set an alarm for the tick that is about to run.
+    this.#host.beginEvent();
+    this.#alarm.fired(info?.scheduledTime);
     this.#run(() => this.#node.alarm());
   }
 
   override async webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> {
     this.#counters.socketMessages += 1;
+    this.#host.beginEvent();
     this.#run(() => this.#sockets?.message(socket, message));
   }
 
   override async webSocketClose(socket: WebSocket): Promise<void> {
+    this.#host.beginEvent();
     this.#run(() => this.#sockets?.gone(socket));
   }
 
   override async webSocketError(socket: WebSocket): Promise<void> {
+    this.#host.beginEvent();
     this.#run(() => this.#sockets?.gone(socket));
   }
 

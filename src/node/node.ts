@@ -359,6 +359,11 @@ export class Node {
     this.#member?.deps.alarm.arm();
   }
 
+  /** Reports that a chain of timers holds the clock back, so that only an alarm still fires on time. */
+  clockLags(): void {
+    this.#member?.deps.alarm.endDeferral();
+  }
+
   /** Handles the alarm, which may fire late, early or twice. */
   alarm(): void {
     this.#bootstrapping?.alarm();

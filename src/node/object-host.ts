@@ -2,7 +2,8 @@
 // that the synchronous node expects. Every callback runs inside `guard`, so an exception restarts the object.
 // Nothing here waits for the disk before sending, because the output gate already does.
 
-import { Clock, Deadlines } from "../isolate/time.ts";
+import { Clock } from "../isolate/time.ts";
+import { type Alarm, Deadlines } from "../isolate/timers.ts";
 import {
   archivePrefix,
   askBootstrapRecord,
@@ -17,7 +18,6 @@ import { TransportError } from "../protocol/transport/transport-error.ts";
 import type { Message } from "../raft/messages.ts";
 import type { RaftTrace } from "../raft/trace.ts";
 import type { NodeId } from "../raft/types.ts";
-import type { Alarm } from "./alarm.ts";
 import { Bucket } from "./archive/bucket.ts";
 import type { Ballast } from "./database/ballast.ts";
 import type { NodeTables } from "./database/node-tables.ts";
@@ -44,9 +44,6 @@ export interface ObjectDeps
   guard(run: () => void): void;
 }
 
-/** How long the shared timer may keep an idle object in memory. */
-const LINGER_MS = 100;
-
 export class ObjectHost implements HostWithLayer {
   readonly storage: NodeTables;
   readonly ballast: Ballast;
@@ -60,7 +57,10 @@ export class ObjectHost implements HostWithLayer {
 
   constructor(deps: ObjectDeps) {
     const clock = new Clock(() => this.now());
-    this.#deadlines = new Deadlines(() => clock.now(), LINGER_MS);
+    this.#deadlines = new Deadlines(
+      () => clock.now(),
+      () => deps.guard(() => deps.node().clockLags()),
+    );
     this.storage = deps.storage;
     this.ballast = deps.ballast;
     this.archive = deps.bucket && this.#openBucket(deps.bucket, deps);
@@ -70,10 +70,24 @@ export class ObjectHost implements HostWithLayer {
     this.#deps = deps;
   }
 
-  #openBucket(bucket: R2Bucket, { nodes, guard, counters }: ObjectDeps): Bucket {
+  #openBucket(bucket: R2Bucket, { nodes, guard }: ObjectDeps): Bucket {
     const prefix = (): string => archivePrefix(nodes, this.#shard());
     const { after } = this.#deadlines;
-    return new Bucket({ bucket, prefix, after, guard, until: (work) => counters.until(work) });
+    return new Bucket({ bucket, prefix, after, guard, until: (work) => this.until(work) });
+  }
+
+  /** See `Deadlines.beginEvent`. */
+  beginEvent(): void {
+    this.#deadlines.beginEvent();
+  }
+
+  /** Awaits a call. Its time is billed, and its end is an event. */
+  async until<T>(call: Promise<T>): Promise<T> {
+    try {
+      return await this.#deps.counters.until(call);
+    } finally {
+      this.beginEvent();
+    }
   }
 
   now(): number {
@@ -92,7 +106,7 @@ export class ObjectHost implements HostWithLayer {
     const { messageTimeoutMs, guard, node, counters } = this.#deps;
     const isKept = this.#links.has(to);
     const sentAt = this.now();
-    counters.until(sendMessages(this.#keptLink(to), messages, messageTimeoutMs)).then(
+    this.until(sendMessages(this.#keptLink(to), messages, messageTimeoutMs)).then(
       (answers) => {
         const tookMs = this.now() - sentAt;
         counters.answered(to, tookMs);
@@ -129,8 +143,8 @@ export class ObjectHost implements HostWithLayer {
     terms: Pick<NodeCall, "timeoutMs" | "forwarded">,
     answer: (answer: Answer | null) => void,
   ): void {
-    const { guard, counters } = this.#deps;
-    counters.until(askNode(link, request, { ...terms, knownIndex: null })).then(
+    const { guard } = this.#deps;
+    this.until(askNode(link, request, { ...terms, knownIndex: null })).then(
       (reply) => guard(() => answer(reply.answer)),
       () => guard(() => answer(null)),
     );
@@ -149,7 +163,10 @@ export class ObjectHost implements HostWithLayer {
   sync(done: () => void): void {
     const { sync, guard } = this.#deps;
     sync().then(
-      () => guard(done),
+      () => {
+        this.beginEvent();
+        guard(done);
+      },
       (error: unknown) =>
         guard(() => {
           throw error;

@@ -1,6 +1,7 @@
 // The production implementation of `World`: real Durable Objects, the real clock and real timers.
 
-import { byTimer, reportingSlow } from "../isolate/time.ts";
+import { reportingSlow } from "../isolate/time.ts";
+import { byTimer } from "../isolate/timers.ts";
 import type { Outcome } from "../log/outcome.ts";
 import type { AppendCommand } from "../log/types.ts";
 import type { Env } from "../protocol/platform/env.ts";

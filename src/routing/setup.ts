@@ -1,7 +1,8 @@
 // Checks the Worker's variables and bindings before the first call to a node. Without this check, a wrong
 // binding would look like an outage, and each request would be retried until its deadline.
 
-import { areTimersFake, inTime } from "../isolate/time.ts";
+import { inTime } from "../isolate/time.ts";
+import { areTimersFake } from "../isolate/timers.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { checkVariables } from "../protocol/platform/variables.ts";

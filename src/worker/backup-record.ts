@@ -2,7 +2,8 @@
 // be in the cluster, because a backup may fail just because the cluster is down.
 
 import type { BackupStatus } from "../client/cluster-status.ts";
-import { byTimer, within } from "../isolate/time.ts";
+import { within } from "../isolate/time.ts";
+import { byTimer } from "../isolate/timers.ts";
 
 /** Times are in ms since the epoch. */
 interface BackupRecord {

@@ -1,14 +1,13 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Deadlines } from "../../src/isolate/time.ts";
+import { Deadlines, LINGER_MS } from "../../src/isolate/timers.ts";
 
-const lingerMs = 100;
 let ran: string[] = [];
-let deadlines = new Deadlines(Date.now, lingerMs);
+let deadlines = new Deadlines(Date.now);
 
 beforeEach(() => {
   vi.useFakeTimers();
   ran = [];
-  deadlines = new Deadlines(Date.now, lingerMs);
+  deadlines = new Deadlines(Date.now);
 });
 
 afterEach(() => {
@@ -17,15 +16,18 @@ afterEach(() => {
 
 const after = (ms: number, name = `${ms}`) => deadlines.after(ms, () => ran.push(name));
 
-test.each([1, lingerMs - 1, lingerMs, lingerMs + 1, 3_000])("one of %i ms runs exactly then, once", (ms) => {
-  after(ms);
-  vi.advanceTimersByTime(ms - 1);
-  expect(ran).toEqual([]);
-  vi.advanceTimersByTime(1);
-  expect(ran).toEqual([`${ms}`]);
-  vi.advanceTimersByTime(10_000);
-  expect(ran).toHaveLength(1);
-});
+test.each([1, LINGER_MS - 1, LINGER_MS, LINGER_MS + 1, 3_000])(
+  "one of %i ms runs exactly then, once",
+  (ms) => {
+    after(ms);
+    vi.advanceTimersByTime(ms - 1);
+    expect(ran).toEqual([]);
+    vi.advanceTimersByTime(1);
+    expect(ran).toEqual([`${ms}`]);
+    vi.advanceTimersByTime(10_000);
+    expect(ran).toHaveLength(1);
+  },
+);
 
 test("many run in their order, whichever was set first", () => {
   for (const ms of [250, 20, 3_000, 90, 110]) after(ms);
@@ -66,6 +68,15 @@ test("all have one timer, which ends soon after they are cancelled", () => {
   vi.advanceTimersByTime(5_000);
   expect(vi.getTimerCount()).toBe(1);
   for (const cancelTimer of each) cancelTimer();
-  vi.advanceTimersByTime(lingerMs);
+  vi.advanceTimersByTime(LINGER_MS);
   expect(vi.getTimerCount()).toBe(0);
+});
+
+test("the timer can be stopped at once, but not while a deadline needs it", () => {
+  after(50);
+  deadlines.stopIfIdle();
+  vi.advanceTimersByTime(50);
+  after(60)();
+  deadlines.stopIfIdle();
+  expect([ran, vi.getTimerCount()]).toEqual([["50"], 0]);
 });

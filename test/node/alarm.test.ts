@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { Alarm } from "../../src/node/alarm.ts";
+import { Alarm } from "../../src/isolate/timers.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { create, once, options } from "./leader.ts";
 
@@ -20,6 +20,24 @@ describe("an alarm", () => {
     alarm.fired();
     alarm.ensure(100, 150.5);
     expect(set).toEqual([101, 151]);
+  });
+
+  it.each([
+    { loaded: 300, scheduledAt: null },
+    { loaded: null, scheduledAt: 300 },
+  ])("is never set to the running alarm's time: %o", ({ loaded, scheduledAt }) => {
+    const { alarm, set } = setUp(loaded);
+    alarm.fired(scheduledAt);
+    alarm.ensure(299.5, 280);
+    alarm.ensure(0, 300);
+    expect(set).toEqual([301]);
+  });
+
+  it("proves nothing about the time, so an earlier one can follow it", () => {
+    const { alarm, set } = setUp(9_000);
+    alarm.fired(9_000);
+    alarm.ensure(300, 100);
+    expect(set).toEqual([300]);
   });
 
   it("is moved earlier, and never later", () => {

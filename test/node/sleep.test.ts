@@ -86,6 +86,15 @@ test("a node that was woken sets its alarm only if it is still awake after a hea
   expect(follower.machine.alarm.at).toBeGreaterThan(follower.machine.now());
 });
 
+test("it sets the alarm at once if its clock lags, because the timer would then be late", () => {
+  const follower = sleeper();
+  follower.node.clockLags();
+  follower.send(describeLog("linearizable"));
+  expect(follower.machine.alarm.at).toBeNull();
+  follower.node.clockLags();
+  expect(follower.machine.alarm.at).toBeGreaterThan(follower.machine.now());
+});
+
 test("a node that sleeps again by then sets no alarm, and has no timer that keeps its object awake", () => {
   const follower = sleeper();
   follower.machine.forward = (_to, _request, _ms, answer) =>

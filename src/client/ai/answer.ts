@@ -5,6 +5,7 @@
 // when the log is closed. Anyone may close it: the writer learns of a stop when its next append is refused,
 // and a viewer closes the log if the writer has died.
 
+import { atIntervals } from "../../isolate/timers.ts";
 import { aDuration } from "../arguments.ts";
 import type { LogRecord, RecordInput } from "../codec.ts";
 import { isProblem } from "../errors.ts";
@@ -120,16 +121,16 @@ export class AnswerLog {
     // The silence may be our own fault, if this reader lags behind a healthy writer. So the log is closed
     // only if it still ends at `next`. If the request fails, the next tick tries again.
     const watch = (next: number) =>
-      setInterval(() => this.endWith([broken], next).catch(() => {}), this.#timing.silenceMs);
-    let timer = watch(from);
+      atIntervals(this.#timing.silenceMs, () => this.endWith([broken], next).catch(() => {}));
+    let cancelTimer = watch(from);
     try {
       for await (const record of this.log.tail({ from, signal })) {
-        clearInterval(timer);
+        cancelTimer();
         yield record;
-        timer = watch(record.seq + 1);
+        cancelTimer = watch(record.seq + 1);
       }
     } finally {
-      clearInterval(timer);
+      cancelTimer();
     }
   }
 
@@ -161,7 +162,7 @@ export class Writer {
   readonly #answer: AnswerLog;
   readonly #lost = new AbortController();
   readonly #producer: Producer;
-  readonly #beats: ReturnType<typeof setInterval>;
+  readonly #stopBeats: () => void;
   /** The number of timer ticks since the last piece. */
   #idleBeats = 0;
   #ending: Promise<void> | null = null;
@@ -175,12 +176,12 @@ export class Writer {
       fencingToken: FENCING_TOKEN,
       signal: this.#lost.signal,
     });
-    this.#beats = setInterval(() => {
+    this.#stopBeats = atIntervals(beatMs, () => {
       this.#idleBeats += 1;
       if (this.#idleBeats * beatMs > patienceMs)
         this.fail(new Error("The model has sent nothing for too long."));
       else if (this.#idleBeats % 2 === 0) this.#append(null);
-    }, beatMs);
+    });
   }
 
   /** Aborts when the log accepts no more pieces, because the answer was stopped or has failed. */
@@ -224,7 +225,7 @@ export class Writer {
   }
 
   async #finish(failure: { readonly reason: unknown } | null): Promise<void> {
-    clearInterval(this.#beats);
+    this.#stopBeats();
     try {
       await this.#producer.close();
       if (failure !== null) throw failure.reason;

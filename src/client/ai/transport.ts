@@ -1,6 +1,7 @@
 // The browser side of a resumable chat. It gives the AI SDK's transport a `fetch` that reconnects from the
 // last event id, so that the SDK sees one unbroken stream, with each event once.
 
+import { byTimer } from "../../isolate/timers.ts";
 import { piecesOf } from "../failure.ts";
 import { backoffMs, eitherSignal, pause, unlessAborted, whenAborted } from "../pause.ts";
 import {
@@ -212,13 +213,13 @@ class Viewer {
   async #send(url: string, init: RequestInit): Promise<Response> {
     const { fetch: send = fetch } = this.#options;
     const ended = new AbortController();
-    const timer = setTimeout(() => ended.abort(new TypeError("The network request timed out.")), STALL_MS);
+    const cancelTimer = byTimer(STALL_MS, () => ended.abort(new TypeError("The network request timed out.")));
     try {
       const response = await send(url, { ...init, signal: ended.signal });
       if (init.signal) whenAborted(init.signal, () => ended.abort());
       return response;
     } finally {
-      clearTimeout(timer);
+      cancelTimer();
     }
   }
 }
@@ -246,12 +247,12 @@ async function* eventsOf(
   signal: AbortSignal,
 ): AsyncGenerator<string, void, undefined> {
   const stalled = new AbortController();
-  const watch = () => setTimeout(() => stalled.abort(), STALL_MS);
-  let timer = watch();
+  const watch = () => byTimer(STALL_MS, () => stalled.abort());
+  let cancelTimer = watch();
   let rest = "";
   try {
     for await (const piece of piecesOf(body, eitherSignal(signal, stalled.signal))) {
-      clearTimeout(timer);
+      cancelTimer();
       const events = (rest + piece).split("\n\n");
       rest = events.pop() ?? "";
       for (const event of events) {
@@ -260,9 +261,9 @@ async function* eventsOf(
         if (first === LAST_LINE) shown.isComplete = true;
         yield `${event}\n\n`;
       }
-      timer = watch();
+      cancelTimer = watch();
     }
   } finally {
-    clearTimeout(timer);
+    cancelTimer();
   }
 }

@@ -1,6 +1,7 @@
 // Connects a live reader to React. It batches changes into about one render per frame, and holds them back
 // while the reader is catching up.
 
+import { byTimer } from "../../isolate/timers.ts";
 import { isProblem, TimberlineError } from "../errors.ts";
 import type { Log } from "../log.ts";
 import type { LogDefinition } from "../log-definition.ts";
@@ -79,7 +80,7 @@ export class LogStore<Value extends object> {
       notify();
     };
     const schedule = (): void => {
-      if (!isScheduled) setTimeout(publish, RENDER_MS);
+      if (!isScheduled) byTimer(RENDER_MS, publish);
       isScheduled = true;
     };
     const onStatus = (next: LiveStatus["status"], reason?: Error): void => {

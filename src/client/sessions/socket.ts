@@ -1,6 +1,7 @@
 // The WebSocket under a session. It queues incoming messages, and detects a dead connection
 // with pings. It never reconnects: every kind of failure just ends the messages.
 
+import { atIntervals } from "../../isolate/timers.ts";
 import { toBase64Url } from "../codec.ts";
 import type { Connection } from "../connection.ts";
 import type { TimberlineOptions } from "../options.ts";
@@ -86,7 +87,7 @@ export class Socket {
   readonly #socket: WebSocket;
   readonly #signal: AbortSignal;
   readonly #heartbeat: Heartbeat;
-  readonly #timer: ReturnType<typeof setInterval>;
+  readonly #cancelTimer: () => void;
   #waiting: string[] = [];
   load: () => Load = () => ({ hasReaders: false, lengthInFlight: 0 });
   #isOpen = false;
@@ -102,7 +103,7 @@ export class Socket {
     this.#socket = socket;
     this.#signal = signal;
     this.#heartbeat = heartbeat.forSocket();
-    this.#timer = setInterval(() => this.#beat(), BEAT_MS);
+    this.#cancelTimer = atIntervals(BEAT_MS, () => this.#beat());
     socket.addEventListener("message", ({ data }) => this.#receive(data));
     for (const event of ["close", "error"] as const) socket.addEventListener(event, this.#end);
     signal.addEventListener("abort", this.close);
@@ -187,7 +188,7 @@ export class Socket {
 
   readonly #end = (): void => {
     this.#isOver = true;
-    clearInterval(this.#timer);
+    this.#cancelTimer();
     this.#releaseLogin();
     this.#signal.removeEventListener("abort", this.close);
     this.#wake();

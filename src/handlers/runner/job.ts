@@ -9,7 +9,7 @@
  */
 
 import { isProblem } from "../../client/errors.ts";
-import type { After } from "../../isolate/time.ts";
+import type { After } from "../../isolate/timers.ts";
 import type { PoolOptions } from "../../protocol/platform/node-options.ts";
 import { runAs } from "../isolate/running-handler.ts";
 import { schemasOf } from "../rules/accepted.ts";

@@ -1,6 +1,6 @@
 import { DurableObject, exports } from "cloudflare:workers";
 import { outages } from "../../isolate/outages.ts";
-import { byTimer } from "../../isolate/time.ts";
+import { Deadlines } from "../../isolate/timers.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { type NodeVars, pools } from "../../protocol/platform/node-options.ts";
 import { codeVersionOf } from "../../protocol/platform/version.ts";
@@ -27,12 +27,13 @@ type RunnerEnv = Cloudflare.Env & Env & Pick<NodeVars, "TIMBERLINE_PLAN">;
  */
 export class TimberlineRunner extends DurableObject<RunnerEnv> {
   readonly #origin = originOf(this.ctx.id);
+  readonly #deadlines = new Deadlines(() => performance.now());
   readonly #runner = new Runner({
     env: this.env,
     version: codeVersionOf(this.env),
     declarations,
     pool: this.env.TIMBERLINE_PLAN === "paid" ? pools.paid : pools.free,
-    after: byTimer,
+    after: this.#deadlines.after,
     now: () => Date.now(),
     outages,
     logError: (line, thrown, source) => {
@@ -52,6 +53,7 @@ export class TimberlineRunner extends DurableObject<RunnerEnv> {
     const path = ownPath(request, this.#origin);
     if (path === null) return refuseOutsider();
     if (path === CLASS_PATH) return new Response(RUNNER_CLASS);
+    this.#deadlines.beginEvent();
     if (this.#runner.needsReset && this.#accepted === 0)
       this.ctx.abort("restarting the runner, because a handler timed out and ignored its abort signal");
     const invocation = unpackWire(new Uint8Array(await request.arrayBuffer()))[0] as Invocation;
@@ -79,9 +81,12 @@ export class TimberlineRunner extends DurableObject<RunnerEnv> {
     // A write fails if the leader has gone. The next leader sends the records again.
     const ignore = (): void => {};
     const send = (report: Report): void => void writer.write(frameOf(report)).catch(ignore);
-    const close = () => writer.close().catch(ignore);
+    const close = (): Promise<void> => {
+      this.#deadlines.stopIfIdle();
+      return writer.close().catch(ignore);
+    };
     this.#accepted += 1;
-    await scheduler.wait(0);
+    await new Promise<void>((resolve) => this.#deadlines.after(0, resolve));
     this.#accepted -= 1;
     // An `await` would keep all jobs in memory until the slowest has ended.
     return this.#runner.invoke(registeredHandler(handler), jobs, send, signal).finally(close);

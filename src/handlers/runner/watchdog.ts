@@ -8,7 +8,7 @@
  * early, and the record is not blamed.
  */
 
-import type { After } from "../../isolate/time.ts";
+import type { After } from "../../isolate/timers.ts";
 
 /** What all jobs of a runner have used of the platform's limits. */
 export interface RunnerUsage {

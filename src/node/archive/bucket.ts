@@ -1,4 +1,4 @@
-import type { After } from "../../isolate/time.ts";
+import type { After } from "../../isolate/timers.ts";
 import type { ObjectStore } from "../host.ts";
 
 /** What a bucket needs from the node's Durable Object. */

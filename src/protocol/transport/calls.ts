@@ -7,7 +7,8 @@
 /// <reference lib="esnext.typedarrays" />
 
 import { packShared } from "../../base/packed.ts";
-import { type After, Clocks } from "../../isolate/time.ts";
+import { Clocks } from "../../isolate/time.ts";
+import type { After } from "../../isolate/timers.ts";
 import { clusterNameOf } from "../../log/slot.ts";
 import type { Identity } from "../../raft/configuration.ts";
 import type { Message } from "../../raft/messages.ts";

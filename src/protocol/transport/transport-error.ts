@@ -2,7 +2,8 @@
 // request. An error only counts as a refusal if it certainly did not, because callers repeat a refused write.
 
 import { logRarely } from "../../isolate/logging.ts";
-import { type After, inTime, type SpareController, within } from "../../isolate/time.ts";
+import { inTime, type SpareController, within } from "../../isolate/time.ts";
+import type { After } from "../../isolate/timers.ts";
 import { type AccountLimitName, accountLimitIn } from "./account-limit.ts";
 import { unusableStorageIn } from "./classes.ts";
 import type { FailureReason } from "./requests.ts";

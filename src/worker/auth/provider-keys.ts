@@ -1,5 +1,6 @@
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTVerifyGetKey } from "jose";
 import { inTime } from "../../isolate/time.ts";
+import { byTimer } from "../../isolate/timers.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { boundedText } from "../../protocol/http/response-text.ts";
 
@@ -141,7 +142,7 @@ export class ProviderKeys {
 const runtimeDeps: ProviderDeps = {
   fetch: (url, init) => fetch(url, init),
   now: () => Date.now(),
-  sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+  sleep: (ms) => new Promise((resolve) => byTimer(ms, resolve)),
 };
 
 /** The keys by address. There is only one address, unless the configuration changes. */

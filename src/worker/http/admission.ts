@@ -1,6 +1,6 @@
 import type { Context } from "hono";
 import { costMs, RateLimiter } from "../../isolate/rate-limiter.ts";
-import { byTimer } from "../../isolate/time.ts";
+import { byTimer } from "../../isolate/timers.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { tenantQuotaOf } from "../../protocol/platform/node-options.ts";

@@ -1,5 +1,6 @@
 // Opens WebSockets from the Worker to a node, either to hand to a client or to wait for changes itself.
 
+import { atIntervals } from "../../isolate/timers.ts";
 import { clusterNameOf } from "../../log/slot.ts";
 import { nullIfProblem } from "../../protocol/http/problem.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
@@ -62,13 +63,12 @@ export function keepAlive(
   onSilent: () => void,
 ): () => void {
   let missed = 0;
-  const stop = (): void => clearInterval(timer);
-  const timer = setInterval(() => {
+  const stop = atIntervals(everyMs, () => {
     missed += 1;
     if (missed <= MISSED_MAX) return socket.send(PING_TEXT);
     stop();
     onSilent();
-  }, everyMs);
+  });
   socket.addEventListener("message", () => {
     missed = 0;
   });

@@ -8,7 +8,7 @@ import {
 } from "../../../src/handlers/runner/definition.ts";
 import type { RunnerHost } from "../../../src/handlers/runner/job.ts";
 import { Runner } from "../../../src/handlers/runner/runner.ts";
-import { byTimer } from "../../../src/isolate/time.ts";
+import { Deadlines } from "../../../src/isolate/timers.ts";
 import { type Batch, toSeq } from "../../../src/log/types.ts";
 import { pools } from "../../../src/protocol/platform/node-options.ts";
 import { batchOf } from "../rules/records.ts";
@@ -42,7 +42,7 @@ export const runner = (host: Partial<RunnerHost> = {}): TestRunner =>
     env: null,
     declarations: [],
     pool: pools.paid,
-    after: byTimer,
+    after: new Deadlines(() => performance.now()).after,
     now: () => 0,
     outages: () => 0,
     logError: () => {},

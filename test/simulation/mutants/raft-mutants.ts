@@ -161,7 +161,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "an alarm that was lost is never set again",
-    file: "src/node/alarm.ts",
+    file: "src/isolate/timers.ts",
     original: "this.#at !== null && now - this.#at > this.#lostAfterMs;",
     fault: "this.#at !== null && now - this.#at > Number.POSITIVE_INFINITY;",
   },

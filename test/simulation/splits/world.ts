@@ -1,5 +1,5 @@
 import { setImmediate } from "node:timers/promises";
-import type { After } from "../../../src/isolate/time.ts";
+import type { After } from "../../../src/isolate/timers.ts";
 import { Random } from "../world/random.ts";
 import { Scheduler } from "../world/scheduler.ts";
 import { Coverage, Trace } from "../world/trace.ts";

@@ -3,7 +3,7 @@
  * the simulations.
  */
 
-import { Alarm as NodeAlarm } from "../../../src/node/alarm.ts";
+import { Alarm as NodeAlarm } from "../../../src/isolate/timers.ts";
 import type { NodeTables } from "../../../src/node/database/node-tables.ts";
 import { NodeHistory } from "../../../src/node/history.ts";
 import type { Host, ObjectStore } from "../../../src/node/host.ts";

@@ -4,8 +4,7 @@ import type { HandlerHost } from "../../../src/handlers/leader/host.ts";
 import { handlerLayer } from "../../../src/handlers/leader/layer.ts";
 import type { Definition } from "../../../src/handlers/runner/definition.ts";
 import { Runner } from "../../../src/handlers/runner/runner.ts";
-import { byTimer } from "../../../src/isolate/time.ts";
-import { Alarm } from "../../../src/node/alarm.ts";
+import { Alarm, byTimer, LINGER_MS } from "../../../src/isolate/timers.ts";
 import { NodeTables } from "../../../src/node/database/node-tables.ts";
 import { NodeHistory } from "../../../src/node/history.ts";
 import type { HostWithLayer } from "../../../src/node/layer/layer.ts";
@@ -18,9 +17,6 @@ import { StoreMemory } from "../../../src/store/memory.ts";
 import { Activity, type BilledWorld } from "./world.ts";
 
 export const options = optionsFrom({ TIMBERLINE_PLAN: "paid" });
-
-/** How long a node's shared timer runs on after its last use. */
-const LINGER_MS = 100;
 
 /** What a machine needs from its cluster. */
 interface Surroundings {

@@ -8,7 +8,7 @@
  * depth.
  */
 
-import { byTimer } from "../../../isolate/time.ts";
+import { byTimer } from "../../../isolate/timers.ts";
 import type { Outcome } from "../../../log/outcome.ts";
 import { clusterNameOf } from "../../../log/slot.ts";
 import type { AppendCommand } from "../../../log/types.ts";

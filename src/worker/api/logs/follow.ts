@@ -7,6 +7,7 @@
 import type { Context } from "hono";
 import { concat } from "../../../base/bytes.ts";
 import { streamOf } from "../../../client/stream-of.ts";
+import { atIntervals, byTimer } from "../../../isolate/timers.ts";
 import { epochBefore } from "../../../log/epochs.ts";
 import type { Settings } from "../../../log/settings.ts";
 import { mediaTypes } from "../../../protocol/http/media-type.ts";
@@ -250,7 +251,7 @@ export function eventStream(socket: NodeSocket, options: EventOptions): Readable
 
 class EventRelay implements UnderlyingSource<Uint8Array> {
   readonly #socket: NodeSocket;
-  readonly #timers: ReturnType<typeof setInterval>[];
+  readonly #cancelTimers: (() => void)[];
   readonly #waiting: UnreadBytes;
   readonly #stopPings: () => void;
   #isIdle = false;
@@ -265,9 +266,9 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
     this.#waiting = new UnreadBytes(account);
     this.#waiting.add(utf8.encode(preamble(firstId)));
     if (options.firstEvent) this.#waiting.add(options.firstEvent);
-    this.#timers = [setInterval(() => this.#sendKeepAlive(), idleMs)];
-    if (renewal) this.#timers.push(setInterval(renewal.run, renewal.everyMs));
-    if (lastsMs !== null) this.#timers.push(setTimeout(() => this.#hangUp(), lastsMs));
+    this.#cancelTimers = [atIntervals(idleMs, () => this.#sendKeepAlive())];
+    if (renewal) this.#cancelTimers.push(atIntervals(renewal.everyMs, renewal.run));
+    if (lastsMs !== null) this.#cancelTimers.push(byTimer(lastsMs, () => this.#hangUp()));
     socket.binaryType = "arraybuffer";
     socket.addEventListener("message", ({ data }) => {
       if (typeof data !== "string") this.#take(new Uint8Array(data as ArrayBuffer));
@@ -336,7 +337,7 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
   #end(): void {
     this.#isOver = true;
     this.#stopPings();
-    for (const timer of this.#timers) clearInterval(timer);
+    for (const cancelTimer of this.#cancelTimers) cancelTimer();
     this.#wake();
   }
 }
