@@ -22,6 +22,8 @@ export interface ObjectPlacement {
   /** If set, the object's next event starts a second instance. */
   isMoved: boolean;
   activity: Activity | null;
+  /** The scheduled time of the alarm whose handler is running. */
+  runningAlarm?: number | undefined;
 }
 
 /** The platform's own time, in ms. It is bound before `watchGlobals` freezes the program's clocks. */

@@ -6,7 +6,7 @@ import { env as currentEnv, withEnv } from "cloudflare:workers";
 import { isVersionMetadata } from "../../protocol/platform/version.ts";
 import { type Activity, account, overlay } from "./account.ts";
 import { metered } from "./bindings.ts";
-import { FrozenClock } from "./clock.ts";
+import { clearTimer, StrictClock } from "./clock.ts";
 import { failures, limits } from "./rules.ts";
 
 /** Tells an object the depth of the call that it receives. */
@@ -30,8 +30,7 @@ export class IoContext<E extends object = object> {
   readonly activity: Activity | null;
   /** Once this is true, no call is sent, and no timer fires. */
   isStopped = false;
-  /** Each event gets a new one, because an object's reset drops the microtasks that would release it. */
-  clock = new FrozenClock();
+  readonly clock = new StrictClock();
   #depth = 0;
   #made = { fetches: 0, calls: 0 };
   #connections = 0;
@@ -46,7 +45,7 @@ export class IoContext<E extends object = object> {
   /** Runs an event. Subrequests are charged to the latest event, even if an earlier one caused them. */
   enter<T>(depth: number, run: () => T): T {
     this.#depth = depth;
-    this.clock = new FrozenClock();
+    this.clock.beginEvent();
     this.#made = { fetches: 0, calls: 0 };
     return withEnv(this.env, run) as T;
   }
@@ -194,33 +193,43 @@ async function travel(stub: DurableObjectStub, request: Request, options?: StubO
 /** The runtime carries the `env` of `withEnv` through awaits and timers. */
 const currentIo = (): IoContext | undefined => Reflect.get(currentEnv, IO_CONTEXT);
 
-/** Puts `fetch`, `setTimeout` and the clocks under the rules of the I/O context that uses them. */
+/** Puts `fetch`, the timers and the clocks under the rules of the I/O context that uses them. */
 export function watchGlobals(): void {
+  // In a Worker, both clocks count from the epoch.
   for (const clock of [Date, performance]) {
     const now = clock.now.bind(clock);
-    clock.now = () => currentIo()?.clock.read(now) ?? now();
+    clock.now = () => currentIo()?.clock.now() ?? now();
   }
-  const { fetch, setTimeout, clearTimeout } = globalThis;
+  const { fetch, setTimeout, setInterval } = globalThis;
+  const clear = (timer: number | null): void => {
+    currentIo()?.activity?.end(timer);
+    clearTimer(timer);
+  };
   Object.assign(globalThis, {
     fetch(input: RequestInfo | URL, init?: RequestInit): Promise<Response> {
       const send = () => fetch(input, init);
       const signal = init?.signal ?? (input instanceof Request ? input.signal : null);
       return currentIo()?.connect("fetches", send, signal) ?? send();
     },
-    setTimeout(run: (...parameters: unknown[]) => void, ms?: number, ...parameters: unknown[]) {
-      const io = currentIo();
-      if (!io?.activity) return setTimeout(run, ms, ...parameters);
-      const { activity } = io;
-      const timer = setTimeout(() => {
-        activity.end(timer);
-        if (!io.isStopped) run(...parameters);
-      }, ms);
-      activity.begin(timer);
-      return timer;
-    },
-    clearTimeout(timer: number | null): void {
-      currentIo()?.activity?.end(timer);
-      clearTimeout(timer);
-    },
+    setTimeout: strictTimer(setTimeout, false),
+    setInterval: strictTimer(setInterval, true),
+    clearTimeout: clear,
+    clearInterval: clear,
   });
+}
+
+type SetTimer = (run: (...parameters: unknown[]) => void, ms?: number, ...parameters: unknown[]) => number;
+
+function strictTimer(setPlain: SetTimer, repeats: boolean): SetTimer {
+  return (run, ms, ...parameters) => {
+    const io = currentIo();
+    if (io === undefined) return setPlain(run, ms, ...parameters);
+    const fire = (): void => {
+      if (!repeats) io.activity?.end(timer);
+      if (!io.isStopped) run(...parameters);
+    };
+    const timer = io.clock.setTimer(fire, ms, repeats);
+    io.activity?.begin(timer);
+    return timer;
+  };
 }

@@ -33,7 +33,14 @@ export function strictObject<E extends object>(Program: ObjectClass<E>): ObjectC
       const { alarmLateMs = 0 } = account.conditions;
       if (alarmLateMs > 0) await scheduler.wait(alarmLateMs);
       account.assertBudget("requests", "activeS");
-      await this.#event(1, null, async (object) => object.alarm?.(info));
+      await this.#event(1, null, async (object) => {
+        this.#placement.runningAlarm = info?.scheduledTime;
+        try {
+          await object.alarm?.(info);
+        } finally {
+          this.#placement.runningAlarm = undefined;
+        }
+      });
     }
 
     override webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> {
@@ -85,7 +92,12 @@ class Instance<E extends object> {
 
   constructor(Program: ObjectClass<E>, real: DurableObjectState, env: E, placement: ObjectPlacement) {
     placement.activity?.abandon();
-    Object.assign(placement, { activity: this.#activity, updateAt: null, isMoved: false });
+    Object.assign(placement, {
+      activity: this.#activity,
+      updateAt: null,
+      isMoved: false,
+      runningAlarm: undefined,
+    });
     this.#real = real;
     this.#io = new IoContext(env, this.#activity);
     const state = this.#state(placement);

@@ -109,6 +109,8 @@ export const refusals = {
   rowsRead: exceeded("rows read"),
   rowsWritten: exceeded("rows written"),
   activeS: exceeded("duration"),
+  /** This text is ours, because Cloudflare says nothing. */
+  runningAlarm: "An alarm was set to the time of the running alarm, so it will never fire.",
 } as const;
 
 export type Rule = keyof typeof refusals;

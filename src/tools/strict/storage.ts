@@ -37,7 +37,7 @@ export function strictStorage(
         [...real.kv.list(options)].map((row) => meter.readRow(() => row)),
     }),
     getAlarm: () => meter.readRow(() => real.getAlarm()),
-    setAlarm: (at: number | Date) => meter.writeRow(() => real.setAlarm(at)),
+    setAlarm: (at: number | Date) => meter.writeRow(() => setAlarm(real, Number(at), placement)),
     deleteAlarm: () => meter.writeRow(() => real.deleteAlarm()),
     async deleteAll(): Promise<void> {
       touch("write");
@@ -49,6 +49,16 @@ export function strictStorage(
       await real.sync();
     },
   });
+}
+
+/**
+ * A time in the past counts as now. If that is the running alarm's own time, no alarm follows, and nothing
+ * throws. Local workerd would hide that, because its own clock is past that time already.
+ */
+function setAlarm(real: DurableObjectStorage, at: number, { runningAlarm }: ObjectPlacement): Promise<void> {
+  if (Math.max(Math.trunc(at), Date.now()) !== runningAlarm) return real.setAlarm(at);
+  account.refuse("runningAlarm");
+  return real.deleteAlarm();
 }
 
 class Meter {

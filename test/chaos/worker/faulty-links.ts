@@ -134,7 +134,8 @@ async function again(stub: DurableObjectStub, url: string, init: RequestInit): P
 
 function sleep(ms: number, signal?: AbortSignal | null): Promise<void> {
   return new Promise((resolve, reject) => {
-    setTimeout(resolve, ms);
+    // A network's delay is no timer of the node, so it must not hold the strict runtime's clock back.
+    void scheduler.wait(ms).then(resolve);
     signal?.addEventListener("abort", () => reject(signal.reason));
   });
 }

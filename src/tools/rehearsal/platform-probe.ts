@@ -1,0 +1,167 @@
+/**
+ * Small programs that show how a runtime treats clocks, alarms and calls. `assumptions.ts` says what each
+ * returns under the strict runtime, and a rehearsal runs them on Cloudflare.
+ */
+import { DurableObject } from "cloudflare:workers";
+import { originOf, ownPath, refuseOutsider } from "../../protocol/transport/boundary.ts";
+import { linkToObject } from "../../protocol/transport/calls.ts";
+import { type Assumption, SLOW_CALLS } from "./assumptions.ts";
+
+export interface PlatformProbeEnv {
+  readonly PLATFORM_PROBES: DurableObjectNamespace;
+}
+
+/** Runs a program in an object of its own, so that no other program's timers affect it. */
+export const runProgram = (env: PlatformProbeEnv, name: Assumption): Promise<Response> =>
+  call(env, name, name);
+
+function call(env: PlatformProbeEnv, object: string, op: Assumption | "echo" | "hold"): Promise<Response> {
+  const { stub, origin } = linkToObject(env.PLATFORM_PROBES, object);
+  return stub.fetch(`${origin}/`, { method: "POST", body: op });
+}
+
+const STEPS = 4;
+/** A runtime whose timers let no other event in must not keep a program running for ever. */
+const BUSY_STEPS_MAX = 1_000;
+/** How long a program waits for something that should happen, and for something that should not. */
+const waitsMs = { expected: 20_000, unexpected: 1_000 };
+
+export class PlatformProbe extends DurableObject<PlatformProbeEnv> {
+  #onAlarm = (): void => {};
+  #openCalls = 0;
+  readonly #allCallsOpen = Promise.withResolvers<void>();
+
+  readonly #programs: Readonly<Record<Assumption, () => unknown>> = {
+    "clock: while code computes": () => {
+      const start = Date.now();
+      compute();
+      return Date.now() - start;
+    },
+    "clock: in timers of 0 ms": () => timersInARow(0),
+    "clock: in timers of 0.4 ms": () => timersInARow(0.4),
+    "clock: in timers of 1.9 ms": () => timersInARow(1.9),
+    "clock: in an interval of 2 ms": () => ticks(2),
+    "clock: in overdue timers": overdueTimers,
+    "clock: behind a pending timer": () => this.#behindTimer(),
+    "alarm: set to its own time": () => this.#setInAlarm(0, waitsMs.unexpected),
+    "alarm: set to 1 ms later": () => this.#setInAlarm(1, waitsMs.expected),
+    "slow calls that one object has open": () => this.#slowCalls(),
+  };
+
+  override async fetch(request: Request): Promise<Response> {
+    if (ownPath(request, originOf(this.ctx.id)) === null) return refuseOutsider();
+    const op = (await request.text()) as Parameters<typeof call>[2];
+    if (op === "echo") return new Response(null);
+    return Response.json(await (op === "hold" ? this.#hold() : this.#programs[op]()));
+  }
+
+  override alarm(): void {
+    this.#onAlarm();
+  }
+
+  async #behindTimer(): Promise<string> {
+    const { start, stop } = await keepBusy();
+    await call(this.env, "peer", "echo");
+    const isHeld = Date.now() === start;
+    stop();
+    if (!isHeld) return "advances";
+    return Date.now() > start ? "stands until it is cancelled" : "stands even after it is cancelled";
+  }
+
+  /** The object is busy when the first alarm fires, so its clock has not reached that alarm's time. */
+  async #setInAlarm(laterMs: number, waitMs: number): Promise<string> {
+    const { start, stop } = await keepBusy();
+    const [first, second] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const at = start + 500;
+    this.#onAlarm = () => {
+      void this.ctx.storage.setAlarm(at + laterMs);
+      stop();
+      this.#onAlarm = second.resolve;
+      first.resolve();
+    };
+    void this.ctx.storage.setAlarm(at);
+    await first.promise;
+    return (await endsWithin(waitMs, second.promise)) ? "fires" : "is lost";
+  }
+
+  async #slowCalls(): Promise<number> {
+    const hold = async () => (await call(this.env, "peer", "hold")).json<number>();
+    return Math.max(...(await Promise.all(Array.from({ length: SLOW_CALLS }, hold))));
+  }
+
+  /** Holds a call until all have arrived. Returns how many were open when this one arrived. */
+  async #hold(): Promise<number> {
+    const open = ++this.#openCalls;
+    if (open === SLOW_CALLS) this.#allCallsOpen.resolve();
+    await endsWithin(waitsMs.expected, this.#allCallsOpen.promise);
+    this.#openCalls -= 1;
+    return open;
+  }
+}
+
+/** Takes about ten milliseconds. It can't ask the clock. */
+function compute(): void {
+  for (let step = 0; step < 100; step += 1) JSON.parse(JSON.stringify(Array(2_000).fill(step)));
+}
+
+/** Starts a program in a timer's callback, where the clock stands still in every runtime that we compare. */
+function fromTimer<T>(program: (start: number, end: (result: T) => void) => void): Promise<T> {
+  return new Promise((resolve) => setTimeout(() => program(Date.now(), resolve), 0));
+}
+
+/** What the clock shows in timers that each clear themselves, compute, and then set the next one. */
+const timersInARow = (ms: number) =>
+  fromTimer<number[]>((start, end) => {
+    const shown: number[] = [];
+    const step = (): void => {
+      clearTimeout(timer);
+      compute();
+      if (shown.push(Date.now() - start) === STEPS) end(shown);
+      else timer = setTimeout(step, ms);
+    };
+    let timer = setTimeout(step, ms);
+  });
+
+const ticks = (ms: number) =>
+  fromTimer<number[]>((start, end) => {
+    const shown: number[] = [];
+    const timer = setInterval(() => {
+      compute();
+      if (shown.push(Date.now() - start) < STEPS) return;
+      clearInterval(timer);
+      end(shown);
+    }, ms);
+  });
+
+const overdueTimers = () =>
+  fromTimer<number[]>((start, end) => {
+    const shown: number[] = [];
+    const note = (): void => {
+      if (shown.push(Date.now() - start) === STEPS) end(shown);
+    };
+    compute();
+    for (const ms of [3, 1, 4, 2]) setTimeout(note, ms);
+  });
+
+/** Computes in a chain of timers without a delay, until `stop` cancels the pending one. */
+const keepBusy = () =>
+  fromTimer<{ start: number; stop: () => void }>((start, end) => {
+    let timer: number | null = null;
+    let steps = 0;
+    const step = (): void => {
+      compute();
+      if (++steps < BUSY_STEPS_MAX) timer = setTimeout(step, 0);
+    };
+    step();
+    end({ start, stop: () => clearTimeout(timer) });
+  });
+
+function endsWithin(ms: number, work: Promise<void>): Promise<boolean> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(() => resolve(false), ms);
+    void work.then(() => {
+      clearTimeout(timer);
+      resolve(true);
+    });
+  });
+}
