@@ -7,10 +7,12 @@ export const trialObjects = {
   TIMBERLINE_NODES: "TimberlineNode",
   TIMBERLINE_RUNNERS: "TimberlineRunner",
   PROBES: "Probe",
+  PLATFORM_PROBES: "PlatformProbe",
 } as const;
 
 export const trialPaths = {
   probe: "/rehearsal/probe",
+  program: "/rehearsal/program",
   reset: "/rehearsal/reset",
   order: "/rehearsal/order",
 } as const;
@@ -58,11 +60,18 @@ export interface Outage {
 
 /**
  * Asks the probe in `region` to time one operation, in milliseconds. A numeric `op` pings the node with that
- * ID. For a burst or an outage, the probe reports the slowest request. For `hold`, see `holdCall`.
+ * ID. For a burst or an outage, the probe reports the slowest request. For `hold`, see `holdCall`. For
+ * `trace`, it returns the text of `/cdn-cgi/trace` at that origin instead of a time.
  */
 export interface ProbeRequest {
   readonly region: string;
-  readonly op: TimedOperation | "burst" | Outage | { readonly hold: string } | number;
+  readonly op:
+    | TimedOperation
+    | "burst"
+    | Outage
+    | { readonly hold: string }
+    | { readonly trace: string }
+    | number;
 }
 
 /** The size of each record in a rehearsal. */

@@ -15,15 +15,18 @@ import { originOf, ownPath, refuseOutsider } from "../../protocol/transport/boun
 import { linkTo, linkToObject, paths, requestAbort } from "../../protocol/transport/calls.ts";
 import type { NodeId } from "../../raft/types.ts";
 import plain, { TimberlineNode as PlainNode } from "../../worker.ts";
+import type { Assumption } from "./assumptions.ts";
 import { slowestOfBurst } from "./burst.ts";
 import { declareHandlers, holdCall, placeOrder } from "./handlers.ts";
+import { type PlatformProbeEnv, runProgram } from "./platform-probe.ts";
 import { type Outage, PROBED_LOG, type ProbeRequest, perform, timed, trialPaths } from "./protocol.ts";
 
 export { TimberlineCache, TimberlineRunner } from "../../worker.ts";
+export { PlatformProbe } from "./platform-probe.ts";
 
 declareHandlers();
 
-interface TrialEnv extends Env {
+interface TrialEnv extends Env, PlatformProbeEnv {
   readonly PROBES: DurableObjectNamespace;
 }
 
@@ -45,6 +48,7 @@ export default {
     if (!env.TIMBERLINE_ADMIN_TOKEN || !(await timingSafeEqual(sent, `Bearer ${env.TIMBERLINE_ADMIN_TOKEN}`)))
       return new Response(null, { status: 401 });
     if (pathname === trialPaths.order) return Response.json(await timed(() => placeOrder(env)));
+    if (pathname === trialPaths.program) return runProgram(env, await request.json<Assumption>());
     if (pathname === trialPaths.reset) {
       await requestAbort(env.TIMBERLINE_NODES, addressOf(env, await request.json<number>()));
       return Response.json(null);
@@ -110,6 +114,9 @@ export class TimberlineNode extends PlainNode {
 const HOLD_MS_MAX = 60_000;
 const OWN_URL = "https://timberline";
 
+/** The data centre from which a request leaves answers this path itself. */
+const traceAt = async (origin: string): Promise<string> => (await fetch(`${origin}/cdn-cgi/trace`)).text();
+
 /** A client in a region. Each call does one thing, so that no invocation comes near the platform's limits. */
 export class Probe extends DurableObject<TrialEnv> {
   override async fetch(request: Request): Promise<Response> {
@@ -117,7 +124,8 @@ export class Probe extends DurableObject<TrialEnv> {
     return Response.json(await this.#measure(await request.json<ProbeRequest>()));
   }
 
-  async #measure({ region, op }: ProbeRequest): Promise<number> {
+  async #measure({ region, op }: ProbeRequest): Promise<number | string> {
+    if (typeof op === "object" && "trace" in op) return traceAt(op.trace);
     if (typeof op === "number") return timed(() => this.#call(op, ECHO_PATH));
     if (typeof op === "object" && "hold" in op)
       return timed(() => holdCall(op.hold, AbortSignal.timeout(HOLD_MS_MAX)));

@@ -1,9 +1,13 @@
 /** Rehearsal steps that measure how long requests stall during a node's outage and during a split. */
+import type { Log } from "../../../client/log.ts";
 import { pause } from "../../../client/pause.ts";
-import { rounded } from "../../../wording/text.ts";
+import type { Producer } from "../../../client/producer.ts";
+import { count, rounded } from "../../../wording/text.ts";
 import { type Outage, timed } from "../../rehearsal/protocol.ts";
+import { sentenceOf } from "../failure.ts";
+import { collect, differenceOf, type WrittenRecord } from "./steady-load.ts";
 import { fallsAsleep, leaderOf, POLL_MS, probe, trialStatus } from "./timings.ts";
-import { againstGoal, type Finding, measured, notRun, type Trial } from "./trial.ts";
+import { againstGoal, checked, type Finding, measured, notRun, type Trial } from "./trial.ts";
 
 /**
  * How long a simulated outage lasts. The node only keeps it in memory, so it has to end before the object is
@@ -20,7 +24,16 @@ const outages = [
   { what: "a follower hangs", hitsLeader: false, fault: "hang", isAwake: true, goalMs: 1_000 },
 ] as const;
 
-/** Simulates each outage in turn, while a probe in the affected region sends requests. */
+/** The producer sends a record this often, from `MARGIN_MS` before an outage until as long after it. */
+const RECORD_EVERY_MS = 50;
+const MARGIN_MS = 500;
+
+export const OUTAGE_APPENDS = (outages.length * (OUTAGE_MS + 2 * MARGIN_MS)) / RECORD_EVERY_MS;
+
+/**
+ * Simulates each outage in turn, while a producer on this machine keeps appending, and a probe in the
+ * affected region times requests.
+ */
 export async function pauses(trial: Trial): Promise<readonly Finding[]> {
   const forMs = Math.min(OUTAGE_MS, trial.time);
   const findings: Finding[] = [];
@@ -29,13 +42,11 @@ export async function pauses(trial: Trial): Promise<readonly Finding[]> {
     const leader = await leaderOf(trial);
     const { members } = await trialStatus(trial);
     const { id: node, region } = members.find(({ id }) => !hitsLeader && id !== leader.id) ?? leader;
-    const outage: Outage = { node, fault, forMs, isAwake };
-    const tookMs = await probe(trial, { region, op: outage });
+    const { tookMs, load } = await underLoad(trial, region, { node, fault, forMs, isAwake });
     const took = tookMs < forMs ? `${rounded(tookMs)} ms` : `the whole outage of ${rounded(forMs)} ms`;
-    const finding = measured(`pause: ${what}`, `${took}, from ${region}`);
+    const finding = checked(`pause: ${what}`, load.isExact, `${took}, from ${region}; ${load.summary}`);
     // A request that waited for the end of a short outage has not shown that the cluster gets around one.
     findings.push(againstGoal(finding, tookMs < forMs ? tookMs : Infinity, goalMs));
-    await pause(Math.max(0, forMs - tookMs), trial.signal);
   }
   return [
     ...findings,
@@ -45,6 +56,56 @@ export async function pauses(trial: Trial): Promise<readonly Finding[]> {
         "open sockets and long polls, plain appends, consumers, backups, sixteen shards, a new isolate",
     ),
   ];
+}
+
+/** A sleeping cluster gets its load only after the probe's requests, which must be the ones to wake it. */
+async function underLoad(trial: Trial, region: string, outage: Outage) {
+  const load = new ProducerLoad(trial);
+  if (outage.isAwake) await load.during(pause(MARGIN_MS, trial.signal));
+  const probed = probe(trial, { region, op: outage });
+  const tookMs = await (outage.isAwake ? load.during(probed) : probed);
+  await load.during(pause(Math.max(0, outage.forMs - tookMs) + MARGIN_MS, trial.signal));
+  return { tookMs, load: await load.check() };
+}
+
+/** A producer that appends to a new log at a steady rate, whether or not it gets answers. */
+class ProducerLoad {
+  readonly #signal: AbortSignal;
+  readonly #log: Log;
+  readonly #producer: Producer;
+  readonly #acknowledged: WrittenRecord[] = [];
+  #sent = 0;
+  #longestMs = 0;
+
+  constructor({ client, signal }: Trial) {
+    this.#signal = signal;
+    this.#log = client.log(`outage-${crypto.randomUUID()}`);
+    this.#producer = this.#log.producer({ signal });
+  }
+
+  during<T>(work: Promise<T>): Promise<T> {
+    // `check` learns of a failed append when it closes the producer.
+    const timer = setInterval(() => this.#append().catch(() => {}), RECORD_EVERY_MS);
+    return work.finally(() => clearInterval(timer));
+  }
+
+  async #append(): Promise<void> {
+    const data = String(this.#sent++);
+    const sentAt = performance.now();
+    const { seq } = await this.#producer.append({ data });
+    this.#acknowledged.push({ seq, data });
+    this.#longestMs = Math.max(this.#longestMs, performance.now() - sentAt);
+  }
+
+  /** Every record must be acknowledged, and stored once. */
+  async check() {
+    const compare = async () =>
+      differenceOf(this.#acknowledged, await collect(this.#log.read({ signal: this.#signal })));
+    const fault = await this.#producer.close().then(compare, sentenceOf);
+    this.#signal.throwIfAborted();
+    const outcome = fault ?? `each stored once, within ${rounded(this.#longestMs)} ms`;
+    return { isExact: fault === null, summary: `a producer's ${count(this.#sent, "record")}: ${outcome}` };
+  }
 }
 
 const SPLIT_GOAL_MS = 1_500;

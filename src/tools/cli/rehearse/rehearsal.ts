@@ -2,6 +2,7 @@
  * Runs the steps of a rehearsal. A failed step does not stop the later ones, and removal of the trial cluster
  * is always attempted.
  */
+
 import { randomBytes } from "node:crypto";
 import { pause } from "../../../client/pause.ts";
 import { Timberline } from "../../../client/timberline.ts";
@@ -14,6 +15,7 @@ import { cache } from "./cache.ts";
 import { checkpointPause } from "./checkpoint.ts";
 import { deploymentUnderLoad, longCall, slowHandlers } from "./handlers.ts";
 import { pauses, splitPause } from "./pauses.ts";
+import { checkAssumptions, dataCentres } from "./platform.ts";
 import { processorTime } from "./processor.ts";
 import { billFindings, steadyAppends, steadyLoad, steadyWork } from "./steady-load.ts";
 import { publicSuite } from "./suite.ts";
@@ -80,10 +82,13 @@ function stepsOf({ deployment, directory }: Context): Readonly<Record<string, St
   return {
     "writers and live readers": steadyLoad,
     billed: (trial) => bill(trial, deployment),
+    "clocks, alarms and connections": checkAssumptions,
+    "data centres": dataCentres,
     "round trips": roundTrips,
     latency: latencies,
     cache,
-    "wake from sleep": measureWake,
+    "wake from sleep": (trial) => measureWake(trial, "wake from sleep"),
+    "wake from a long sleep": (trial) => measureWake(trial, "wake from a long sleep"),
     // A sleep leaves little to replay, so the next checkpoint is one of the full size.
     "pause: a large checkpoint": checkpointPause,
     "new leader after a reset": failover,

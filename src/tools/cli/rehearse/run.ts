@@ -1,4 +1,5 @@
 /** `timberline rehearse` as the user sees it: the cost estimate, the prompt, the report and the exit code. */
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,6 +13,7 @@ import { exitCodes } from "../failure.ts";
 import { askToConfirm, printOutput, say, table } from "../output.ts";
 import { CHECKPOINT_APPENDS } from "./checkpoint.ts";
 import { CloudflareDeployment } from "./cloudflare.ts";
+import { OUTAGE_APPENDS } from "./pauses.ts";
 import { runTrial } from "./rehearsal.ts";
 import { steadyWork } from "./steady-load.ts";
 import { findSuite, suiteAdvice } from "./suite.ts";
@@ -137,13 +139,13 @@ export class LocalDeployment implements Deployment {
 const restOfNode = { requests: 8_000, rows: 13_000 };
 
 /** The time of all steps except the steady load. */
-const REST_MS = 1_200_000;
+const REST_MS = 1_500_000;
 
 /** The work of a whole rehearsal, if no appends share a message and all nodes are always active. */
 function estimatedWork(plan: RehearsalPlan): Work {
   const nodes = plan.regions.length;
   const steady = steadyWork(plan, 0);
-  const appends = throughputAppends(plan) + CHECKPOINT_APPENDS;
+  const appends = throughputAppends(plan) + CHECKPOINT_APPENDS + OUTAGE_APPENDS;
   return {
     requests: steady.requests + nodes * (appends + restOfNode.requests),
     rows: steady.rows + nodes * (2 * appends + restOfNode.rows),

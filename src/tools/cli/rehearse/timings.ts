@@ -22,8 +22,11 @@ import { againstGoal, checked, type Finding, measured, type RehearsalPlan, type 
 /** Each latency is the median of this many requests. */
 const SAMPLES = 9;
 export const POLL_MS = 250;
-/** An object is evicted about 10 seconds after its last event. Wait twice as long to be safe. */
-const HIBERNATED_MS = 20_000;
+/**
+ * An object hibernates about 10 seconds after its last event, so the first sleep is twice that. After the
+ * second, it has also left its machine, and its next start takes longer.
+ */
+const sleepsMs = { "wake from sleep": 20_000, "wake from a long sleep": 300_000 };
 /** How long an idle cluster may take to fall asleep. One that stays awake is billed continuously. */
 const SLEEP_TIMEOUT_MS = 60_000;
 const RESETS_MAX = 5;
@@ -107,12 +110,11 @@ export async function fallsAsleep(trial: Trial): Promise<boolean> {
  * Waits until the cluster is asleep, and measures a wake. A probe wakes the cluster, so that the time does
  * not include a new connection from this machine.
  */
-export async function measureWake(trial: Trial): Promise<readonly Finding[]> {
-  const what = "wake from sleep";
+export async function measureWake(trial: Trial, what: keyof typeof sleepsMs): Promise<readonly Finding[]> {
   const { region } = await leaderOf(trial);
   if (!(await fallsAsleep(trial)))
     return [checked(what, false, `still awake after ${span(SLEEP_TIMEOUT_MS)}`)];
-  const sleptMs = Math.min(HIBERNATED_MS, trial.time);
+  const sleptMs = Math.min(sleepsMs[what], trial.time);
   await pause(sleptMs, trial.signal);
   const tookMs = await probe(trial, { region, op: "append" });
   return [checked(what, true, `append from ${region} ${rounded(tookMs)} ms, after ${span(sleptMs)} asleep`)];

@@ -68,10 +68,13 @@ export interface Trial extends RehearsalPlan {
   readonly signal: AbortSignal;
 }
 
-/** A line of the report. A speed without a goal is only `measured`. */
+/**
+ * A line of the report. A speed without a goal is only `measured`. With `differs`, the platform does not
+ * behave as our tests assume.
+ */
 export interface Finding {
   readonly what: string;
-  readonly verdict: "measured" | "passed" | "missed" | "failed" | "not run";
+  readonly verdict: "measured" | "passed" | "missed" | "differs" | "failed" | "not run";
   readonly result: string;
 }
 
@@ -95,9 +98,14 @@ export function againstGoal({ what, verdict, result }: Finding, tookMs: number, 
   };
 }
 
-/** A line for the checks that failed, and one for the goals that were missed, if there are any. */
+/** A line each for failed checks, missed goals and wrong assumptions, if there are any. */
 export function shortfalls(findings: readonly Finding[]): readonly string[] {
-  return Object.entries({ failed: "Failed", missed: "Missed its goal" }).flatMap(([wanted, label]) => {
+  const labels = {
+    failed: "Failed",
+    missed: "Missed its goal",
+    differs: "The strict runtime is wrong about",
+  };
+  return Object.entries(labels).flatMap(([wanted, label]) => {
     const names = findings.filter(({ verdict }) => verdict === wanted).map(({ what }) => what);
     return names.length === 0 ? [] : [`${label}: ${names.join("; ")}.`];
   });

@@ -109,7 +109,10 @@ describe("timberline rehearse", () => {
     await run.until("stderr", /Step: wake from sleep/);
     pressCtrlC();
     expect(await run.ended).toMatchObject({ code: 130 });
-    expect(statuses).toEqual([401, 401, 401, 401, 404]);
+    expect(statuses).toEqual([401, 401, 401, 401, 401, 404]);
+    expect(report()).toContain("| slow calls that one object has open | passed | 12 |");
+    expect(report()).toContain("| data centre of enam | not run |");
+    expect(report()).not.toContain("The strict runtime is wrong");
     expect(report()).toContain("| cache | passed |");
     expect(report()).toContain("| writers and live readers | passed | 4 of 4 records");
     expect(report()).toContain(

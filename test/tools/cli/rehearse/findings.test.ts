@@ -1,6 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { CloudflareApi } from "../../../../src/tools/cli/rehearse/account.ts";
 import { deploymentFinding } from "../../../../src/tools/cli/rehearse/handlers.ts";
+import { assumptionFinding, dataCentreFindings } from "../../../../src/tools/cli/rehearse/platform.ts";
 import { processorTime } from "../../../../src/tools/cli/rehearse/processor.ts";
 import { estimateText } from "../../../../src/tools/cli/rehearse/run.ts";
 import { differenceOf } from "../../../../src/tools/cli/rehearse/steady-load.ts";
@@ -131,4 +132,27 @@ test.each([
   const findings = await processorTime({ processorUse: () => account.processorUse("trial") });
   expect(findings.map(({ verdict }) => verdict)).toEqual(verdicts);
   expect(findings[0]?.result).toContain(text);
+});
+
+test("the report says where the strict runtime was wrong", () => {
+  const report = reportText("A trial", [
+    assumptionFinding("clock: in timers of 0 ms", [0, 0, 0, 0]),
+    assumptionFinding("clock: in timers of 0.4 ms", [20, 41, 60, 82]),
+    assumptionFinding("slow calls that one object has open", 6),
+  ]);
+  expect(report).toContain(
+    "The strict runtime is wrong about: clock: in timers of 0.4 ms; slow calls that one object has open.",
+  );
+  expect(report).toContain("| differs | 6; in the strict runtime: 12 |");
+});
+
+test("the report names each probe's data centre, and two regions that share one", () => {
+  const trace = (code: string) => `h=acme.workers.dev\ncolo=${code}\nhttp=http/1.1\n`;
+  const traces = { enam: trace("IAD"), sam: trace("IAD"), weur: trace("AMS"), oc: "Not Found" };
+  expect(dataCentreFindings(new Map(Object.entries(traces)))).toMatchObject([
+    { verdict: "differs", result: "IAD, which sam has too" },
+    { verdict: "differs", result: "IAD, which enam has too" },
+    { what: "data centre of weur", verdict: "measured", result: "AMS" },
+    { verdict: "not run" },
+  ]);
 });
