@@ -68,7 +68,8 @@ test("one region grows to three under load, and then survives the loss of the fi
     await distance.fault("wnam", fault);
     await untilProgress();
     const log = `/v1/logs/after-${fault}`;
-    expect(await send(url, "PUT", log, newIsolate())).toMatchObject({ status: 201 });
+    // If the Worker has to repeat the command, its second attempt finds the log that the first has created.
+    expect((await send(url, "PUT", log, newIsolate())).status).toBeOneOf([200, 201]);
     expect(await send(url, "GET", log, newIsolate())).toMatchObject({ status: 200 });
     const socket = new WebSocket(`${url.replace("http", "ws")}/v1/sessions`, newIsolate());
     const [event] = await Promise.race([once(socket, "message"), once(socket, "close")]);
