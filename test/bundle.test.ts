@@ -2,59 +2,19 @@ import { build } from "esbuild";
 import { expect, test } from "vitest";
 import { bundleWorker } from "../src/tools/local/bundle.ts";
 
-/** The modules that run when an isolate starts, each with those that it imports at its top. */
-async function runAtStart(entryPoint: string): Promise<ReadonlyMap<string, readonly string[]>> {
-  const { metafile } = await build({
-    entryPoints: [entryPoint],
-    external: ["cloudflare:*"],
-    bundle: true,
-    write: false,
-    format: "esm",
-    metafile: true,
-  });
-  const modules = new Map<string, readonly string[]>();
-  const visit = (module: string): void => {
-    if (modules.has(module)) return;
-    const imports = metafile.inputs[module]?.imports ?? [];
-    const atTop = imports.flatMap(({ kind, path }) => (kind === "import-statement" ? path : []));
-    modules.set(module, atTop);
-    for (const path of atTop) visit(path);
-  };
-  visit(entryPoint);
-  return modules;
-}
-
 test("the strict runtime is not a part of the Worker that is deployed", async () => {
   const script = await bundleWorker("src/index.ts");
   expect(script).toContain("// src/raft/");
   expect(script).not.toContain("// src/tools/strict/");
 });
 
-test("a new isolate loads a node and the three common routes, and makes no schema for others", async () => {
-  const modules = await runAtStart("src/worker.ts");
-  const importersOf = (file: string): readonly string[] =>
-    [...modules].flatMap(([module, imports]) => (imports.includes(file) ? module : [])).sort();
-  expect(modules.has("src/raft/raft.ts")).toBe(true);
-  expect(modules.has("src/entry/warm-up.ts")).toBe(true);
-  expect(modules.has("src/node/sessions/sockets.ts")).toBe(false);
-  expect(importersOf("src/worker/http/api-route.ts")).toEqual([
-    "src/handlers/api/calls.ts",
-    "src/worker/api/logs/append.ts",
-    "src/worker/api/logs/read.ts",
-  ]);
-  // Each evicted node waits for these. Before you add one, run `npm run bench -- --cold`.
-  expect(importersOf("src/protocol/http/zod.ts")).toEqual([
-    "src/handlers/api/calls.ts",
-    "src/handlers/api/operations.ts",
-    "src/protocol/http/parameters.ts",
-    "src/protocol/records/append-body.ts",
-    "src/protocol/records/record-input.ts",
-    "src/worker/api/logs/append.ts",
-    "src/worker/http/api-route.ts",
-    "src/worker/http/query-and-headers.ts",
-    "src/worker/reading/read-parameters.ts",
-  ]);
-});
+// A request that is stopped while it loads a module leaves that module half loaded for good (decision 71).
+test.each(["src/worker.ts", "src/index.ts", "src/client/index.ts", "src/client/ai/index.ts"])(
+  "%s and its libraries load nothing after the start",
+  async (entryPoint) => {
+    expect((await bundleWorker(entryPoint)).match(/\b(import|__esm)\(.*/g)).toBeNull();
+  },
+);
 
 test.each(["zod", "zod/v4"])("a Worker starts if another library makes a schema with %s", async (zod) => {
   const contents = `import * as z from "${zod}";

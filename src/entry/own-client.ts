@@ -7,8 +7,8 @@ import { countOutage } from "../isolate/outages.ts";
 import { everything } from "../protocol/auth/grant.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { createApp } from "../worker/api/app.ts";
+import type { ApiApp } from "../worker/http/api-app.ts";
 import { ownRequest } from "../worker/http/body.ts";
-import type { LazyApp } from "../worker/http/lazy-app.ts";
 import { api } from "./isolate-api.ts";
 
 /** Only the routes that the client uses. The whole app would bring the dashboard into each bundle. */
@@ -38,6 +38,6 @@ const options: OwnOptions = {
 export const client: Timberline = new Timberline(options);
 
 /** Serves a request from the Worker's own code, with all permissions. */
-export async function serveOwn(request: Request, env: Env, app: LazyApp = clientApp): Promise<Response> {
+export async function serveOwn(request: Request, env: Env, app: ApiApp = clientApp): Promise<Response> {
   return app.fetch(request, { ...env, mount }, execution());
 }

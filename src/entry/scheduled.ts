@@ -1,4 +1,6 @@
 import type { Env } from "../protocol/platform/env.ts";
+import { backUpOnSchedule } from "../worker/scheduled-backups.ts";
+import { serveOwn } from "./own-client.ts";
 
 /**
  * The handler for a cron trigger: it backs up the cluster into the bucket `TIMBERLINE_BACKUPS`, and removes
@@ -7,7 +9,5 @@ import type { Env } from "../protocol/platform/env.ts";
  * @example export default { fetch: app.fetch, scheduled };
  */
 export async function scheduled({ scheduledTime, cron }: ScheduledController, env: object): Promise<void> {
-  const { backUpOnSchedule } = await import("../worker/scheduled-backups.ts");
-  const { serveOwn } = await import("./own-client.ts");
   await backUpOnSchedule(env as Env, scheduledTime, cron, serveOwn);
 }

@@ -4,6 +4,7 @@
 import { Context, Hono } from "hono";
 import { routePath } from "hono/route";
 import type { Result } from "hono/router";
+import { TrieRouter } from "hono/router/trie-router";
 import type { RouterRoute } from "hono/types";
 import { handlerApi } from "../handlers/api/routes.ts";
 import type { Permissions } from "../protocol/auth/grant.ts";
@@ -13,13 +14,13 @@ import type { Api } from "../routing/context.ts";
 import { setOwnRegions } from "../routing/shard.ts";
 import { createApp } from "../worker/api/app.ts";
 import { publicRoutes } from "../worker/api/public-routes.ts";
-import type { LazyApp } from "../worker/http/lazy-app.ts";
+import type { ApiApp } from "../worker/http/api-app.ts";
 import { type AppEnv, executionOf } from "../worker/http/request-context.ts";
 import { streamRoutes } from "../worker/streams/route-table.ts";
 import { api } from "./isolate-api.ts";
 
 /** Both HTTP APIs in one app, whose `/openapi.json` describes both. */
-export function createWholeApp(api: Api): LazyApp {
+export function createWholeApp(api: Api): ApiApp {
   const app = createApp(api, handlerApi);
   publicRoutes(app, api, handlerApi);
   streamRoutes(app, api);
@@ -101,7 +102,9 @@ export function mounted<Bindings extends object>(
   if (!/^\/[^*?#]*$/.test(basePath))
     throw new TypeError(`basePath must be a path such as "/api/log", but is "${basePath}".`);
   const vars = origins && { TIMBERLINE_CORS_ORIGINS: [origins].flat().join(",") };
-  return new Hono<{ Bindings: Bindings }>().all(`${basePath.replace(/\/$/, "")}/*`, async (c) => {
+  // Not the default router: see `createApp`.
+  const outer = new Hono<{ Bindings: Bindings }>({ router: new TrieRouter() });
+  return outer.all(`${basePath.replace(/\/$/, "")}/*`, async (c) => {
     const { path, raw } = c.req;
     const depth = patternOf(c).split("/").filter(Boolean).length - 1;
     const prefix = path.split("/", depth + 1).join("/");

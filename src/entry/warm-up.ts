@@ -1,5 +1,5 @@
 // V8 compiles a function when it first runs. That time counts against a request's limit of 10 ms on the free
-// plan, while the start of an isolate may take a second (decision 12).
+// plan, while the start of an isolate may take a second (decision 71).
 
 import { withFingerprint } from "../log/fingerprint.ts";
 import { encodeRecords } from "../log/records.ts";

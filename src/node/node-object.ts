@@ -37,7 +37,7 @@ import { ObjectCounters, servedLine } from "./measures.ts";
 import { Node } from "./node.ts";
 import { ObjectHost } from "./object-host.ts";
 import type { FanOutOptions } from "./reading/fan-out.ts";
-import type { Sockets } from "./sessions/sockets.ts";
+import { Sockets } from "./sessions/sockets.ts";
 
 /**
  * An alarm that is this late counts as lost and is set again. If it was merely delayed, for example by
@@ -146,7 +146,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
     this.#node = new Node(host, options, endedCorrupt.delete(ctx.id.toString()) ? corruptFile() : null);
     this.#host = host;
     // The object is waking from hibernation with open sockets. Restore their sessions before any event runs.
-    if (ctx.getWebSockets().length > 0) void ctx.blockConcurrencyWhile(() => this.#loadSockets());
+    if (ctx.getWebSockets().length > 0) void ctx.blockConcurrencyWhile(async () => this.#openSockets());
   }
 
   protected fanOutOptions(): FanOutOptions {
@@ -246,7 +246,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
       case paths.jurisdiction:
         return Response.json(this.#jurisdiction((await request.json<{ pin: string | null }>()).pin));
       case paths.socket:
-        return this.#accept(request);
+        return this.#run(() => this.#openSockets().open(request));
       case paths.erase:
         return this.#erase();
       case paths.abort:
@@ -258,14 +258,8 @@ export class NodeObject extends DurableObject<NodeEnv> {
     }
   }
 
-  async #accept(request: Request): Promise<Response> {
-    const sockets = await this.#loadSockets();
-    return this.#run(() => sockets.open(request));
-  }
-
-  /** Loads the WebSocket code on first use. Most nodes have no sockets, and start faster without it. */
-  async #loadSockets(): Promise<Sockets> {
-    const { Sockets } = await import("./sessions/sockets.ts");
+  /** Most nodes never have a socket, and their events skip the work for sessions. */
+  #openSockets(): Sockets {
     this.#sockets ??= new Sockets({
       state: this.ctx,
       env: this.env,

@@ -61,14 +61,13 @@ export const callHeaders = z.object({
   }),
 });
 
-const callOutput = () =>
-  z
-    .object({
-      seq: z.int().describe("The sequence number of the call's record."),
-      duplicate: z.boolean().describe("Whether an earlier attempt had already stored the record."),
-      result: z.unknown().optional().describe("What the function returned. Missing if it returned nothing."),
-    })
-    .meta({ ...z.named("CallResult"), example: { seq: 7, duplicate: false, result: { paid: true } } });
+const callOutput = z
+  .object({
+    seq: z.int().describe("The sequence number of the call's record."),
+    duplicate: z.boolean().describe("Whether an earlier attempt had already stored the record."),
+    result: z.unknown().optional().describe("What the function returned. Missing if it returned nothing."),
+  })
+  .meta({ ...z.named("CallResult"), example: { seq: 7, duplicate: false, result: { paid: true } } });
 
 /** `POST /v1/handlers/{handler}/logs/{log}/calls`. */
 export const callHandler = route({
@@ -101,7 +100,7 @@ export const callHandler = route({
   query: callQuery,
   headers: callHeaders,
   content: { required: true, content: { [mediaTypes.json]: { schema: recordInput } } },
-  responses: async () => ({ 200: json("The handler has applied the record.", callOutput()) }),
+  responses: { 200: json("The handler has applied the record.", callOutput) },
   async handle({ c, params, query, headers, grant, context }) {
     const { raw } = c.req;
     const { text, index } = await performCall({

@@ -1,49 +1,54 @@
-// What handlers add to the Worker's API. Every Worker loads this file, so all but calls load lazily.
+// What handlers add to the Worker's API.
 
 import type { LayerApi } from "../../worker/api/layer-api.ts";
-import { routesIn } from "../../worker/http/lazy-app.ts";
+import { routesIn } from "../../worker/http/api-app.ts";
+import * as activity from "./activity.ts";
 import { callHandler } from "./calls.ts";
+import { handlerStatus } from "./cluster-status.ts";
+import * as control from "./control.ts";
+import * as deadLetters from "./dead-letters.ts";
+import * as idle from "./idle.ts";
+import * as restore from "./restore.ts";
+import * as states from "./states.ts";
+import * as status from "./status.ts";
+import * as timers from "./timers.ts";
 
 const HANDLER = "/v1/handlers/{handler}";
 
 /** The routes, in the order of the OpenAPI document. */
 const routes = [
-  routesIn(() => import("./status.ts"), "handlers", {
+  routesIn(status, "handlers", {
     listHandlers: "get /v1/handlers",
     getHandler: `get ${HANDLER}`,
   }),
-  routesIn(async () => ({ callHandler }), "handlers", {
+  routesIn({ callHandler }, "handlers", {
     callHandler: `post ${HANDLER}/logs/{log}/calls`,
   }),
-  routesIn(() => import("./states.ts"), "handlers", {
+  routesIn(states, "handlers", {
     getHandlerState: `get ${HANDLER}/logs/{log}/state`,
     listStates: `get ${HANDLER}/states`,
     setHandlerState: `put ${HANDLER}/logs/{log}/state`,
   }),
-  routesIn(() => import("./activity.ts"), "handlers", {
+  routesIn(activity, "handlers", {
     getHandlerActivity: "get /v1/handlers-activity",
   }),
-  routesIn(() => import("./idle.ts"), "handlers", { handlersIdle: "get /v1/handlers-idle" }),
-  routesIn(() => import("./control.ts"), "handlers", {
+  routesIn(idle, "handlers", { handlersIdle: "get /v1/handlers-idle" }),
+  routesIn(control, "handlers", {
     pauseHandler: `post ${HANDLER}/pause`,
     resumeHandler: `post ${HANDLER}/resume`,
     countReplay: `get ${HANDLER}/replay`,
     replayHandler: `post ${HANDLER}/replay`,
     deleteHandler: `delete ${HANDLER}`,
   }),
-  routesIn(() => import("./dead-letters.ts"), "handlers", {
+  routesIn(deadLetters, "handlers", {
     listDeadLetters: `get ${HANDLER}/dead-letters`,
     retryDeadLetters: `post ${HANDLER}/dead-letters/retry`,
     dismissDeadLetters: `post ${HANDLER}/dead-letters/dismiss`,
   }),
-  routesIn(() => import("./timers.ts"), "handlers", {
+  routesIn(timers, "handlers", {
     listTimers: `get ${HANDLER}/timers`,
     fireTimers: `post ${HANDLER}/timers/fire`,
   }),
 ];
 
-export const handlerApi: LayerApi = {
-  routes,
-  status: async () => (await import("./cluster-status.ts")).handlerStatus,
-  restore: () => import("./restore.ts"),
-};
+export const handlerApi: LayerApi = { routes, status: handlerStatus, restore };

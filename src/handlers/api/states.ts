@@ -32,6 +32,7 @@ import {
   withoutDoubt,
 } from "./operations.ts";
 import { limitParameter, limitPerShard, mergedPage } from "./pages.ts";
+import { followState } from "./state-events.ts";
 
 const stateOutput = z
   .object({
@@ -103,7 +104,6 @@ export const getHandlerState = route({
       ...(ttlS !== null && { ttl_s: ttlS }),
     };
     if (!prefersEvents(c)) return c.json(body);
-    const { followState } = await import("./state-events.ts");
     return followState({ c, ctx, grant, handler, log: name, query }, body);
   },
 });

@@ -1,25 +1,42 @@
-// The route table of the native HTTP API. Each entry maps an exported route to its method and path. Appends
-// and reads load when an isolate starts, and each other module on first use (decision 12).
+// The route table of the native HTTP API. Each entry maps an exported route to its method and path.
 
 import type { Context, Hono } from "hono";
+import { TrieRouter } from "hono/router/trie-router";
 import { getPath } from "hono/utils/url";
+import * as backup from "../../backup/api/backup.ts";
+import * as backupHold from "../../backup/api/backup-hold.ts";
+import * as restore from "../../backup/api/restore.ts";
 import { ProblemError, problemResponse } from "../../protocol/http/problem.ts";
 import { type Env, prefixOf } from "../../protocol/platform/env.ts";
 import type { Api } from "../../routing/context.ts";
+import { ApiApp, routesIn, routesWith } from "../http/api-app.ts";
 import { methodsAt } from "../http/cross-origin.ts";
-import { ApiRouter, LazyApp, routesIn, routesWith } from "../http/lazy-app.ts";
 import { aroundRoutes, onError } from "../http/middleware.ts";
 import type { AppEnv } from "../http/request-context.ts";
+import * as comparison from "./cluster/comparison.ts";
+import * as leadership from "./cluster/leadership.ts";
+import * as members from "./cluster/members.ts";
+import * as purge from "./cluster/purge.ts";
+import * as splits from "./cluster/splits.ts";
+import * as status from "./cluster/status.ts";
+import * as tenants from "./cluster/tenants.ts";
+import * as consumers from "./consumers.ts";
 import type { LayerApi } from "./layer-api.ts";
+import * as appSnapshot from "./logs/app-snapshot.ts";
 import { appendRecords } from "./logs/append.ts";
+import * as erase from "./logs/erase.ts";
+import * as exporting from "./logs/export.ts";
+import * as logs from "./logs/logs.ts";
+import * as openSession from "./logs/open-session.ts";
 import { readRecords } from "./logs/read.ts";
+import * as metrics from "./service/metrics.ts";
 
 const LOG = "/v1/logs/{log}";
 const CLUSTER = "/v1/cluster";
 
 /** The routes, in the order of the OpenAPI document. */
 const modules = (layer: LayerApi) => [
-  routesIn(() => import("./logs/logs.ts"), "logs", {
+  routesIn(logs, "logs", {
     createLog: `put ${LOG}`,
     headLog: `head ${LOG}`,
     describeLog: `get ${LOG}`,
@@ -29,60 +46,61 @@ const modules = (layer: LayerApi) => [
     closeLog: `post ${LOG}/close`,
     deleteLog: `delete ${LOG}`,
   }),
-  routesIn(() => import("./logs/erase.ts"), "logs", { eraseLogs: "post /v1/erase" }),
-  routesIn(() => import("./logs/app-snapshot.ts"), "logs", {
+  routesIn(erase, "logs", { eraseLogs: "post /v1/erase" }),
+  routesIn(appSnapshot, "logs", {
     putSnapshot: `put ${LOG}/snapshot`,
     getSnapshot: `get ${LOG}/snapshot`,
     deleteSnapshot: `delete ${LOG}/snapshot`,
   }),
-  routesIn(async () => ({ appendRecords }), "records", { appendRecords: `post ${LOG}/records` }),
-  routesIn(async () => ({ readRecords }), "records", { readRecords: `get ${LOG}/records` }),
-  routesIn(() => import("./logs/export.ts"), "records", { exportRecords: `get ${LOG}/export` }),
-  routesIn(() => import("./logs/open-session.ts"), "records", { openSession: "get /v1/sessions" }),
-  routesIn(() => import("./consumers.ts"), "consumers", {
+  routesIn({ appendRecords }, "records", { appendRecords: `post ${LOG}/records` }),
+  routesIn({ readRecords }, "records", { readRecords: `get ${LOG}/records` }),
+  routesIn(exporting, "records", { exportRecords: `get ${LOG}/export` }),
+  routesIn(openSession, "records", { openSession: "get /v1/sessions" }),
+  routesIn(consumers, "consumers", {
     putConsumer: `put ${LOG}/consumers/{consumer}`,
     getConsumer: `get ${LOG}/consumers/{consumer}`,
     listConsumers: `get ${LOG}/consumers`,
     deleteConsumer: `delete ${LOG}/consumers/{consumer}`,
   }),
   ...layer.routes,
-  routesWith(layer.status, () => import("./cluster/status.ts"), "cluster", {
+  routesWith(layer.status, status, "cluster", {
     clusterStatus: `get ${CLUSTER}`,
   }),
-  routesIn(() => import("./cluster/leadership.ts"), "cluster", {
+  routesIn(leadership, "cluster", {
     transferLeadership: `post ${CLUSTER}/leader`,
     abortNode: "post /v1/local/nodes/{id}/abort",
   }),
-  routesIn(() => import("./cluster/comparison.ts"), "cluster", {
+  routesIn(comparison, "cluster", {
     compareReplicas: `post ${CLUSTER}/comparisons`,
   }),
-  routesIn(() => import("./cluster/members.ts"), "cluster", {
+  routesIn(members, "cluster", {
     changeMembers: `post ${CLUSTER}/members`,
   }),
-  routesIn(() => import("./cluster/splits.ts"), "cluster", {
+  routesIn(splits, "cluster", {
     splitShard: `post ${CLUSTER}/shards/{shard}/splits`,
     cancelSplit: `delete ${CLUSTER}/shards/{shard}/splits/{into}`,
   }),
-  routesIn(() => import("./cluster/tenants.ts"), "cluster", {
+  routesIn(tenants, "cluster", {
     listTenants: `get ${CLUSTER}/tenants`,
     getTenant: `get ${CLUSTER}/tenants/{prefix}`,
     limitTenant: `put ${CLUSTER}/tenants/{prefix}/limits`,
   }),
-  routesIn(() => import("../../backup/api/backup.ts"), "cluster", { backupCluster: `get ${CLUSTER}/backup` }),
-  routesIn(() => import("../../backup/api/backup-hold.ts"), "cluster", {
+  routesIn(backup, "cluster", { backupCluster: `get ${CLUSTER}/backup` }),
+  routesIn(backupHold, "cluster", {
     holdOutputs: `post ${CLUSTER}/backup/hold`,
     releaseOutputs: `post ${CLUSTER}/backup/release`,
   }),
-  routesWith(layer.restore, () => import("../../backup/api/restore.ts"), "cluster", {
+  routesWith(layer.restore, restore, "cluster", {
     restoreLogs: `post ${CLUSTER}/restore`,
   }),
-  routesIn(() => import("./cluster/purge.ts"), "cluster", { purgeCluster: `post ${CLUSTER}/purge` }),
-  routesWith(layer.status, () => import("./service/metrics.ts"), "health", { metrics: "get /metrics" }),
+  routesIn(purge, "cluster", { purgeCluster: `post ${CLUSTER}/purge` }),
+  routesWith(layer.status, metrics, "health", { metrics: "get /metrics" }),
 ];
 
 /** The routes of the native HTTP API that the client uses. `createWholeApp` adds all others. */
-export function createApp(api: Api, layer: LayerApi): LazyApp {
-  const app = new LazyApp({ getPath: pathBelowMount, router: new ApiRouter() });
+export function createApp(api: Api, layer: LayerApi): ApiApp {
+  // Hono's default router builds itself in the first request, and stays broken if that one is stopped.
+  const app = new ApiApp({ getPath: pathBelowMount, router: new TrieRouter() });
   app.use(aroundRoutes(app, api));
   for (const addTo of modules(layer)) addTo(app, api);
   app.notFound((c) => problemResponse(notFound(app, c), prefixOf(c.env)));

@@ -1,16 +1,15 @@
-// The seam between the Worker and the layer that is built on the log (decision 60). Each part is loaded with
-// the first route that needs it.
+// The seam between the Worker and the layer that is built on the log (decision 60).
 
 import type * as z from "../../protocol/http/zod.ts";
 import type { RequestContext } from "../../routing/context.ts";
-import type { RouteModule } from "../http/lazy-app.ts";
+import type { RouteModule } from "../http/api-app.ts";
 import type { ShardReport } from "./cluster/cluster-status.ts";
 
 export interface LayerApi {
   /** The layer's own routes. */
   readonly routes: readonly RouteModule[];
-  readonly status: () => Promise<LayerStatus>;
-  readonly restore: () => Promise<LayerRestore>;
+  readonly status: LayerStatus;
+  readonly restore: LayerRestore;
 }
 
 /** Takes the layer's values in the body of a restore. Both functions throw the problem `invalid-body`. */

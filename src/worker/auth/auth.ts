@@ -5,6 +5,7 @@
 import type { Context } from "hono";
 import { timingSafeEqual } from "hono/utils/buffer";
 import { asksForToken } from "../../protocol/auth/asks-for-token.ts";
+import { claims } from "../../protocol/auth/claims.ts";
 import {
   type Action,
   assertAllowed,
@@ -97,7 +98,6 @@ async function isAdminToken(token: string, env: Env): Promise<boolean> {
 async function grantOf(token: string, env: Env, keysUrl: string | null): Promise<Grant> {
   const { exp, sub: subject, ...payload } = await verified(token, env, keysUrl);
   const claim = env.TIMBERLINE_JWT_CLAIM || null;
-  const { claims } = await import("../../protocol/auth/claims.ts");
   const parsed = claims.safeParse(claim === null ? payload : payload[claim]);
   if (parsed.error?.issues.every(({ path }) => path[0] === "limits"))
     throw unauthorized(

@@ -7,6 +7,7 @@ import type { Context } from "hono";
 import type { Action, Grant } from "../../protocol/auth/grant.ts";
 import { plainMessages } from "../../protocol/http/issue-messages.ts";
 import { parseMediaType } from "../../protocol/http/media-type.ts";
+import { errorResponses, problemResponses } from "../../protocol/http/openapi.ts";
 import { deadlineQuery, TIMEOUT_MS } from "../../protocol/http/parameters.ts";
 import { decodeText, parseJson } from "../../protocol/http/parse-json.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
@@ -15,8 +16,8 @@ import { invalidBody, validated } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import type { Api, RequestContext } from "../../routing/context.ts";
 import { authorize } from "../auth/auth.ts";
+import type { OpenApiPart, Route, Routes } from "./api-app.ts";
 import { readBody } from "./body.ts";
-import type { OpenApiPart, Route, Routes } from "./lazy-app.ts";
 import { queryOf, validatedHeaders } from "./query-and-headers.ts";
 import { type AppEnv, contextOf } from "./request-context.ts";
 
@@ -46,11 +47,8 @@ interface Definition<Params, Query, Headers, Body>
   readonly body?: Body;
   /** By default `BODY_BYTES_MAX`. */
   readonly bodyBytesMax?: number;
-  /**
-   * The responses that are not problems. A route that loads at the start gives a function, so that only the
-   * document pays for their schemas.
-   */
-  readonly responses: Operation["responses"] | (() => Promise<Operation["responses"]>);
+  /** The responses that are not problems. */
+  readonly responses: Operation["responses"];
   /** Schemas for the document that only a description refers to, by name. */
   readonly schemas?: Readonly<Record<string, z.ZodType>>;
   /** Omits the default error response from the OpenAPI document. */
@@ -92,19 +90,20 @@ export function route<
   schemas = {},
   neverFails,
   bodyBytesMax,
-  responses,
   ...definition
 }: Definition<Params, Query, Headers, Body>): Route {
   const { allows, params, headers, body, query = allows ? timeoutQuery : noQuery } = definition;
-  const allResponses = async (): Promise<Operation["responses"]> => ({
-    ...(typeof responses === "function" ? await responses() : responses),
-    ...(!neverFails && (await problemDocs()).errorResponses),
-  });
+  const responses = { ...definition.responses, ...(!neverFails && errorResponses) };
   return (routes, api, endpoint) => {
-    const operation = { ...endpoint, ...(!allows && { security: [] }), ...definition, query };
-    routes.descriptions.push(async () => described({ ...operation, responses: await allResponses() }));
+    documentOperation(routes, {
+      ...endpoint,
+      ...(!allows && { security: [] }),
+      ...definition,
+      query,
+      responses,
+    });
     for (const [name, schema] of Object.entries(schemas))
-      routes.descriptions.push(async () => ({ type: "schema", schema: schema.meta(z.named(name)) }));
+      routes.descriptions.push(() => ({ type: "schema", schema: schema.meta(z.named(name)) }));
     routes.on(endpoint.method, endpoint.path, async (c) => {
       const grant = await grantOf(c, allows);
       const asked = (query ? validated(query, "query", queryOf(c)) : {}) as { readonly timeout_ms?: number };
@@ -167,10 +166,7 @@ export function documentOperation(routes: Routes, operation: Operation): void {
   routes.descriptions.push(() => described(operation));
 }
 
-const problemDocs = () => import("../../protocol/http/openapi.ts");
-
-async function described(operation: Operation): ReturnType<OpenApiPart> {
-  const { problemResponses } = await problemDocs();
+function described(operation: Operation): ReturnType<OpenApiPart> {
   const { params, query, headers, body, content, allows, problems = [], ...config } = operation;
   const requestBody = body === undefined ? content : bodyContent(body);
   const request = {

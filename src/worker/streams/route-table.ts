@@ -1,9 +1,13 @@
 import type { MiddlewareHandler } from "hono";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import type { Api } from "../../routing/context.ts";
+import { type ApiApp, routesIn } from "../http/api-app.ts";
 import { type CorsPolicy, crossOrigin, problemHeaders, requestHeaders } from "../http/cross-origin.ts";
-import { type LazyApp, routesIn } from "../http/lazy-app.ts";
+import * as appendToStream from "./append-to-stream.ts";
+import * as createStream from "./create-stream.ts";
 import { headerDocs } from "./header-docs.ts";
+import * as readStream from "./read-stream.ts";
+import * as request from "./request.ts";
 
 const STREAM = "/v1/stream/{path}";
 
@@ -13,14 +17,14 @@ const NO_SUBSCRIPTIONS =
 
 /** The routes of a stream, in the order of the OpenAPI document. */
 const modules = [
-  routesIn(() => import("./read-stream.ts"), "streams", {
+  routesIn(readStream, "streams", {
     readStream: `get ${STREAM}`,
     headStream: `head ${STREAM}`,
   }),
-  routesIn(() => import("./create-stream.ts"), "streams", { createStream: `put ${STREAM}` }),
-  routesIn(() => import("./append-to-stream.ts"), "streams", { appendToStream: `post ${STREAM}` }),
-  routesIn(() => import("./create-stream.ts"), "streams", { deleteStream: `delete ${STREAM}` }),
-  routesIn(() => import("./request.ts"), "streams", { preflightStream: `options ${STREAM}` }),
+  routesIn(createStream, "streams", { createStream: `put ${STREAM}` }),
+  routesIn(appendToStream, "streams", { appendToStream: `post ${STREAM}` }),
+  routesIn(createStream, "streams", { deleteStream: `delete ${STREAM}` }),
+  routesIn(request, "streams", { preflightStream: `options ${STREAM}` }),
 ];
 
 /**
@@ -39,7 +43,7 @@ const secure: MiddlewareHandler = async (c, next) => {
  * The Durable Streams API (§5 of its protocol). A stream is a log, and its path is the log's name. The paths
  * that are reserved for subscriptions (§6, §7) come first, because they would be stream paths otherwise.
  */
-export function streamRoutes(app: LazyApp, api: Api): void {
+export function streamRoutes(app: ApiApp, api: Api): void {
   const shared = crossOrigin(app, streamsCors);
   app.use("/v1/stream/*", secure, shared);
   // A slash in a path may also be written %2F.

@@ -9,7 +9,8 @@ import { createApi } from "../../../src/routing/context.ts";
 import { isolate } from "../../../src/routing/isolate.ts";
 import type { Nodes } from "../../../src/routing/world.ts";
 import { createApp } from "../../../src/worker/api/app.ts";
-import { routesWith } from "../../../src/worker/http/lazy-app.ts";
+import * as probes from "../../../src/worker/api/service/probes.ts";
+import { routesWith } from "../../../src/worker/http/api-app.ts";
 import { require } from "../checks/finding.ts";
 import { nodesOf } from "../splits/isolate.ts";
 import type { SplitWorld } from "../splits/world.ts";
@@ -17,15 +18,10 @@ import type { ClusterNetwork } from "./network.ts";
 import { varsOf } from "./plan.ts";
 import { SimulatedSocket, socketIn } from "./socket.ts";
 
-const addProbes = routesWith(
-  handlerApi.status,
-  () => import("../../../src/worker/api/service/probes.ts"),
-  "health",
-  {
-    readyz: "get /readyz",
-    alertz: "get /alertz",
-  },
-);
+const addProbes = routesWith(handlerApi.status, probes, "health", {
+  readyz: "get /readyz",
+  alertz: "get /alertz",
+});
 
 /** The production Worker in one region, and the way to it from the clients there. */
 export class Edge {
@@ -58,12 +54,6 @@ export class Edge {
     this.#region = region;
     addProbes(this.#app, this.#api);
     this.#nodes = this.#connect();
-  }
-
-  /** Imports all routes. That takes real time, so it must be over before the simulated time begins. */
-  async load(): Promise<void> {
-    await this.#app.descriptions();
-    await import("../../../src/handlers/api/state-events.ts");
   }
 
   /** The isolate forgets all that it knew. Its clients lose their answers, but its calls may still arrive. */

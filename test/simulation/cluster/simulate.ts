@@ -41,7 +41,6 @@ export async function simulateCluster(seed: number, events: number, readable = f
   const world = new SplitWorld(streamOf(seed), readable, drawClusterPlan(seed));
   const network = new ClusterNetwork(world);
   const edges = Array.from({ length: 2 }, () => new Edge(world, network, world.random.pick(regions)));
-  for (const edge of edges) await edge.load();
   const pipeline = hasHandlers(seed)
     ? new Pipeline(world, network, drawChain(world, network.oracle, "*"))
     : null;

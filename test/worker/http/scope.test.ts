@@ -1,6 +1,6 @@
 import { Hono } from "hono";
 import { expect, test } from "vitest";
-import { isStreamPath } from "../../../src/worker/http/lazy-app.ts";
+import { isStreamPath } from "../../../src/worker/http/api-app.ts";
 
 test.each([
   ["/v1/stream", true],

@@ -18,6 +18,7 @@ import { linkToObject, type ObjectLink } from "../../../protocol/transport/calls
 import { howToBind } from "../../../protocol/transport/classes.ts";
 import { reach, TransportError } from "../../../protocol/transport/transport-error.ts";
 import { packWire } from "../../../protocol/transport/wire-format.ts";
+import { appendsOfObject } from "../../../routing/isolate.ts";
 import { declarations } from "../../isolate/declarations.ts";
 import type { Declaration, Invocation, JobResult, Report } from "../../rules/invocation.ts";
 import { PendingJobs, reportReader } from "../../wire/reports.ts";
@@ -133,8 +134,6 @@ export class ObjectCalls implements HandlerHost {
   }
 
   async #append(command: AppendCommand, version: number): Promise<Outcome> {
-    // Imported lazily. In a cluster with one shard a node never needs it, and starts faster without it.
-    const { appendsOfObject } = await import("../../../routing/isolate.ts");
     this.#send ??= appendsOfObject(this.#deps.id, this.#deps.env, DELIVERY_MS);
     return this.#send(command, version);
   }

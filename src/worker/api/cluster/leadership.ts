@@ -12,8 +12,8 @@ import { askShard, leftMs, newest, type RequestContext } from "../../../routing/
 import { nodeNotFound } from "../../../routing/refusal.ts";
 import { fetchNodeStatus, membersFound } from "../../../routing/shard-status.ts";
 import { authorize } from "../../auth/auth.ts";
+import type { Route } from "../../http/api-app.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
-import type { Route } from "../../http/lazy-app.ts";
 import { queryOf } from "../../http/query-and-headers.ts";
 import { contextOf } from "../../http/request-context.ts";
 import { reachShard, statusOfShard } from "./cluster-status.ts";

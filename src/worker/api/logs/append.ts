@@ -17,6 +17,7 @@ import * as z from "../../../protocol/http/zod.ts";
 import { batchInput, readBatch } from "../../../protocol/records/append-body.ts";
 import { appendedJson } from "../../../protocol/records/appended.ts";
 import { recordInput } from "../../../protocol/records/record-input.ts";
+import { appendOutput } from "../../../protocol/records/schemas.ts";
 import { execute } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
 import { binary, json, noWrite, queryWith, route } from "../../http/api-route.ts";
@@ -108,10 +109,7 @@ export const appendRecords = route({
       "*/*": binary("Any other type: the body is one record."),
     },
   },
-  async responses() {
-    const { appendOutput } = await import("../../../protocol/records/schemas.ts");
-    return { 200: json("The records are committed.", appendOutput) };
-  },
+  responses: { 200: json("The records are committed.", appendOutput) },
   async handle({ c, params: { log: name }, query, headers, grant, context }) {
     const tail = headers["if-match"];
     if (tail !== undefined && query.expected_seq !== undefined)

@@ -35,8 +35,8 @@ import {
 import { hasPublicLogs } from "../../auth/anonymous.ts";
 import { authenticate } from "../../auth/auth.ts";
 import { credentialInHeader } from "../../auth/credential.ts";
+import type { Route } from "../../http/api-app.ts";
 import { json, noLog, noWrite, queryWith, route } from "../../http/api-route.ts";
-import type { Route } from "../../http/lazy-app.ts";
 import { cursorOf, listQuery } from "../../http/query-and-headers.ts";
 import type { AppEnv } from "../../http/request-context.ts";
 import { purgeCachedPages } from "../../reading/page-cache.ts";

@@ -1,4 +1,4 @@
-// Describes the responses of `read.ts`. Only the OpenAPI document loads this file.
+// Describes the responses of `read.ts` for the OpenAPI document.
 
 import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import * as z from "../../../protocol/http/zod.ts";

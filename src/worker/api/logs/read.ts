@@ -43,6 +43,7 @@ import {
   readRequestHeaders,
 } from "../../reading/read-parameters.ts";
 import { followByEvents, followThroughCache } from "./follow.ts";
+import { readResponses } from "./read-responses.ts";
 
 /** The default number of records in a page. */
 const LIMIT_DEFAULT = 1_000;
@@ -60,7 +61,7 @@ export const readRecords = route({
   params: logParams,
   query: readQuery,
   headers: readRequestHeaders,
-  responses: async () => (await import("./read-responses.ts")).readResponses,
+  responses: readResponses,
   async handle({ c, api, params: { log }, query, grant: { expiresAt }, context }) {
     const format = readingForm(c);
     const limit = query.limit ?? (format === "raw" ? 1 : LIMIT_DEFAULT);

@@ -2,7 +2,7 @@ import { OpenAPIRegistry, OpenApiGeneratorV31 } from "@asteasolutions/zod-to-ope
 import type { Context } from "hono";
 import { constantBody } from "../../../protocol/http/constant-body.ts";
 import { prefixOf } from "../../../protocol/platform/env.ts";
-import type { LazyApp, OpenApiPart } from "../../http/lazy-app.ts";
+import type { ApiApp, OpenApiPart } from "../../http/api-app.ts";
 import type { AppEnv } from "../../http/request-context.ts";
 import { VERSION } from "./about.ts";
 
@@ -21,11 +21,11 @@ const documentConfig = {
  * Caches each app's document, which is slow to generate. The opening brace is left off, so that `servers` can
  * be prepended for each request.
  */
-const documents = new WeakMap<LazyApp, string>();
+const documents = new WeakMap<ApiApp, string>();
 
 /** `GET /openapi.json`, made from the schemas that validate the requests. */
-export async function serveDocument(c: Context<AppEnv>, app: LazyApp): Promise<Response> {
-  const document = documents.get(app) ?? (await documentOf(await app.descriptions())).slice(1);
+export function serveDocument(c: Context<AppEnv>, app: ApiApp): Response {
+  const document = documents.get(app) ?? documentOf(app.descriptions).slice(1);
   documents.set(app, document);
   const servers = JSON.stringify([{ url: prefixOf(c.env) || "/" }]);
   return c.body(constantBody(document, `{"servers":${servers},`), 200, {
@@ -33,7 +33,7 @@ export async function serveDocument(c: Context<AppEnv>, app: LazyApp): Promise<R
   });
 }
 
-async function documentOf(descriptions: readonly OpenApiPart[]): Promise<string> {
+function documentOf(descriptions: readonly OpenApiPart[]): string {
   const registry = new OpenAPIRegistry();
   registry.registerComponent("securitySchemes", "bearer", {
     type: "http",
@@ -42,9 +42,6 @@ async function documentOf(descriptions: readonly OpenApiPart[]): Promise<string>
       "The admin token, or a JWT with the claims `actions` and `prefix`, signed with your secret " +
       "(HS256) or by your identity provider (RS256, ES256, EdDSA).",
   });
-  const definitions = [
-    ...registry.definitions,
-    ...(await Promise.all(descriptions.map((describe) => describe()))),
-  ];
+  const definitions = [...registry.definitions, ...descriptions.map((describe) => describe())];
   return JSON.stringify(new OpenApiGeneratorV31(definitions).generateDocument(documentConfig));
 }

@@ -32,7 +32,6 @@ export async function simulateHandlers(seed: number, events: number, readable = 
   const world = new SplitWorld(seed, readable, plan);
   const network = new ClusterNetwork(world);
   const edge = new Edge(world, network, world.random.pick(regions));
-  await edge.load();
   const run = new HandlerRun(world, plan, network, edge);
   const restoreGlobals = simulateGlobals(world);
   return judged(seed, world, network, () => run.play(events, drillOf("handlers", seed))).finally(

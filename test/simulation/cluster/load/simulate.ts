@@ -70,7 +70,6 @@ export async function withLoad(
   const world = new SplitWorld(seed, readable, planOf(seed, vars));
   const network = new LoadNetwork(world, scenario.capacity);
   const edges = producers.slice(0, scenario.isolates).map(({ region }) => new Edge(world, network, region));
-  for (const edge of edges) await edge.load();
   let isOver = false;
   const play = async (): Promise<void> => {
     bootstrap(world, network);

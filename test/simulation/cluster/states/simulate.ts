@@ -35,7 +35,6 @@ export async function simulateStates(seed: number, events: number, readable = fa
   const plan = drawStatePlan(seed);
   const world = new SplitWorld(seed, readable, plan);
   const site = new Site(world, plan);
-  for (const edge of Object.values(site.edges)) await edge.load();
   const restoreGlobals = simulateGlobals(world);
   const play = () => new StateRun(world, plan, site).play(events);
   return judged(seed, world, site.network, play).finally(restoreGlobals);
