@@ -81,7 +81,7 @@ test("key-value: of the writers that change one revision, one wins, and only cha
   const key = "locks/report";
   expect(await put(key, "nobody", { "If-None-Match": "*" })).toBe(204);
   expect(await put(key, "again", { "If-None-Match": "*" })).toBe(412);
-  const statuses = await atOnce(8, (i) => put(key, `${i}`, { "If-Match": '"1"' }));
+  const statuses = await atOnce(8, (i) => put(key, `${i}`, { "If-Match": 'W/"1"' }));
   expect(statuses.toSorted()).toEqual([204, ...Array(7).fill(412)]);
   const winner = `${statuses.indexOf(204)}`;
   const read = await store(key);

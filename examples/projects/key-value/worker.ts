@@ -48,8 +48,8 @@ app.on(["PUT", "DELETE"], "/store/:key{.+}", async (c) => {
 function expectedRevision(headers: Headers): number | undefined {
   if (headers.get("If-None-Match") === "*") return 0;
   const match = headers.get("If-Match");
-  // A tag that the store never gave out matches no revision.
-  return match === null ? undefined : Number(/^"([1-9]\d{0,14})"$/.exec(match)?.[1] ?? -1);
+  // A tag that the store never gave out matches no revision. Compression adds `W/` to a tag.
+  return match === null ? undefined : Number(/^(?:W\/)?"([1-9]\d{0,14})"$/.exec(match)?.[1] ?? -1);
 }
 
 // Timberline's own API, through which watchers follow the log `changes`.

@@ -26,6 +26,21 @@ export function naturalParameter(min = 0, max: number = Number.MAX_SAFE_INTEGER)
     .meta({ type: "integer", minimum: min, maximum: max });
 }
 
+/**
+ * The header `If-Match` with one tag, which is a number from `min`. RFC 9110 §13.1.1 lets no weak tag match.
+ * But Cloudflare turns `"5"` into `W/"5"` when it compresses a response, and the number still means the same.
+ */
+export function ifMatchHeader(min: number, message: string, description: string) {
+  return z
+    .string()
+    .regex(/^(W\/)?"(0|[1-9][0-9]{0,15})"$/, message)
+    .transform((tag) => Number(tag.split('"')[1]))
+    .refine((value) => value >= min, message)
+    .refine(Number.isSafeInteger, "must be at most 2^53 - 1")
+    .optional()
+    .meta({ type: "string", description: `${description} The tag may be weak.` });
+}
+
 /** A text that `parse` converts. If the result is null, the text is refused with `message`. */
 export function parsedText<T>(parse: (text: string) => T | null, message: string) {
   return z.string().transform((text, context): T => {

@@ -9,6 +9,7 @@ import {
   consistencyQuery,
   consumerName,
   consumerParams,
+  ifMatchHeader,
   leaseHolder,
   logParams,
 } from "../../protocol/http/parameters.ts";
@@ -68,13 +69,11 @@ const consumerInput = z
 
 /** The version of a consumer that a write expects. */
 const versionHeaders = z.object({
-  "if-match": z
-    .string()
-    .regex(/^"[1-9][0-9]{0,15}"$/, "must be one version: the ETag of the consumer")
-    .transform((tag) => Number(tag.slice(1, -1)))
-    .refine(Number.isSafeInteger, "must be at most 2^53 - 1")
-    .optional()
-    .meta({ type: "string", description: "Write only if the consumer has this version (its `ETag`)." }),
+  "if-match": ifMatchHeader(
+    1,
+    "must be one version: the ETag of the consumer",
+    "Write only if the consumer has this version (its `ETag`).",
+  ),
   "if-none-match": z.literal("*").optional().describe("Write only if the consumer does not exist."),
 });
 

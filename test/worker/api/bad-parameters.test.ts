@@ -95,14 +95,21 @@ describe("a parameter that is refused:", () => {
     expect(json.detail).toBe('query "expected_seq": is given more than once.');
   });
 
-  test.each(["0", "*", '"0","1"', 'W/"0"', '"x"', '"-1"', '"01"', '"9007199254740992"', '""'])(
-    "If-Match: %s",
-    async (token) => {
-      expect(await api.append("a", body, { "If-Match": token })).toMatchObject(
-        problem(400, "invalid-request"),
-      );
-    },
-  );
+  test.each([
+    "0",
+    "*",
+    '"0","1"',
+    'w/"0"',
+    'W/W/"0"',
+    "W/0",
+    '"x"',
+    '"-1"',
+    '"01"',
+    '"9007199254740992"',
+    '""',
+  ])("If-Match: %s", async (token) => {
+    expect(await api.append("a", body, { "If-Match": token })).toMatchObject(problem(400, "invalid-request"));
+  });
 
   test("If-Match beside expected_seq", async () => {
     const twice = await api.append("a", body, { "If-Match": '"0"' }, "?expected_seq=0");

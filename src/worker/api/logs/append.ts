@@ -6,6 +6,7 @@ import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import {
   fencingToken,
   idempotencyKey,
+  ifMatchHeader,
   logParams,
   nativeProducerHeaders,
   naturalParameter,
@@ -43,13 +44,11 @@ const appendQuery = queryWith({
 });
 
 const appendHeaders = z.object({
-  "if-match": z
-    .string()
-    .regex(/^"(0|[1-9][0-9]{0,15})"$/, "must be one tail token: the ETag of the log")
-    .transform((token) => Number(token.slice(1, -1)))
-    .refine(Number.isSafeInteger, "must be at most 2^53 - 1")
-    .optional()
-    .meta({ type: "string", description: "The same condition as `expected_seq`: the log's `ETag`." }),
+  "if-match": ifMatchHeader(
+    0,
+    "must be one tail token: the ETag of the log",
+    "The same condition as `expected_seq`: the log's `ETag`.",
+  ),
   "idempotency-key": idempotencyKey,
   ...nativeProducerHeaders,
 });

@@ -32,6 +32,16 @@ describe("a consumer", () => {
     expect(moved.json.version).toBeGreaterThan(version);
   });
 
+  test("takes a version that compression has made weak as the same condition", async () => {
+    const weak = ({ headers }: { headers: Headers }) => ({ "If-Match": `W/${headers.get("ETag")}` });
+    const first = await put({ position: 1 });
+    const second = await put({ position: 2 }, weak(first));
+    expect(second.status).toBe(200);
+    expect((await put({ position: 3 }, weak(first))).status).toBe(412);
+    expect((await remove("", weak(first))).status).toBe(412);
+    expect((await remove("", weak(second))).status).toBe(204);
+  });
+
   test("is another one than one whose name it begins with", async () => {
     await put({ position: 1 }, {}, "c2");
     expect(await get("c")).toMatchObject(missing);

@@ -207,15 +207,18 @@ describe("expected_seq", () => {
     expect((await api.read("a")).json.records).toHaveLength(1);
   });
 
-  test("may be given as the log's ETag in If-Match", async () => {
-    const etag = (await api.send("HEAD", "/v1/logs/a")).headers.get("ETag") ?? "";
-    expect(etag).toBe('"0"');
-    const body = JSON.stringify({ records: [data] });
-    expect(await api.append("a", body, { "If-Match": etag })).toMatchObject({ status: 200 });
-    expect(await api.append("a", body, { "If-Match": etag })).toMatchObject(
-      problem(412, "sequence-mismatch", { tail: 1 }),
-    );
-  });
+  test.each(["", "W/"])(
+    "may be given as the log's ETag in If-Match, with the prefix '%s'",
+    async (prefix) => {
+      const etag = (await api.send("HEAD", "/v1/logs/a")).headers.get("ETag") ?? "";
+      expect(etag).toBe('"0"');
+      const body = JSON.stringify({ records: [data] });
+      expect(await api.append("a", body, { "If-Match": prefix + etag })).toMatchObject({ status: 200 });
+      expect(await api.append("a", body, { "If-Match": prefix + etag })).toMatchObject(
+        problem(412, "sequence-mismatch", { tail: 1 }),
+      );
+    },
+  );
 });
 
 describe("a producer", () => {

@@ -174,7 +174,7 @@ describe("of a consumer", () => {
   const put = (path: string, headers: Record<string, string> = {}) =>
     api.sendJson("PUT", `/v1/logs/a/consumers/${path}`, { position: 0 }, headers);
 
-  test.each(["1", "*", '"0"', '"01"', '"1","2"', 'W/"1"', '"x"', '"9007199254740992"', '""'])(
+  test.each(["1", "*", '"0"', '"01"', '"1","2"', 'W/"0"', '"x"', '"9007199254740992"', '""'])(
     "If-Match: %s is refused",
     async (tag) => {
       const refused = problem(400, "invalid-request");
