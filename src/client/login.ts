@@ -6,6 +6,7 @@
 import { byTimer } from "../isolate/timers.ts";
 import { fromBase64Url } from "./codec.ts";
 import { TimberlineError } from "./errors.ts";
+import { Listeners } from "./in-worker.ts";
 import type { TokenSource } from "./options.ts";
 import { backoffMs, pause, unlessAborted } from "./pause.ts";
 
@@ -32,7 +33,7 @@ interface Token {
 export class Login {
   readonly #source: TokenSource | undefined;
   /** Not an `AbortSignal`: a Worker shares its client between requests, which can't share a signal. */
-  readonly #listeners = new Set<(reason: TimberlineError) => void>();
+  readonly #listeners = new Listeners<(reason: TimberlineError) => void>();
   #endedBy: TimberlineError | null = null;
   #token: Token | null = null;
   #user: unknown;
@@ -50,15 +51,17 @@ export class Login {
   end(): void {
     const detail = "The client's user has changed since this began.";
     this.#endedBy ??= new TimberlineError({ kind: "unauthorized", status: 401, detail });
-    for (const stop of this.#listeners) stop(this.#endedBy);
-    this.#listeners.clear();
+    for (const stop of this.#listeners.drain()) stop(this.#endedBy);
   }
 
-  /** Calls `stop` when the login ends, or immediately if it has. Returns a function that unsubscribes. */
+  /**
+   * Calls `stop` when the login ends, or immediately if it has. Returns a function that unsubscribes, which
+   * the caller must keep: see `Listeners`.
+   */
   whenEnded(stop: (reason: TimberlineError) => void): () => void {
-    if (this.#endedBy === null) this.#listeners.add(stop);
-    else stop(this.#endedBy);
-    return () => this.#listeners.delete(stop);
+    if (this.#endedBy === null) return this.#listeners.add(stop);
+    stop(this.#endedBy);
+    return () => {};
   }
 
   /** Throws `no-token` if the token function keeps failing, and `unauthorized` if the login has ended. */

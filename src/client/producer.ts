@@ -6,6 +6,7 @@ import type { Backlog, BatchingOptions, ProducerIdentity, RecordPosition } from 
 import { encodeRecord, type RecordInput, type Schema } from "./codec.ts";
 import type { Connection } from "./connection.ts";
 import { Delivery } from "./delivery.ts";
+import { bindToRequest } from "./in-worker.ts";
 import { eitherSignal } from "./pause.ts";
 
 /** The options of `Log.producer`. */
@@ -26,11 +27,15 @@ const room = Promise.resolve();
  *
  * If a value or its batch is invalid or too large, only that value or batch fails. Any other failure ends the
  * producer, and no later record is stored.
+ *
+ * In a Worker, a producer belongs to the request or the Durable Object that created it. Anywhere else, and
+ * at the top level of a module, it throws a `TypeError`.
  * @example
  * await using producer = log.producer();
  * for (const id of [1, 2, 3]) producer.append({ json: { id } });
  */
 export class Producer<In = unknown> implements AsyncDisposable {
+  readonly #checkRequest = bindToRequest("producer");
   readonly #schema: Schema<In>;
   readonly #backlog: Backlog;
   readonly #delivery: Delivery;
@@ -57,6 +62,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
    * const { seq } = await producer.append({ json: { word: "world" } }, { close: true });
    */
   append(record: RecordInput<In>, options?: Pick<AppendOptions, "close">): Promise<RecordPosition> {
+    this.#checkRequest();
     if (this.#isClosed) throw new Error("The producer is closed.");
     let text: string;
     try {
@@ -83,6 +89,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
    * }
    */
   ready(): Promise<void> {
+    this.#checkRequest();
     return this.#backlog.isFull || this.#delivery.hasEnded ? this.#room() : room;
   }
 
@@ -91,6 +98,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
    * @example await producer.flush();
    */
   async flush(): Promise<void> {
+    this.#checkRequest();
     const last = this.#backlog.batches.at(-1);
     this.#backlog.flush();
     await last?.settled();
@@ -102,6 +110,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
    * @example await producer.close();
    */
   async close(): Promise<void> {
+    this.#checkRequest();
     this.#isClosed = true;
     try {
       await this.flush();

@@ -10,6 +10,7 @@ import {
 } from "./codec.ts";
 import type { ApiCall, Connection, QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
+import { bindToRequest } from "./in-worker.ts";
 import { eitherSignal, pause } from "./pause.ts";
 import { streamOf } from "./stream-of.ts";
 
@@ -327,6 +328,7 @@ type Result<Item> = IteratorResult<Item, undefined>;
  * `return` could not interrupt a pending `next`.
  */
 class PagedIterator<Item> implements AsyncIterableIterator<Item, undefined, undefined> {
+  readonly #checkRequest = bindToRequest("reader");
   readonly #stop = new AbortController();
   readonly #signal: AbortSignal;
   readonly #pages: ReturnType<Pages<Item>>;
@@ -345,6 +347,7 @@ class PagedIterator<Item> implements AsyncIterableIterator<Item, undefined, unde
   }
 
   next(): Promise<Result<Item>> {
+    this.#checkRequest();
     const record = this.#page[this.#at];
     if (record === undefined || this.#signal.aborted) return this.#later();
     this.#at += 1;

@@ -75,6 +75,8 @@ const IDLE_WAIT_MS = 20_000;
 export class Timberline {
   #latest: Connection;
   readonly #pools = new Map<string, ProducerPool>();
+  /** Keeps the listeners of `onNextReset` alive, which a login holds weakly in a Worker. */
+  readonly #resetListeners = new Set<() => void>();
 
   constructor(options: TimberlineOptions) {
     checkedOptions(options, clientRules);
@@ -100,8 +102,16 @@ export class Timberline {
    * @example const unsubscribe = client.onNextReset(() => console.log("The user has changed."));
    */
   onNextReset(listener: () => void): () => void {
-    // A listener that throws must not keep the previous user's sockets open.
-    return this.#connection().login.whenEnded(() => queueMicrotask(listener));
+    const release = this.#connection().login.whenEnded(() => {
+      this.#resetListeners.delete(release);
+      // A listener that throws must not keep the previous user's sockets open.
+      queueMicrotask(listener);
+    });
+    this.#resetListeners.add(release);
+    return () => {
+      this.#resetListeners.delete(release);
+      release();
+    };
   }
 
   /**

@@ -6,6 +6,7 @@
 
 import { type ApiCall, type Connection, logPath } from "../connection.ts";
 import { isProblem, isRefusal } from "../errors.ts";
+import { isInWorker } from "../in-worker.ts";
 import { backoffMs, pause, whenAborted } from "../pause.ts";
 import { SharedSession } from "./session.ts";
 import { Heartbeat, Socket } from "./socket.ts";
@@ -62,7 +63,7 @@ const pools = new WeakMap<Connection, SessionPool>();
  */
 export function poolOf(connection: Connection): SessionPool {
   const pool = pools.get(connection) ?? new SessionPool(connection);
-  if (Reflect.get(globalThis, "navigator")?.userAgent !== "Cloudflare-Workers") pools.set(connection, pool);
+  if (!isInWorker()) pools.set(connection, pool);
   return pool;
 }
 
