@@ -37,7 +37,7 @@ export class Listeners<Listener extends object> {
   readonly #references = new Set<{ deref(): Listener | undefined }>();
   #sweepAt = SWEEP_MIN;
 
-  /** Returns a function that removes the listener. Keep that function, because it keeps the listener alive. */
+  /** Returns a function that removes the listener. Only that function keeps the listener alive. */
   add(listener: Listener): () => void {
     if (this.#references.size >= this.#sweepAt) this.#sweep();
     const isWeak = isInWorker() && typeof WeakRef === "function";

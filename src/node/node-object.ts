@@ -11,6 +11,7 @@
 import { DurableObject } from "cloudflare:workers";
 import { LRUCache } from "lru-cache";
 import { CodecError } from "../base/packed.ts";
+import { Rebuildable } from "../base/rebuildable.ts";
 import { softInvariants } from "../base/soft-invariant.ts";
 import { Alarm } from "../isolate/timers.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
@@ -68,7 +69,9 @@ const memory = new StoreMemory();
 const stoppedByLimit = new Set<string>();
 
 /** The history of each object, by id. It has a limit, because an outsider may start objects of any name. */
-const histories = new LRUCache<string, NodeHistory>({ max: 1_000, memoMethod: () => new NodeHistory() });
+const histories = new Rebuildable(
+  () => new LRUCache<string, NodeHistory>({ max: 1_000, memoMethod: () => new NodeHistory() }),
+);
 
 /** The key under which an object records the jurisdiction that its cluster is pinned to (decision 28). */
 const JURISDICTION_PIN = "jurisdiction";
@@ -123,7 +126,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
       storage: this.openStorage(options),
       ballast: new Ballast(this.#counted().sql, endedFull.delete(ctx.id.toString())),
       alarm: this.#alarm,
-      history: histories.memo(ctx.id.toString()),
+      history: histories.use((all) => all.memo(ctx.id.toString())),
       nodes,
       layer: layerOf({
         id: ctx.id,
@@ -371,7 +374,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
   async #erase(): Promise<Response> {
     // Block all events, or the node could act on its old memory and write into the empty database.
     await this.ctx.blockConcurrencyWhile(async () => {
-      histories.delete(this.ctx.id.toString());
+      histories.use((all) => all.delete(this.ctx.id.toString()));
       await this.ctx.storage.deleteAll();
       await this.ctx.storage.sync();
       if (this.#node.identity !== null) this.ctx.abort("the node was erased");

@@ -14,8 +14,11 @@ import { type Shard, shardsOf, splitOff } from "./shard.ts";
  */
 export class MembershipCache {
   readonly #newest = new Map<string, { readonly shard: Shard; readonly index: Index }>();
-  /** The shards of a cluster in the order of their slots, by the name of any of them. */
-  readonly #shards = new Map<string, readonly Shard[]>();
+  /**
+   * The shards of a cluster in the order of their slots, by the name of any of them. The map is replaced in
+   * one step. If a request were stopped between two names, the next one would add a shard a second time.
+   */
+  #shards: ReadonlyMap<string, readonly Shard[]> = new Map();
 
   /**
    * The known shards of a cluster in slot order, or null if no node has answered yet. A shard may have split
@@ -46,7 +49,7 @@ export class MembershipCache {
     const added = fresh.map((point) => splitOff({ ...shard, shards: count }, point));
     const shards = [...(known ?? shardsOf(shard, count)), ...added];
     shards.sort((a, b) => firstSlotOf(a.name) - firstSlotOf(b.name));
-    for (const { name } of shards) this.#shards.set(name, shards);
+    this.#shards = new Map([...this.#shards, ...shards.map(({ name }) => [name, shards] as const)]);
   }
 
   /**
@@ -71,10 +74,8 @@ export class MembershipCache {
   forgetChanges(shard: Shard): void {
     const { shards: count } = this.exact(shard);
     const all = this.shards(shard) ?? [shard];
-    for (const { name } of all) {
-      this.#newest.delete(name);
-      this.#shards.delete(name);
-    }
+    for (const { name } of all) this.#newest.delete(name);
+    this.#shards = new Map([...this.#shards].filter(([, shards]) => shards !== all));
     this.learnShards(all[0] ?? shard, count);
   }
 

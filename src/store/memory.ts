@@ -4,6 +4,7 @@
  */
 
 import { LRUCache } from "lru-cache";
+import { Rebuildable } from "../base/rebuildable.ts";
 
 export interface MemoryLimits {
   /** The limit for decoded pages and rows. */
@@ -16,37 +17,42 @@ export interface MemoryLimits {
 export const defaultMemoryLimits: MemoryLimits = { cacheBytes: 4_000_000, changeBytes: 5_000_000 };
 
 export class StoreMemory {
-  readonly #cache: LRUCache<object, () => void>;
-  readonly #changes: LRUCache<symbol, true>;
+  readonly #cacheBytes: number;
+  /** After a rebuild, what was cached stays with its store, but is not counted any more. */
+  readonly #cache: Rebuildable<LRUCache<object, () => void>>;
+  /** After a rebuild, each store has to reserve its room again. */
+  readonly #changes: Rebuildable<LRUCache<symbol, true>>;
 
-  constructor(limits = defaultMemoryLimits) {
-    this.#cache = new LRUCache({ maxSize: limits.cacheBytes, dispose: (forget) => forget() });
-    this.#changes = new LRUCache({ maxSize: limits.changeBytes });
+  constructor({ cacheBytes, changeBytes } = defaultMemoryLimits) {
+    const dispose = (forget: () => void): void => forget();
+    this.#cacheBytes = cacheBytes;
+    this.#cache = new Rebuildable(() => new LRUCache({ maxSize: cacheBytes, dispose }));
+    this.#changes = new Rebuildable(() => new LRUCache({ maxSize: changeBytes }));
   }
 
   /** Counts an item that its owner has cached. `forget` is called when it must go, which may be at once. */
   cache(item: object, bytes: number, forget: () => void): void {
-    if (bytes > this.#cache.maxSize) forget();
-    else this.#cache.set(item, forget, { size: bytes });
+    if (bytes > this.#cacheBytes) forget();
+    else this.#cache.use((cache) => cache.set(item, forget, { size: bytes }));
   }
 
   /** Marks a cached item as recently used. */
   touch(item: object): void {
-    this.#cache.get(item);
+    this.#cache.use((cache) => cache.get(item));
   }
 
   evict(item: object): void {
-    this.#cache.delete(item);
+    this.#cache.use((cache) => cache.delete(item));
   }
 
   /** Notes how much a store's changes take. If that is too much, the quietest stores lose their room. */
   reserve(store: symbol, bytes: number): void {
-    this.#changes.delete(store);
-    if (bytes > 0) this.#changes.set(store, true, { size: bytes });
+    this.#changes.use((changes) => changes.delete(store));
+    if (bytes > 0) this.#changes.use((changes) => changes.set(store, true, { size: bytes }));
   }
 
   /** Whether a store still has its reservation. One that has changes and no room must begin a checkpoint. */
   hasRoom(store: symbol): boolean {
-    return this.#changes.has(store);
+    return this.#changes.use((changes) => changes.has(store));
   }
 }

@@ -18,6 +18,7 @@ import { assertAllowed } from "../../protocol/auth/grant.ts";
 import { plainMessages } from "../../protocol/http/issue-messages.ts";
 import { isMediaType } from "../../protocol/http/media-type.ts";
 import { consumerName, fencingToken, logName } from "../../protocol/http/parameters.ts";
+import { prepare } from "../../protocol/http/prepare.ts";
 import { isStoredProducerId } from "../../protocol/http/producer-id.ts";
 import { invalidBody } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
@@ -214,6 +215,7 @@ const commands = z
     (all) => all.length === 1 || all.every((one) => one.kind === "restore" && one.name !== FORGOTTEN_LOG),
     "forgotten names or the layer's shared keys must come alone",
   );
+prepare(commands);
 
 /** Decodes and validates the steps in a MessagePack body. Throws the problem `invalid-body`. */
 export function restoreCommands(body: Uint8Array): z.output<typeof commands> {

@@ -7,6 +7,7 @@ import { SLOTS } from "../../log/slot.ts";
 import type { Batch } from "../../log/types.ts";
 import { plainMessages } from "../../protocol/http/issue-messages.ts";
 import { logName } from "../../protocol/http/parameters.ts";
+import { prepare } from "../../protocol/http/prepare.ts";
 import { isEmitProducerId } from "../../protocol/http/producer-id.ts";
 import { invalidBody } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
@@ -193,6 +194,7 @@ const stepInput = z.strictObject({
     .refine((value) => isEncoded(cursor, value), DAMAGED)
     .nullable(),
 });
+prepare([stepInput, valueInputs, cursor, controlInput]);
 
 /** Throws the problem `invalid-body`. */
 function parse<Schema extends z.ZodType>(schema: Schema, value: Uint8Array): z.output<Schema> {

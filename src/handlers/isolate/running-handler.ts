@@ -12,11 +12,19 @@ export interface RunningHandler {
   readonly isOver: boolean;
 }
 
+/**
+ * Suppose that a function loops until the platform stops it. No `finally` runs, so other requests would count
+ * as that function for good. The platform's clock stands still while code runs, so a live one never expires.
+ */
+const SYNC_RUN_MS_MAX = 1_000;
+
 /** The part of `AsyncLocalStorage` that works without the runtime's help. */
 class SyncStorage {
   #store: RunningHandler | undefined;
+  #since = 0;
 
   run(store: RunningHandler, work: () => unknown): unknown {
+    this.#since = Date.now();
     this.#store = store;
     try {
       return work();
@@ -26,7 +34,7 @@ class SyncStorage {
   }
 
   getStore(): RunningHandler | undefined {
-    return this.#store;
+    return Math.abs(Date.now() - this.#since) < SYNC_RUN_MS_MAX ? this.#store : undefined;
   }
 }
 

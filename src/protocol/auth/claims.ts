@@ -1,4 +1,5 @@
 import type { TenantLimits } from "../../log/metadata.ts";
+import { prepare } from "../http/prepare.ts";
 import * as z from "../http/zod.ts";
 import { everything } from "./grant.ts";
 
@@ -39,3 +40,4 @@ export const claims = z.object({
   prefix: z.string(),
   limits: limitsSchema.transform(limitsIn).exactOptional(),
 });
+prepare(claims);

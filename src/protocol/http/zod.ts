@@ -3,9 +3,9 @@
  * and none of its translations. Describe a schema for the OpenAPI document with `.meta()`, which needs no
  * other library.
  *
- * This file must import both `zod` and `zod/v4`. Lazy routes use it, so esbuild initializes Zod lazily. If
- * another library in the Worker uses an entry point that is missing here, esbuild does not initialize Zod for
- * it, and the Worker crashes.
+ * This file must import both `zod` and `zod/v4`. If an application imports this package lazily, esbuild
+ * initializes Zod lazily too. If another library then uses an entry point that is missing here, esbuild does
+ * not initialize Zod for it, and the Worker crashes.
  */
 export { ZodType } from "zod";
 export * from "zod/v4";

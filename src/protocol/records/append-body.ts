@@ -10,6 +10,7 @@ import { BatchWriter, encodeRecords, type RawRecord, recordBytes } from "../../l
 import { plainMessages } from "../http/issue-messages.ts";
 import { mediaTypes, parseMediaType } from "../http/media-type.ts";
 import { decodeText, isUtf8, parseJson } from "../http/parse-json.ts";
+import { prepare } from "../http/prepare.ts";
 import { ProblemError } from "../http/problem.ts";
 import { invalidBody } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
@@ -46,6 +47,7 @@ export const batchInput = z
     ...z.named("BatchInput"),
     example: { records: [{ json: { id: 1 } }, { data: "a text", headers: { source: "shop" } }] },
   });
+prepare(batchInput);
 
 /**
  * Reads the body of an append, and checks it against all limits. Throws the problems of `readBody`,

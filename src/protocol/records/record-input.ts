@@ -14,6 +14,7 @@ import {
   valueEnd,
 } from "../http/json-scanner.ts";
 import { isUtf8 } from "../http/parse-json.ts";
+import { prepare } from "../http/prepare.ts";
 import { ProblemError } from "../http/problem.ts";
 import * as z from "../http/zod.ts";
 
@@ -49,6 +50,7 @@ export const recordInput = z
     example: { json: { id: 1 } },
     description: "Exactly one of `data`, `json` and `base64`.",
   });
+prepare(recordInput);
 
 export type ParsedRecord = z.infer<typeof recordInput>;
 

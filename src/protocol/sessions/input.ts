@@ -7,6 +7,7 @@ import { plainMessages } from "../http/issue-messages.ts";
 import { isLogName } from "../http/log-name.ts";
 import { fencingToken, logName, producerId } from "../http/parameters.ts";
 import { delimitersIn, parseJson } from "../http/parse-json.ts";
+import { prepare } from "../http/prepare.ts";
 import type { ProblemError } from "../http/problem.ts";
 import { isProducerId } from "../http/producer-id.ts";
 import { invalidBody } from "../http/validation.ts";
@@ -106,6 +107,7 @@ const ping = z
 export const clientMessage = z
   .discriminatedUnion("kind", [append, follow, followState, credit, unfollow, ping])
   .meta(z.named("SessionClientMessage"));
+prepare(clientMessage);
 
 /** An append from the client. `batch` packs its records, and throws the same problems as `toBatch`. */
 export type AppendMessage = Omit<z.output<typeof append>, "records"> & { readonly batch: () => SentBatch };
@@ -136,6 +138,7 @@ const request = z.union([
   z.object({ kind: z.literal("append"), id: natural }),
   z.object({ kind: z.enum(["follow", "follow-state"]), reader: natural }),
 ]);
+prepare(request);
 
 /**
  * Parses a client's message. Returns null if it is invalid and has no usable `id` or `reader`, or if it is
@@ -158,6 +161,7 @@ export function parseMessage(
 }
 
 const liftedAppend = append.extend({ records: z.array(z.unknown()).max(0) });
+prepare(liftedAppend);
 
 /** The fast path for an append whose records need no parsing. Returns null for any other message. */
 function commonAppend(text: string, onParsed?: (values: number) => void): AppendMessage | null {

@@ -10,6 +10,7 @@ import { parseMediaType } from "../../protocol/http/media-type.ts";
 import { errorResponses, problemResponses } from "../../protocol/http/openapi.ts";
 import { deadlineQuery, TIMEOUT_MS } from "../../protocol/http/parameters.ts";
 import { decodeText, parseJson } from "../../protocol/http/parse-json.ts";
+import { prepare } from "../../protocol/http/prepare.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import type { ProblemName } from "../../protocol/http/problem-table.ts";
 import { invalidBody, validated } from "../../protocol/http/validation.ts";
@@ -94,6 +95,8 @@ export function route<
 }: Definition<Params, Query, Headers, Body>): Route {
   const { allows, params, headers, body, query = allows ? timeoutQuery : noQuery } = definition;
   const responses = { ...definition.responses, ...(!neverFails && errorResponses) };
+  const named = Object.entries(schemas).map(([name, schema]) => schema.meta(z.named(name)));
+  prepare([params, query, headers, body, definition.content, responses, named]);
   return (routes, api, endpoint) => {
     documentOperation(routes, {
       ...endpoint,
@@ -102,8 +105,7 @@ export function route<
       query,
       responses,
     });
-    for (const [name, schema] of Object.entries(schemas))
-      routes.descriptions.push(() => ({ type: "schema", schema: schema.meta(z.named(name)) }));
+    for (const schema of named) routes.descriptions.push(() => ({ type: "schema", schema }));
     routes.on(endpoint.method, endpoint.path, async (c) => {
       const grant = await grantOf(c, allows);
       const asked = (query ? validated(query, "query", queryOf(c)) : {}) as { readonly timeout_ms?: number };

@@ -1,6 +1,5 @@
 import { viewOf } from "../../base/bytes.ts";
 import { memoize } from "../../isolate/memoize.ts";
-import { PermitPool } from "../../isolate/rate-limiter.ts";
 import { Clock } from "../../isolate/time.ts";
 import type { Api } from "../../routing/context.ts";
 import { type Permit, SMALL_BYTES } from "./account.ts";
@@ -26,8 +25,6 @@ export interface Sender {
 interface SharedBuffer {
   readonly key: string;
   readonly bytes: Uint8Array;
-  /** The reference counts, by address. */
-  readonly references: Map<Sender["address"], number>;
 }
 
 interface Reservation extends Sender {
@@ -43,15 +40,13 @@ interface Reservation extends Sender {
  * Shares the memory of one isolate between tenants: bodies, pages, and responses that are not read yet. When
  * a client disconnects, its request may never run again, not even a timer, so it can't release its permit.
  * Permits therefore expire, and the next request that finds no room reclaims them.
+ *
+ * There are no running totals, because a request that is stopped between two of them would leave them wrong
+ * for good (decision 71). Adding up is cheap: small permits are not listed, so there are 1,024 at most.
  */
 export class HeldBytes {
-  readonly #tenants = new PermitPool(HELD_BYTES_MAX);
-  /** A shared buffer counts for each of its addresses, so the total of this pool means nothing. */
-  readonly #addresses = new PermitPool(HELD_BYTES_MAX);
   /** The permits that hold bytes now. */
   readonly #reservations = new Set<Reservation>();
-  /** The newest buffer with each key. So a response is compared with one buffer at most. */
-  readonly #buffers = new Map<string, SharedBuffer>();
   readonly #clock: Clock;
 
   constructor(now: () => number) {
@@ -60,7 +55,7 @@ export class HeldBytes {
 
   /** What all tenants hold, in bytes. */
   get total(): number {
-    return this.#tenants.total;
+    return sumOf([...this.#reservations]);
   }
 
   /** Opens an empty permit. `drop` is called if it expires. */
@@ -79,41 +74,37 @@ export class HeldBytes {
     if (permit.shared !== null && bytes > 0) return true;
     // A larger response counts as the limit, because otherwise it would never be served.
     const counted = bytes <= SMALL_BYTES ? 0 : Math.min(bytes, HELD_BYTES_MAX);
-    const more = counted - permit.bytes;
-    if (more > 0 && !this.#reclaimUntil(() => this.#fits(permit, more, more))) return false;
-    this.#resize(permit, counted);
+    if (counted > permit.bytes && !this.#reclaimUntil(() => this.#fits(permit, counted, null))) return false;
+    this.#resize(permit, counted, null);
     return true;
   }
 
   #share(permit: Reservation, bytes: Uint8Array): Uint8Array | null {
     if (!this.#hold(permit, 0)) return null;
-    const { tenant, address } = permit;
-    const key = `${bytes.length} ${bytes.subarray(0, 64)} ${tenant}`;
-    const known = this.#buffers.get(key);
-    const same = known !== undefined && isEqual(known.bytes, bytes) ? known : null;
-    const references: SharedBuffer["references"] = same?.references ?? new Map();
-    const ofTenant = (): number => (references.size > 0 ? 0 : sizeOf(bytes));
-    const ofAddress = (): number => (references.has(address) ? 0 : sizeOf(bytes));
+    const key = `${bytes.length} ${bytes.subarray(0, 64)} ${permit.tenant}`;
+    // Only the newest buffer with this key counts, so a response is compared with one buffer at most.
+    const known = [...this.#reservations].findLast(({ shared }) => shared?.key === key)?.shared;
+    const same = known && isEqual(known.bytes, bytes) ? known : null;
     // Each reader also has one piece of its own in the runtime.
-    const fits = () => this.#fits(permit, ofTenant() + SMALL_BYTES, ofAddress() + SMALL_BYTES);
-    if (!this.#reclaimUntil(fits)) return null;
-    this.#resize(permit, SMALL_BYTES);
-    this.#tenants.take(tenant, ofTenant());
-    if (address !== undefined) this.#addresses.take(address, ofAddress());
-    references.set(address, (references.get(address) ?? 0) + 1);
+    if (!this.#reclaimUntil(() => this.#fits(permit, SMALL_BYTES, same ?? { key, bytes }))) return null;
     // Copy, because `bytes` may be a view on a much larger buffer.
-    permit.shared = same ?? { key, bytes: bytes.slice(), references };
-    this.#buffers.set(key, permit.shared);
-    return permit.shared.bytes;
+    const shared = same ?? { key, bytes: bytes.slice() };
+    this.#resize(permit, SMALL_BYTES, shared);
+    return shared.bytes;
   }
 
   /**
-   * The rule of `PermitPool` holds for an address too: it never takes more than it leaves to the rest of its
-   * tenant.
+   * The rule of `PermitPool`: a tenant never takes more than it leaves free. And an address never takes more
+   * than it leaves to the rest of its tenant.
    */
-  #fits({ tenant, address }: Sender, ofTenant: number, ofAddress: number): boolean {
-    const left = address === undefined ? 0 : this.#addresses.heldBy(address) + ofAddress;
-    return this.#tenants.hasRoom(tenant, ofTenant + left);
+  #fits(permit: Reservation, bytes: number, shared: SharedBuffer | null): boolean {
+    const all = [...this.#reservations].filter((other) => other !== permit);
+    all.push({ ...permit, bytes, shared });
+    const ofTenant = all.filter(({ tenant }) => tenant === permit.tenant);
+    const ofAddress = ofTenant.filter(({ address }) => address !== undefined && address === permit.address);
+    const free = 2 * HELD_BYTES_MAX - sumOf(all);
+    const leftToTenant = (free - sumOf(ofTenant)) / 2;
+    return sumOf(ofAddress) <= leftToTenant;
   }
 
   #reclaimUntil(fits: () => boolean): boolean {
@@ -121,44 +112,35 @@ export class HeldBytes {
     const now = this.#clock.now();
     for (const permit of this.#reservations) {
       if (permit.expiresAt > now) continue;
-      this.#close(permit);
       permit.drop();
+      this.#close(permit);
     }
     return fits();
   }
 
   #close(permit: Reservation): void {
     permit.isClosed = true;
-    this.#resize(permit, 0);
+    this.#resize(permit, 0, null);
   }
 
-  #resize(permit: Reservation, bytes: number): void {
-    if (bytes === permit.bytes) return;
-    const { tenant, address, shared } = permit;
-    if (shared !== null) this.#release(permit, shared);
-    this.#tenants.take(tenant, bytes);
-    this.#tenants.giveBack(tenant, permit.bytes);
-    if (address !== undefined) {
-      this.#addresses.take(address, bytes);
-      this.#addresses.giveBack(address, permit.bytes);
-    }
+  #resize(permit: Reservation, bytes: number, shared: SharedBuffer | null): void {
     permit.bytes = bytes;
-    permit.shared = null;
+    permit.shared = shared;
     if (bytes > 0) this.#reservations.add(permit);
     else this.#reservations.delete(permit);
   }
+}
 
-  #release({ tenant, address }: Sender, shared: SharedBuffer): void {
-    const { key, bytes, references } = shared;
-    const left = (references.get(address) ?? 0) - 1;
-    references.set(address, left);
-    if (left > 0) return;
-    references.delete(address);
-    if (address !== undefined) this.#addresses.giveBack(address, sizeOf(bytes));
-    if (references.size > 0) return;
-    this.#tenants.giveBack(tenant, sizeOf(bytes));
-    if (this.#buffers.get(key) === shared) this.#buffers.delete(key);
+/** What these permits hold together, in bytes. A shared buffer counts once. */
+function sumOf(permits: readonly Reservation[]): number {
+  const buffers = new Set<SharedBuffer>();
+  let sum = 0;
+  for (const { bytes, shared } of permits) {
+    sum += bytes;
+    if (shared !== null) buffers.add(shared);
   }
+  for (const { bytes } of buffers) sum += sizeOf(bytes);
+  return sum;
 }
 
 const sizeOf = ({ length }: Uint8Array): number => Math.min(length, HELD_BYTES_MAX - SMALL_BYTES);

@@ -218,7 +218,7 @@ export const storeMutants: readonly TestedMutant[] = [
   {
     name: "store: each store has the isolate's whole memory",
     file: "src/store/memory.ts",
-    original: "this.#changes.has(store)",
+    original: "changes.has(store)",
     fault: "true",
     tests: "test/store/engine.test.ts",
     named: "too many changes together",

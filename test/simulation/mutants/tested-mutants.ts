@@ -21,6 +21,7 @@ import { sicknessMutants } from "./sickness-mutants.ts";
 import { testedSnapshotMutants } from "./snapshot-mutants.ts";
 import { stateClientMutants } from "./state-client-mutants.ts";
 import { stateReaderMutants } from "./state-reader-mutants.ts";
+import { stopMutants } from "./stop-mutants.ts";
 import { storeMutants } from "./store-mutants.ts";
 
 export const testedMutants: readonly TestedMutant[] = [
@@ -32,6 +33,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...gapMutants,
   ...mixedCodeMutants,
   ...layerMutants,
+  ...stopMutants,
   ...stateReaderMutants,
   {
     name: "handlers: a replay runs a call that has failed",

@@ -3,6 +3,7 @@
 
 import { firstSlotOf, SHARDS_MAX } from "../../../log/slot.ts";
 import { parsedText } from "../../../protocol/http/parameters.ts";
+import { prepare } from "../../../protocol/http/prepare.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { inEachShard, type RequestContext } from "../../../routing/context.ts";
@@ -18,6 +19,7 @@ export function positionsCursor<Position>(position: z.ZodType<Position>) {
     .array(z.tuple([z.int(), position.nullable()]))
     .min(1)
     .max(SHARDS_MAX);
+  prepare(positions);
   const parse = (cursor: string): Positions<Position> | null => {
     try {
       return positions.parse(JSON.parse(nameIn(cursor))) as Positions<Position>;

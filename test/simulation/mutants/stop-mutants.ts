@@ -1,0 +1,29 @@
+import type { TestedMutant } from "./mutant.ts";
+
+/** Faults that only show when a request is stopped, or outlived by what it made (decision 71). */
+export const stopMutants: readonly TestedMutant[] = [
+  {
+    name: "stops: a request is the first to read a schema's shape",
+    file: "src/protocol/http/prepare.ts",
+    original: 'if ("shape" in schema) prepare(schema.shape);',
+    fault: "",
+    tests: "test/stops/requests.test.ts",
+    named: "stopped at every new point",
+  },
+  {
+    name: "stops: a torn cache is used again",
+    file: "src/base/rebuildable.ts",
+    original: "this.#cache = null;",
+    fault: "",
+    tests: "test/stops/worker/structures.test.ts",
+    named: "a stopped node",
+  },
+  {
+    name: "stops: a client keeps stopped requests in memory",
+    file: "src/client/in-worker.ts",
+    original: "isWeak ?",
+    fault: "false ?",
+    tests: "test/stops/client.test.ts",
+    named: "lets go of stopped requests",
+  },
+];
