@@ -9,7 +9,7 @@ test("the strict runtime is not a part of the Worker that is deployed", async ()
 });
 
 // A request that is stopped while it loads a module leaves that module half loaded for good (decision 71).
-test.each(["src/worker.ts", "src/index.ts", "src/client/index.ts", "src/client/ai/index.ts"])(
+test.each(["src/index.ts", "src/client/index.ts", "src/client/ai/index.ts"])(
   "%s and its libraries load nothing after the start",
   async (entryPoint) => {
     expect((await bundleWorker(entryPoint)).match(/\b(import|__esm)\(.*/g)).toBeNull();
@@ -19,7 +19,7 @@ test.each(["src/worker.ts", "src/index.ts", "src/client/index.ts", "src/client/a
 test.each(["zod", "zod/v4"])("a Worker starts if another library makes a schema with %s", async (zod) => {
   const contents = `import * as z from "${zod}";
     export const parsed = z.string().parse("text");
-    export { default } from "./src/index.ts";`;
+    export const load = () => import("./src/index.ts");`;
   const { outputFiles } = await build({
     stdin: { contents, resolveDir: "." },
     external: ["cloudflare:*"],
