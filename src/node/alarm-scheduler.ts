@@ -1,9 +1,10 @@
 import type { Clock } from "../isolate/time.ts";
 import type { Term } from "../raft/types.ts";
 import type { NodeDeps } from "./host.ts";
+import type { LeaderContact } from "./leader-contact.ts";
 import type { BackgroundTask } from "./tasks/task.ts";
 
-type Deps = Pick<NodeDeps, "host" | "raft" | "options" | "now">;
+type Deps = Pick<NodeDeps, "host" | "raft" | "options" | "now"> & { readonly contact: LeaderContact };
 
 /**
  * For how many election timeouts a node without a leader keeps campaigning: after its last leader or the last
@@ -78,14 +79,17 @@ export class AlarmScheduler {
    * campaigns would cost a request every second, which is most of the free plan. So it backs off. A request,
    * or a member that comes back and asks for votes, still starts an election at once.
    *
+   * A member that lacks committed entries backs off at once, because it can't win. Otherwise each probe that
+   * reaches an absent member would start another minute of campaigns.
+   *
    * The pause does not grow, because the object is evicted during it and would have to store its length.
    */
   #withBackoff(dueAt: number): number {
-    const { raft, options } = this.#deps;
+    const { raft, options, contact } = this.#deps;
     const { leader, currentTerm } = raft.state;
     if (leader !== null || currentTerm !== this.#term) this.#campaignFor(campaignTimeouts.afterLeader);
     this.#term = currentTerm;
-    const isPutOff = leader === null && dueAt > this.#campaignsUntil;
+    const isPutOff = contact.isBehind || (leader === null && dueAt > this.#campaignsUntil);
     return isPutOff ? dueAt + PAUSE_TIMEOUTS * options.electionTimeoutMs : dueAt;
   }
 

@@ -43,6 +43,8 @@ export class FailureDetector {
   readonly #deps: Deps;
   readonly #pingMs: number;
   #ping: Ping | null = null;
+  /** Whether the call of `#checkAsleep` is in flight. */
+  #isChecking = false;
   /** The node that got the last ping. */
   #pinged: NodeId | null = null;
   /** The term of the leader that failed the last ping, or null if the ping succeeded. */
@@ -193,7 +195,8 @@ export class FailureDetector {
     const { id, leader, role, currentTerm, lastTerm, lastIndex, configuration } = raft.state;
     if (message.term <= currentTerm || !configuration.voters.includes(message.from)) return;
     const aheadBy = lastTerm - message.lastTerm || lastIndex - message.lastIndex;
-    if (leader !== null) {
+    if (leader !== null && raft.state.sleepState !== null) this.#checkAsleep(leader);
+    else if (leader !== null) {
       // Ping only if this node has refused the pre-vote, because it heard the leader recently or has the
       // newer log. Otherwise the sender already has its support.
       const isWorthPing = raft.hasLiveLeader(now()) ? !this.#expectsFalseAlarm() : aheadBy > 0;
@@ -202,6 +205,22 @@ export class FailureDetector {
       // The sender's log is older, so it can't get this node's vote, but this node can get the sender's.
       if (role.name !== "candidate") this.#campaign();
     } else if (aheadBy < 0 || message.from < id) raft.withdraw(now());
+  }
+
+  /**
+   * An absent member has asked for votes. If the leader is dead, only a node like this one can replace it.
+   * But the member may be sick for hours, and a ping wakes the shard. So this node first asks the leader who
+   * leads, which wakes nobody. The leader gets time to start, because it was probably evicted.
+   */
+  #checkAsleep(leader: NodeId): void {
+    const { host, raft, enter, counters, options } = this.#deps;
+    if (this.#isChecking || leader === raft.state.id) return;
+    this.#isChecking = true;
+    counters.calls += 1;
+    host.forward(leader, { kind: "leader" }, options.electionTimeoutMs, (answer) => {
+      this.#isChecking = false;
+      if (leaderIn(answer) !== leader) enter(() => this.ping());
+    });
   }
 
   /**

@@ -41,9 +41,23 @@ export class NodeHistory {
   #hasEnded = false;
   #corruptEntries = 0;
   #ledTerm: number | null = null;
+  #mayBeUnwritable = false;
+
+  /**
+   * Whether an instance has ended while awake, and no write has been durable since. Unlike a crash, this does
+   * not expire: a sleeping node that fails to wake starts asleep again, and looks healthy for ever.
+   */
+  get mayBeUnwritable(): boolean {
+    return this.#mayBeUnwritable;
+  }
+
+  wroteDurably(): void {
+    this.#mayBeUnwritable = false;
+  }
 
   /** A new instance begins. If the last one vanished in the middle of its work, that was a crash. */
   started(now: number): void {
+    this.#mayBeUnwritable ||= this.#awakeAt !== null || this.#hasEnded;
     if (this.#awakeAt !== null && now - this.#awakeAt < IDLE_MS) this.#crashes.add(null, now);
     if (this.#campaignedAt !== null && now - this.#campaignedAt < IDLE_MS)
       this.#fatalCampaigns.add(null, now);
@@ -117,6 +131,7 @@ export class NodeHistory {
       elections: this.#terms.within(WINDOW_MS, now).length,
       receivedDamage: this.#damage.within(WINDOW_MS, now).length > 0,
       refusals,
+      ...(this.#mayBeUnwritable && { mayBeUnwritable: true }),
     };
   }
 }

@@ -40,6 +40,8 @@ export class Member {
   #wrote: "before" | "behind" | null = null;
   /** The number of cycles whose writes the node is still waiting for. */
   #syncs = 0;
+  /** Set when this node is back from a restart while awake, or from being cut off. See `#proveWritable`. */
+  #mustWrite: boolean;
   /** When `#withinBacklog` last took a message without its entries. */
   #emptiedAt = Number.NEGATIVE_INFINITY;
 
@@ -56,6 +58,8 @@ export class Member {
       this.#drain();
     };
     this.deps = wire(host, options, boot, { enter, enqueue, write: () => this.#takeReady() });
+    const { sleepState, currentTerm } = this.deps.raft.state;
+    this.#mustWrite = sleepState === null && currentTerm > 0;
   }
 
   /** Runs cycles until nothing is queued, or a write is in flight. */
@@ -82,6 +86,7 @@ export class Member {
       // No transaction is needed: each write is atomic, and a crash between two is no worse than one after
       // both.
       this.#step(inputs);
+      if (this.#mustWrite) this.#proveWritable();
     } catch (error) {
       // If a newer instance of the object has replaced this one, messages can contradict this instance's
       // stale state and trip an invariant. In that case, report the real cause.
@@ -98,13 +103,14 @@ export class Member {
     output.send(this.deps);
     storage.flush();
     storageLimit.review(now());
-    if (this.#wrote !== null) this.deps.sickness.wrote();
+    if (this.#wrote !== null) this.#noteWrite();
     if (this.#wrote !== null || raft.awaitsOwnCopy) this.#awaitDisk();
     output.reply();
     // Callers get their answers here, even if this node no longer leads. See `requests/waiting.ts`.
     waiting.settle(output.reads);
     counters.watchLeader(raft.state);
     this.deps.host.history.afterCycle(raft, this.deps.host.now());
+    this.deps.contact.afterCycle();
     readers.review();
     for (const task of tasks) task.afterCycle?.();
     alarm.arm(tick !== undefined);
@@ -127,6 +133,28 @@ export class Member {
     alarm.isKeptAwake = maySleep && tasks.some((task) => task.isBusy);
     raft.replicate(now(), maySleep && !alarm.isKeptAwake);
     this.#takeReady();
+  }
+
+  /**
+   * Suppose that all writes of this node fail. Each one restarts it, but in between it could answer
+   * heartbeats and ask for votes. Its leader would never count it as absent, and would keep sending it the
+   * same entry. So it writes a row before it sends anything. A sleeping node does that anyway when it wakes.
+   *
+   * Likewise, an absent member with very slow writes would answer each probe in time, and then nothing else.
+   */
+  #proveWritable(): void {
+    const { raft, storage, storageLimit } = this.deps;
+    this.#mustWrite = false;
+    // A node without room must go on, to tell its leader and to free some.
+    if (this.#wrote !== null || raft.state.isRemoved || storageLimit.isExhausted) return;
+    storage.write({ hardState: null, sleep: "awake", truncateFrom: null, append: [] });
+    this.#wrote = "before";
+  }
+
+  #noteWrite(): void {
+    const { host, sickness } = this.deps;
+    sickness.wrote();
+    if (host.history.mayBeUnwritable) host.sync(() => host.history.wroteDurably());
   }
 
   /**
@@ -201,7 +229,7 @@ export class Member {
    * completes the majority (`raft/answers.ts`).
    */
   receive(messages: readonly Message[], give: (messages: readonly Message[]) => void): void {
-    const { raft, storage, readers, detector, sickness, storageLimit, enter, now } = this.deps;
+    const { raft, storage, readers, contact, detector, sickness, storageLimit, enter, now } = this.deps;
     const reply: MessageReply = { to: messages[0]?.from ?? null, messages: [], give };
     enter(() => {
       // Any message may depose this leader, so first propose the appends that it has queued.
@@ -217,12 +245,15 @@ export class Member {
           this.deps.writeThrottle.heard(message);
         }
         sickness.received(message);
+        this.#mustWrite ||=
+          message.type === "AppendEntries" && contact.isCutOff && !raft.hasLiveLeader(now());
         raft.step(message, now());
         // This precedes the write, which may be the last one before a sleep.
         if (message.type === "AppendEntries" && message.from === raft.state.leader && message.slowestIndex)
           storage.store.lagging.heard(message.slowestIndex, raft.state);
         this.deps.comparison.received(message);
         this.#takeReady(reply);
+        contact.received(message);
         detector.received(message);
       }
     });

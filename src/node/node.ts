@@ -342,6 +342,11 @@ export class Node {
     return raft.state.role.name !== "leader" && sickness.of(raft.state.id) !== undefined;
   }
 
+  /** Whether this node is awake, but gets no news from a leader. Live readers would wait here in vain. */
+  get isCutOff(): boolean {
+    return this.#member?.deps.contact.isCutOff ?? false;
+  }
+
   /** Whether this node's map differs from a majority's, so that it must serve no readers. */
   get hasDiverged(): boolean {
     return this.#member?.deps.divergence.hasDiverged ?? false;

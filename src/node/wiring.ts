@@ -14,6 +14,7 @@ import type { NodeDeps } from "./host.ts";
 import { Splits } from "./known-splits.ts";
 import { LayerDriver } from "./layer/driver.ts";
 import type { HostWithLayer } from "./layer/layer.ts";
+import { LeaderContact } from "./leader-contact.ts";
 import { NodeCounters } from "./measures.ts";
 import { type NewEntry, type ProposeResult, proposeEntry } from "./propose.ts";
 import { Replica } from "./reading/replica.ts";
@@ -134,7 +135,9 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop
   const roundTrips = new RoundTrips(node);
   const comparison = new Comparison(node);
   const tasks: readonly BackgroundTask[] = [comparison, layer, ...background.tasks, roundTrips];
-  const serving = { ...node, load: new Load(options), waiting: new Waiting(node) };
+  const contact = new LeaderContact(node);
+  const serving = { ...node, contact, load: new Load(options), waiting: new Waiting(node) };
+  const readers = new WaitingReaders(serving);
   return {
     ...serving,
     ...background,
@@ -145,9 +148,9 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop
     limiter,
     quotas,
     splitter,
-    alarm: new AlarmScheduler(node, clock, tasks),
+    alarm: new AlarmScheduler(serving, clock, [...tasks, readers]),
     replica,
-    readers: new WaitingReaders(serving),
+    readers,
     detector,
     sickness,
     comparison,

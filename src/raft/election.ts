@@ -9,7 +9,14 @@
  */
 import { isVoter, votersOf } from "./configuration.ts";
 import { becomeLeader, quorumHeardAt } from "./leader.ts";
-import type { PreVote, PreVoteResponse, RequestVote, RequestVoteResponse, TimeoutNow } from "./messages.ts";
+import type {
+  Message,
+  PreVote,
+  PreVoteResponse,
+  RequestVote,
+  RequestVoteResponse,
+  TimeoutNow,
+} from "./messages.ts";
 import { electionResult } from "./progress.ts";
 import { wake } from "./sleep.ts";
 import {
@@ -109,6 +116,15 @@ function requestVotes(state: State, request: VoteRequest): void {
  */
 function isUpToDate(state: State, lastIndex: Index, lastTerm: Term): boolean {
   return lastTerm > state.lastTerm || (lastTerm === state.lastTerm && lastIndex >= state.lastIndex);
+}
+
+/**
+ * Whether a message is the pre-vote of a member that has fallen behind, as every absent member has. It has no
+ * newer term to tell of, and can't get this node's vote. So a sleeping node refuses it without waking.
+ */
+export function isLaggingPreVote(state: State, message: Message): boolean {
+  if (message.type !== "PreVote" || message.term > state.currentTerm + 1) return false;
+  return !isUpToDate(state, message.lastIndex, message.lastTerm);
 }
 
 /**

@@ -57,14 +57,14 @@ export interface Progress {
   ackedAt: number;
   /** When the peer actually last answered. Minus infinity until it has answered this leader. */
   answeredAt: number;
-  /** When any message last arrived from the peer, even a request for votes. */
+  /** Like `ackedAt`, but any message counts, even `Faulty`, except for a request for votes. */
   heardAt: number;
   /**
    * Reads do not wait for the peer: since its last answer, a message to it was lost, or it kept a read
    * waiting.
    */
   isSilent: boolean;
-  /** The shard sleeps without the peer: it was not heard for several election timeouts. */
+  /** The shard sleeps without the peer: it has not answered for several election timeouts. */
   isAbsent: boolean;
   /** The peer's last answer was `Faulty`. */
   fault: Fault | null;

@@ -11,6 +11,7 @@ import { onAccepted, onFaulty, onRejected, onSnapshotProgress } from "./answers.
 import { isMember } from "./configuration.ts";
 import {
   hasLiveLeader,
+  isLaggingPreVote,
   onPreVote,
   onPreVoteResponse,
   onRemoved,
@@ -29,6 +30,7 @@ import {
   type Removed,
   snapshotChecksum,
 } from "./messages.ts";
+import { probeAbsent } from "./replicate.ts";
 import { disturbs, fallAsleep, markPresent, wake } from "./sleep.ts";
 import { onInstallSnapshot, reportSnapshot } from "./snapshot-receiver.ts";
 import {
@@ -42,7 +44,7 @@ import {
   type State,
   termAt,
 } from "./state.ts";
-import { type Entry, type Index, invariant, type NodeId, toIndex } from "./types.ts";
+import { type Entry, type Index, invariant, type NodeId, type SleepState, toIndex } from "./types.ts";
 
 type MessageWithTerm = Exclude<Message, Removed>;
 
@@ -55,11 +57,19 @@ export function receive(state: State, message: Message, now: number): void {
     onRemoved(state, now);
     return;
   }
-  if (state.role.name === "leader") markPresent(state, state.role, message.from, now);
-  if (state.sleepState !== null && disturbs(state.sleepState, message)) wake(state, now);
+  if (state.role.name === "leader") markPresent(state, state.role, message, now);
+  if (state.sleepState !== null) receiveAsleep(state, state.sleepState, message, now);
   if (message.term > state.currentTerm && !handleNewerTerm(state, message, now)) return;
   if (message.term < state.currentTerm) answerStale(state, message);
   else dispatch(state, message, now);
+}
+
+/** Wakes this node if the message calls for that. */
+function receiveAsleep(state: State, sleep: SleepState, message: Message, now: number): void {
+  if (isLaggingPreVote(state, message)) {
+    // The sender may be well again. If so, it answers the probe, and that wakes the leader.
+    if (state.role.name === "leader") probeAbsent(state, state.role, now);
+  } else if (disturbs(sleep, message)) wake(state, now);
 }
 
 /**

@@ -7,20 +7,17 @@
  * - A node that wakes makes that durable before it sends anything. So a leader that restarts and finds its
  *   sleep state can safely resume its term.
  *
- * A member that has been silent for a long time is *absent*, and the shard sleeps without it. All other
- * members are *present*.
+ * A member that has not answered for a long time is *absent*, and the shard sleeps without it. All other
+ * members are *present*. A sick member must not keep the shard awake either way (decision 73).
  */
 import { isJoint } from "./configuration.ts";
 import { quorumHeardAt, resumeLeader } from "./leader.ts";
 import type { Message } from "./messages.ts";
 import { type Progress, probeFrom } from "./progress.ts";
 import { type Leader, resetElectionDeadline, type State } from "./state.ts";
-import { invariant, type NodeId, type SleepState, toIndex } from "./types.ts";
+import { invariant, type SleepState, toIndex } from "./types.ts";
 
-/**
- * A peer is absent after this many election timeouts without a message. A peer that is awake and hears no
- * leader asks for votes every one or two timeouts.
- */
+/** A peer is absent after this many election timeouts without an answer. */
 const ABSENT_AFTER_TIMEOUTS = 5;
 
 /** A sleeping leader probes its absent peers once in this many election timeouts. */
@@ -60,9 +57,7 @@ function isSettled({ lastIndex, commitIndex, configuration }: State, leader: Lea
   const isChanging = isJoint(configuration) || configuration.learners.length > 0;
   const isBusy = isChanging || leader.transfer !== null || leader.reads.waiting.length > 0;
   if (isBusy || leader.durableIndex !== lastIndex || commitIndex !== lastIndex) return false;
-  return presentPeers(leader).every(
-    ({ mode, matchIndex }) => mode === "replicate" && matchIndex === lastIndex,
-  );
+  return presentPeers(leader).every(({ matchIndex, fault }) => matchIndex === lastIndex && fault === null);
 }
 
 /**
@@ -75,12 +70,18 @@ const staysAwakeUntil = ({ options }: State, { workedAt, isBusy }: Leader): numb
 /**
  * Whether the shard may sleep: all entries are committed, all present peers have them, and nothing is in
  * progress. A busy leader first waits `sleepAfterMs` for more work. A peer that does not answer keeps the
- * shard awake, until it counts as absent.
+ * leader awake, until it counts as absent.
+ *
+ * Its silence does not cancel an attempt that has begun. Suppose that it needs more than an election timeout
+ * to store its sleep state. The leader would wake it each time, just before it could confirm.
  */
 export function maySleep(state: State, leader: Leader, now: number): boolean {
   const { sleepAfterMs, electionTimeoutMs } = state.options;
   if (sleepAfterMs === 0 || now < staysAwakeUntil(state, leader) || !isSettled(state, leader)) return false;
-  return presentPeers(leader).every(({ ackedAt }) => now - ackedAt < electionTimeoutMs);
+  if (leader.sleepRound !== null) return true;
+  return presentPeers(leader).every(
+    ({ mode, ackedAt }) => mode === "replicate" && now - ackedAt < electionTimeoutMs,
+  );
 }
 
 /**
@@ -107,12 +108,15 @@ export function markAbsent(state: State, leader: Leader, now: number): boolean {
 }
 
 /**
- * A message from `peer` has reached the leader. If the peer was absent, the shard stays awake until that peer
- * has caught up.
+ * A message has reached the leader. If it is the answer of an absent peer, the shard stays awake until that
+ * peer has caught up.
+ *
+ * A request for votes does not count. Suppose that the peer's round trips take longer than a call may last.
+ * Its requests arrive, but none of its answers does, so it can't catch up.
  */
-export function markPresent(state: State, leader: Leader, peer: NodeId, now: number): void {
-  const progress = leader.peers.get(peer);
-  if (progress === undefined) return;
+export function markPresent(state: State, leader: Leader, { type, from }: Message, now: number): void {
+  const progress = leader.peers.get(from);
+  if (progress === undefined || type === "PreVote" || type === "RequestVote") return;
   progress.heardAt = now;
   if (!progress.isAbsent) return;
   wake(state, now);

@@ -25,6 +25,8 @@ export interface Bounds {
   readonly writingReads: number;
   /** Times that a leader compacts its log as far as it may. */
   readonly compactions: number;
+  /** Times that a leader learns that its calls to its peers have failed. */
+  readonly failedCalls: number;
 }
 
 /** The bounds that a history uses up, in the order in which a state lists them. */
@@ -40,6 +42,7 @@ export const budgets = [
   "delegations",
   "writingReads",
   "compactions",
+  "failedCalls",
 ] as const;
 export type Budget = (typeof budgets)[number];
 
@@ -58,4 +61,5 @@ export const none = {
   delegations: 0,
   writingReads: 0,
   compactions: 0,
+  failedCalls: 0,
 };

@@ -57,6 +57,7 @@ export function parseCommand(): Command {
       delegations: text,
       writingReads: text,
       compactions: text,
+      failedCalls: text,
       depth: { ...text, default: "1000" },
       states: text,
       mutants: { type: "boolean", default: false },

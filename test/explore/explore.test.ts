@@ -28,7 +28,21 @@ describe("no order of events breaks an invariant", () => {
   test("a cluster sleeps again while an absent member comes back", () => {
     const bounds = { ...none, terms: 1, timeouts: 0, heartbeats: 1, rests: 1 };
     const report = explore(startOf("asleep-without-one", 3), bounds, unlimited);
-    expect(report).toMatchObject({ finding: null, isExhausted: true, states: 5_022 });
+    expect(report).toMatchObject({ finding: null, isExhausted: true, states: 852 });
+  });
+
+  test.each([
+    ["asleep-without-one", 1, 1_293],
+    ["absent-in-higher-term", 2, 130],
+  ])("an absent member campaigns, from the start %s", (start, terms, states) => {
+    const report = explore(startOf(start, 3), { ...none, terms, timeouts: 1 }, unlimited);
+    expect(report).toMatchObject({ finding: null, isExhausted: true, states });
+  });
+
+  test("calls fail while a cluster falls asleep", () => {
+    const bounds = { ...none, terms: 1, timeouts: 0, reads: 1, rests: 1, failedCalls: 1 };
+    const report = explore(startOf("asleep", 3), bounds, unlimited);
+    expect(report).toMatchObject({ finding: null, isExhausted: true, states: 5_188 });
   });
 
   test("it goes only as deep as requested", () => {

@@ -46,6 +46,7 @@ export const localKinds = [
   "delegation",
   "writing read",
   "compaction",
+  "failed calls",
 ] as const;
 export type LocalKind = (typeof localKinds)[number];
 
@@ -91,6 +92,10 @@ export function apply(node: NodeState, input: Input): Applied {
       });
     case "compaction":
       return run(node, atOnce, compactAll);
+    case "failed calls":
+      return run(node, atOnce, (raft) => {
+        for (const id of node.core.configuration.voters) raft.unreachable(id);
+      });
     case "delegation":
       return delegate(node);
     case "heartbeat":

@@ -9,6 +9,7 @@ import { type History, recorded } from "./history.ts";
 import { Interned, Shapes } from "./interned.ts";
 import { type Applied, apply, applyDurably, type Input, localKinds, type NodeState } from "./node-state.ts";
 import type { Permutation } from "./permutations.ts";
+import { checkSleep } from "./sleep.ts";
 import { isComplete } from "./snapshots.ts";
 import { checkStep } from "./step-checks.ts";
 import { textOf } from "./text.ts";
@@ -104,6 +105,7 @@ export class Outcomes {
     const before = this.nodes.value(node);
     const step = applyTo(before, input);
     checkStep(before, input, step.node);
+    checkSleep(before, input, step);
     const after = this.nodes.idOf(step.node);
     const sent = [...new Set(step.out.messages.map((message) => this.messages.idOf(message)))];
     const [was, is] = [this.factsOf(node), this.factsOf(after)];

@@ -74,6 +74,21 @@ export const scenarios: readonly Scenario[] = [
     bounds: { ...none, terms: 1, timeouts: 0, heartbeats: 1, proposals: 1, rests: 1 },
   },
   {
+    name: "calls that fail while a cluster falls asleep, and a crash",
+    start: "asleep",
+    bounds: { ...none, terms: 1, timeouts: 0, reads: 1, rests: 1, failedCalls: 1, heartbeats: 1, crashes: 1 },
+  },
+  {
+    name: "an absent member that campaigns while the others sleep, and a crash",
+    start: "asleep-without-one",
+    bounds: { ...none, terms: 2, timeouts: 1, rests: 1, crashes: 1 },
+  },
+  {
+    name: "an absent member with a higher term",
+    start: "absent-in-higher-term",
+    bounds: { ...none, terms: 3, timeouts: 2 },
+  },
+  {
     name: "a read and an election while a member is absent",
     start: "asleep-without-one",
     bounds: { ...none, terms: 2, timeouts: 1, reads: 1 },

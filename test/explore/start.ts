@@ -38,6 +38,8 @@ export const starts: Readonly<Record<string, Start>> = {
     asleep,
     { ...imageOf([1], 1, 1), sleepState: { ...sleep, index: toIndex(1), round: 0 } },
   ],
+  /** Node 3 became a candidate just before the others lost it. */
+  "absent-in-higher-term": [leaderWithoutThird, asleep, imageOf([1], 2, 3)],
   /** Node 3 lacks entry 2, which its leader has compacted. Node 2 could still send it. */
   "needs-snapshot": [compactedTo(leaderWithoutThird, 2), asleep, imageOf([1], 1, 1)],
   /**

@@ -36,6 +36,7 @@ const atLeader: readonly [LocalKind, Budget | null][] = [
   ["delegation", "delegations"],
   ["writing read", "writingReads"],
   ["compaction", "compactions"],
+  ["failed calls", "failedCalls"],
 ];
 
 /** All events that may happen in a state, and the states that follow. */

@@ -185,6 +185,26 @@ describe("a cluster sleeps without a member", () => {
     expect(cluster.inFlight("PreVoteResponse")).toMatchObject([{ granted: false }]);
   });
 
+  test("its pre-votes wake nobody, and only get it a probe", () => {
+    const cluster = withoutThird(atWork());
+    const written = writesOf(cluster);
+    cluster.campaign(3);
+    cluster.deliver(...cluster.take("PreVote"));
+    expect(cluster.inFlight("AppendEntries")).toMatchObject([{ to: 3, entries: [] }]);
+    expect(writesOf(cluster)).toEqual(written);
+  });
+
+  test("a member that comes back with a higher term wakes the others, and they go on in a later one", () => {
+    const cluster = withoutThird(atWork());
+    cluster.node(3).step(between(2, 3).in(5).preVoteResponse(false));
+    cluster.campaign(3);
+    cluster.deliver(...cluster.take("PreVote"));
+    expect(whoSleeps(cluster)).toEqual([]);
+    cluster.heal();
+    cluster.pass(10 * electionTimeoutMs);
+    for (const node of cluster.nodes) expect(sleepOf(node)).toMatchObject({ term: 6, index: 4 });
+  });
+
   test("a leader that was removed in its sleep stops probing", () => {
     const cluster = withoutThird(asleep());
     cluster.partition([2, 3]);
@@ -257,14 +277,25 @@ describe("a cluster stays awake", () => {
     expect(whoSleeps(cluster)).toEqual([1, 2, 3, 4]);
   });
 
-  test("if a peer falls silent while the cluster falls asleep: the sleeping nodes are woken", () => {
+  test("at its leader, if a peer falls silent while it falls asleep, until that peer is absent", () => {
     const cluster = layingToRest();
     cluster.node(3).crash();
     cluster.run();
     expect(whoSleeps(cluster)).toEqual([2]);
-    cluster.pass(cluster.options.electionTimeoutMs);
+    cluster.pass(4 * cluster.options.electionTimeoutMs);
+    expect(whoSleeps(cluster)).toEqual([2]);
+    cluster.pass(2 * cluster.options.electionTimeoutMs);
+    expect(sleepOf(cluster.node(1))).toMatchObject({ term: 1, index: 3, absent: [3] });
+    expect(sleepOf(cluster.node(2))).toMatchObject({ index: 3 });
+  });
+
+  test("if a peer turns out to be faulty while it falls asleep: the sleeping nodes are woken", () => {
+    const cluster = layingToRest();
+    cluster.node(3).crash();
+    cluster.run();
+    cluster.deliver({ type: "Faulty", from: 3, to: 1, term: 1, fault: "damaged" });
+    cluster.run();
     expect(whoSleeps(cluster)).toEqual([]);
-    expect(cluster.leader.state.currentTerm).toBe(1);
   });
 
   test.each([

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { closeCodes } from "../../src/protocol/sessions/protocol.ts";
 import { from, plain, Streams } from "../worker/streams/streams.ts";
 
 const nearNode3 = { latitude: "50.08", longitude: "14.43" };
@@ -44,4 +45,38 @@ test("a live reader does not begin at the node that failed to confirm its first 
   const init = { cf: nearNode3, headers: { Accept: "text/event-stream" } };
   await (await api.request("GET", "/v1/logs/a/records?from=1", init)).body?.cancel();
   expect(socketsAt(api)).toEqual(new Set([2]));
+});
+
+test.each(waits)("%s moves within 10 s if its node loses the link to the leader", async (path) => {
+  const api = new Streams();
+  const { cluster } = api;
+  await api.put("a", plain, "x");
+  cluster.pass(1_000);
+  api.nodes.asked.length = 0;
+  // Reads keep the shard awake until the cut.
+  for (const ms of [500, 1_000, 1_500])
+    cluster.world.after(ms, () => cluster.send(1, { kind: "read-index" }));
+  const cutAt = api.elapsedMs + 2_000;
+  cluster.world.after(2_000, () => {
+    cluster.network.passes = (from, to) => from === "main/2" || to === "main/2";
+    void api.appendRecords("a", { data: "news" });
+  });
+  const { body } = await api.request("GET", path, { cf: nearNode3 });
+  let text = "";
+  for await (const chunk of body ?? []) {
+    text += new TextDecoder().decode(chunk);
+    if (text.includes("news")) break;
+  }
+  expect(text).toContain("news");
+  expect(api.elapsedMs - cutAt).toBeLessThan(10_000);
+  expect(readAt(api)[0]).toBe(3);
+});
+
+test("a reader whose node sends it away opens a new watch, so that a crowd can't fill the next node", async () => {
+  const api = new Streams();
+  await api.put("a", plain, "x");
+  api.cluster.pass(1_000);
+  api.cluster.world.after(2_000, () => api.nodes.sockets[0]?.socket.receive(null, closeCodes.moved));
+  await api.send("GET", "/v1/logs/a/records?from=1&wait=5000");
+  expect(api.nodes.sockets).toHaveLength(2);
 });

@@ -34,7 +34,7 @@ export const tooLong = [
   "test/handlers/leader/{timers,transaction-size}.test.ts",
   "test/log/state-machine/bookkeeping.test.ts",
   "test/node/comparison/comparison.test.ts",
-  "test/node/writes-during-copies.test.ts",
+  "test/node/{absent-member,writes-during-copies}.test.ts",
   "test/node/{archive,archive-readers,catching-up,decommission,due-keys,entry-size,erased-rows}.test.ts",
   "test/node/{erasure-steps,fan-out-model,hints,leaderless,obsolete-rows,outage,removal,scrubber}.test.ts",
   "test/node/{space-holder,split-copy,split-ends,split-faults,splits,tenants,trimmed-records}.test.ts",

@@ -141,8 +141,6 @@ export class FanOut {
   settled(): void {
     const replica = this.#replica();
     const index = replica?.readableIndex ?? null;
-    const stranded = replica === null ? [] : this.#states.stranded(replica, this.#host.now());
-    for (const reader of stranded) this.#end(reader, { kind: "unreadable" });
     if (replica === null || index === null) return;
     replica.readersOf = this.#readersOf;
     if (this.hasReaders && index !== this.#notifiedIndex) this.#wake(replica, index);

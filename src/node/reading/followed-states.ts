@@ -51,16 +51,12 @@ export interface News {
 const CACHED_BYTES_MAX = 1_048_576;
 const READING_BYTES = 1_024;
 
-/** A node without a leader for this long may be cut off. An election takes less. */
-const LEADERLESS_MS_MAX = 5_000;
-
 export class FollowedStates {
   readonly #byLog = new Map<WatchKey, Set<StateSubscriber>>();
   readonly #readings = new Map<string, Reading | ReaderEnd>();
   #readingsIndex: Index = toIndex(0);
   #cachedBytes = 0;
   #deployment = "";
-  #leaderlessSince: number | null = null;
 
   get hasReaders(): boolean {
     return this.#byLog.size > 0;
@@ -83,15 +79,6 @@ export class FollowedStates {
     if (others?.size === 0) this.#byLog.delete(log);
     if (!this.hasReaders) this.#forget();
     return wasThere;
-  }
-
-  /**
-   * The readers that should go elsewhere. A node that is cut off from the others still answers pings, so its
-   * readers would take an old state for the current one. It needs no timer, because its campaigns are events.
-   */
-  stranded(replica: Replica, now: number): readonly StateSubscriber[] {
-    this.#leaderlessSince = replica.ledTerm === null ? (this.#leaderlessSince ?? now) : null;
-    return Math.abs(now - (this.#leaderlessSince ?? now)) >= LEADERLESS_MS_MAX ? this.#all : [];
   }
 
   /** The readers for which the entries after `after` may have news. */

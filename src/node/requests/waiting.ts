@@ -9,6 +9,7 @@ import type { Message } from "../../raft/messages.ts";
 import type { ConfirmedRead } from "../../raft/ready.ts";
 import { type Index, type NodeId, type Term, toIndex } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
+import type { LeaderContact } from "../leader-contact.ts";
 import { changedIn, type WatchKey } from "../reading/changes.ts";
 import type { Load } from "./load.ts";
 
@@ -225,6 +226,7 @@ export interface Caller {
 }
 
 interface ReaderDeps extends Pick<NodeDeps, "host" | "raft" | "splits" | "options" | "counters"> {
+  readonly contact: LeaderContact;
   readonly load: Load;
   readonly waiting: Waiting;
 }
@@ -266,10 +268,29 @@ export class WaitingReaders {
     this.review();
   }
 
-  /**
-   * Asks for a read index if the leader doesn't know yet that readers are waiting. Called after each cycle.
-   */
+  /** Called after each cycle. */
   review(): void {
+    const { contact, waiting } = this.#deps;
+    // Each long poll reads again, and is then refused.
+    if (waiting.tails.size > 0 && contact.isCutOff) waiting.tails.end(() => true);
+    this.#tellLeader();
+  }
+
+  /**
+   * When the readers must leave unless news arrives. The next campaign would be seconds late for that, or
+   * minutes if the node has backed off. A timer would keep the object from hibernating.
+   */
+  get tickAt(): number | null {
+    const { contact } = this.#deps;
+    return this.#hasTailReaders && !contact.isCutOff ? contact.cutOffAt : null;
+  }
+
+  get #hasTailReaders(): boolean {
+    return this.#isFollowed || this.#deps.waiting.tails.size > 0;
+  }
+
+  /** Asks for a read index if the leader doesn't know yet that readers are waiting. */
+  #tellLeader(): void {
     const { raft, host, counters, options } = this.#deps;
     const { leader, id } = raft.state;
     if (this.#isReported || leader === null || leader === id || !this.#isKeptWaiting()) return;
@@ -283,7 +304,6 @@ export class WaitingReaders {
     const { raft, waiting } = this.#deps;
     const { sleepState, lastIndex, commitIndex } = raft.state;
     if (sleepState !== null) return false;
-    const hasTailReaders = this.#isFollowed || waiting.tails.size > 0;
-    return waiting.commits.size > 0 || (lastIndex > commitIndex && hasTailReaders);
+    return waiting.commits.size > 0 || (lastIndex > commitIndex && this.#hasTailReaders);
   }
 }

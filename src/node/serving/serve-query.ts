@@ -32,7 +32,15 @@ import {
 export type QueryDeps = ForwardDeps &
   Pick<
     MemberDeps,
-    "storage" | "splits" | "options" | "replica" | "limiter" | "storageLimit" | "sickness" | "divergence"
+    | "storage"
+    | "splits"
+    | "options"
+    | "replica"
+    | "limiter"
+    | "storageLimit"
+    | "sickness"
+    | "divergence"
+    | "contact"
   >;
 
 type ReadRequest = RequestHeader & QueryRequest;
@@ -133,7 +141,9 @@ function answerNow(deps: QueryDeps, request: ReadRequest, pending: PendingReques
     result.kind === "page" && isCrowded(deps, result) ? { ...result, isCrowded: true as const } : result;
   const answer: Answer = { kind: "result", result: marked, index };
   if (query.kind === "page" && result.kind === "page" && mayWait(query, result)) {
-    awaitTail(deps, request, query, result, pending, answer);
+    // The next record may never come here, so the Worker must wait at another node.
+    if (deps.contact.isCutOff) pending.answer(failure(deps, "not-leader"));
+    else awaitTail(deps, request, query, result, pending, answer);
   } else {
     pending.answer(answer);
   }

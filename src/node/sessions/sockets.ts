@@ -83,6 +83,7 @@ export class Sockets implements SessionNode {
   /** When the next token expires, in ms since the epoch. */
   #firstExpiresAt = Number.POSITIVE_INFINITY;
   #wasSick: boolean;
+  #hadReaders = false;
 
   constructor(deps: SocketDeps) {
     const { state, env, node, host, fanOutOptions } = deps;
@@ -139,6 +140,7 @@ export class Sockets implements SessionNode {
     const { replica } = this.#deps.node;
     if (replica === null || replica.isRemoved) return new Response("no member", { status: 404 });
     if (this.#deps.node.hasDiverged) return new Response("diverged", { status: 503 });
+    if (this.#deps.node.isCutOff) return new Response("cut off", { status: 503 });
     const { tenant = "" } = opening;
     const hasRoom =
       this.#permits.hasRoom(tenant, 1) &&
@@ -196,12 +198,16 @@ export class Sockets implements SessionNode {
     if (this.#sessions.size > 0 && (this.#deps.node.replica?.isRemoved ?? true))
       this.#closeAll("the node is no longer a member");
     if (this.#deps.node.hasDiverged) this.#closeAll("the node has diverged");
+    if (this.fanOut.hasReaders && this.#deps.node.isCutOff) this.#closeAll("the node is cut off");
     this.#leaveIfSick();
     this.#endExpired();
     const term = this.#deps.node.replica?.ledTerm ?? null;
     if (term !== null) this.leaderWaits.sawLeader(term);
     this.fanOut.settled();
     this.#deps.node.followed(this.fanOut.hasReaders);
+    // A reader may arrive without a cycle, at a node that has put its alarm off.
+    if (this.fanOut.hasReaders && !this.#hadReaders) this.#deps.node.keepAlarm();
+    this.#hadReaders = this.fanOut.hasReaders;
   }
 
   #accept({ protocol, position, ...context }: SocketOpening): Response {

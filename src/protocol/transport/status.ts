@@ -162,6 +162,8 @@ export interface RecentStatus {
   readonly crashes: { readonly count: number; readonly errors: number; readonly lastError: string | null };
   readonly elections: number;
   readonly receivedDamage: boolean;
+  /** Set if the node has made no write durable since it last crashed, however long ago that was. */
+  readonly mayBeUnwritable?: true;
   readonly refusals: readonly {
     readonly reason: RefusalReason;
     readonly log: string;

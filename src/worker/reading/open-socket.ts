@@ -5,7 +5,12 @@ import { clusterNameOf } from "../../log/slot.ts";
 import { nullIfProblem } from "../../protocol/http/problem.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
 import { PING_TEXT, PONG_TEXT } from "../../protocol/sessions/messages.ts";
-import { encodeOpening, positionAt, type SocketOpening } from "../../protocol/sessions/protocol.ts";
+import {
+  closeCodes,
+  encodeOpening,
+  positionAt,
+  type SocketOpening,
+} from "../../protocol/sessions/protocol.ts";
 import type { FoundPage } from "../../protocol/transport/answers.ts";
 import type { RequestHeader } from "../../protocol/transport/requests.ts";
 import type { RequestContext } from "../../routing/context.ts";
@@ -40,7 +45,10 @@ export async function openWatch(ctx: RequestContext, log: string, after: FoundPa
   const firing = new AbortController();
   socket.addEventListener("message", ({ data }) => data === PONG_TEXT || firing.abort(data));
   const stop = keepAlive(socket, keepAliveMsOf(ctx.call.env), () => firing.abort("silent"));
-  for (const event of ["close", "error"] as const) socket.addEventListener(event, () => firing.abort());
+  socket.addEventListener("close", ({ code }) =>
+    firing.abort(code === closeCodes.moved ? "silent" : undefined),
+  );
+  socket.addEventListener("error", () => firing.abort());
   socket.accept();
   const close = (): void => {
     stop();

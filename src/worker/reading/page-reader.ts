@@ -41,7 +41,7 @@ export type Pages = Pick<PageReader, "page" | "follow" | "close">;
 export interface Watch {
   /**
    * Aborts when the log changes, or when the watch is lost. Its reason is `"moved"` if a split has moved the
-   * log, and `"silent"` if its node hangs.
+   * log, and `"silent"` if its node hangs or sends all its readers away.
    */
   readonly fired: AbortSignal;
   close(): void;

@@ -117,15 +117,6 @@ describe("the reader of a state", () => {
     expect(read(log, "main~8").index).toBeGreaterThan(index);
   });
 
-  it("is sent away by a node that has lost its leader", async () => {
-    const socket = await app.follow();
-    app.append("in/b", 1);
-    app.append("in/b", 1);
-    app.down.add("main/2");
-    await app.pass(15_000);
-    expect(newsOf(socket)).toEqual([{ sum: 1 }, "unreadable"]);
-  });
-
   it("skips states while it has no credit, and holds up nobody", async () => {
     const [slow, fast] = [await app.follow({ credit: 1 }), await app.follow()];
     for (const _ of range(0, 5)) await app.add(1);

@@ -1,7 +1,7 @@
 /** A message, or null for the end of the connection. */
 export type Frame = string | Uint8Array | null;
 
-type Listener = (event: { readonly data: Frame }) => void;
+type Listener = (event: { readonly data: Frame; readonly code: number | undefined }) => void;
 
 /** One end of a WebSocket, with the methods that the client, the Worker and a node use. */
 export class SimulatedSocket {
@@ -36,7 +36,8 @@ export class SimulatedSocket {
     this.transmit(null);
   }
 
-  receive(frame: Frame): void {
+  /** `code` is the close code, which only a test passes on. */
+  receive(frame: Frame, code?: number): void {
     this.#early?.push(frame);
     if (this.#early !== null || this.readyState === WebSocket.CLOSED) return;
     if (frame === null) {
@@ -44,7 +45,7 @@ export class SimulatedSocket {
       this.readyState = WebSocket.CLOSED;
     }
     const type = frame === null ? "close" : "message";
-    for (const listener of this.#listeners[type] ?? []) listener({ data: frame });
+    for (const listener of this.#listeners[type] ?? []) listener({ data: frame, code });
   }
 
   /** Accepts the socket, and passes all its frames to `take`. */

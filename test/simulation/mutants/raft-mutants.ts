@@ -234,8 +234,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a cluster sleeps before all have the whole log",
     file: "src/raft/sleep.ts",
-    original: '({ mode, matchIndex }) => mode === "replicate" && matchIndex === lastIndex,',
-    fault: '({ mode }) => mode === "replicate" && leader.durableIndex === lastIndex,',
+    original: "matchIndex === lastIndex && fault === null",
+    fault: "matchIndex >= 0 && fault === null",
   },
   {
     name: "a leader that resumes forgets which member is absent",

@@ -74,11 +74,11 @@ export const stateReaderMutants: readonly TestedMutant[] = [
   },
   {
     name: "sent states: a node without a leader keeps its readers",
-    file: followed,
-    original: "LEADERLESS_MS_MAX ? this.#all",
-    fault: "Infinity ? this.#all",
-    tests: readerTests,
-    named: "lost its leader",
+    file: "src/node/sessions/sockets.ts",
+    original: "this.fanOut.hasReaders && this.#deps.node.isCutOff",
+    fault: "false",
+    tests: "test/simulation/cut-off-readers.test.ts",
+    named: "a state via",
   },
   {
     name: "sent states: a deployment just after a read is no news",

@@ -25,6 +25,8 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
   latencyMs = 0;
   /** What a call or an answer between such nodes takes on top of that. */
   transferMs = (_: readonly Message[]): number => 0;
+  /** Whether the answer to Raft's messages is lost once its call has timed out, as on the platform. */
+  dropsLateAnswers = false;
   /**
    * In a manual cluster, the calls and answers that wait for the test. A crash of their sender loses them.
    */
@@ -52,9 +54,12 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
     answered: () => void,
   ): void {
     const to = this.#machine(`${from.shard}/${id}`);
-    const timer = this.#world.scheduler.after(this.#world.timeoutMs, failed);
+    const { scheduler, timeoutMs } = this.#world;
+    const timer = scheduler.after(timeoutMs, failed);
+    const timeoutAt = scheduler.now + timeoutMs;
     const respond = (answers: readonly Message[]): void =>
       this.#carry(to, from, answers, () => {
+        if (this.dropsLateAnswers && scheduler.now >= timeoutAt) return;
         timer.cancel();
         answered();
         if (answers.length > 0) from.receive(answers, () => {});
