@@ -186,12 +186,22 @@ export class NodeCalls {
   }
 
   /**
-   * Wakes a follower. If the leader died while the shard slept, a follower must be awake to start an
-   * election.
+   * If the leader died while the shard slept, a follower must be awake to start an election. Suppose that the
+   * writes of `first` fail too. It stays asleep, and no node would show that the shard is down.
    */
-  async wake(node: NodeAddress): Promise<void> {
-    const timeoutMs = Math.min(PROBE_MS, this.call.deadline - this.state.world.now());
-    if (timeoutMs > 0) await this.ask({ node, mayForward: false }, { kind: "read-index" }, timeoutMs);
+  async wakeFollower(first: NodeAddress): Promise<void> {
+    const { silent } = this.state;
+    await this.wake(first);
+    if (!silent.has(first)) return;
+    await Promise.all(this.present.members.filter((one) => !silent.has(one)).map((one) => this.wake(one)));
+  }
+
+  /** Wakes a member, and returns whether a majority has confirmed it as the leader within `waitMs`. */
+  async wake(node: NodeAddress, waitMs = PROBE_MS): Promise<boolean> {
+    const timeoutMs = Math.min(waitMs, this.call.deadline - this.state.world.now());
+    if (timeoutMs <= 0) return false;
+    const answer = await this.ask({ node, mayForward: false }, { kind: "read-index" }, timeoutMs);
+    return answer.kind !== "failure";
   }
 
   /** Whether a node answers, and knows a leader. Nobody waits for a probe, so it never throws. */

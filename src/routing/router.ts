@@ -121,8 +121,8 @@ export class Router {
     return checkStatus(new NodeCalls(this.#state, call, shard), timeoutMs, onStatus);
   }
 
-  wake(call: Call, shard: Shard, node: NodeAddress): Promise<void> {
-    return new NodeCalls(this.#state, call, shard).wake(node);
+  wake(call: Call, shard: Shard, node: NodeAddress, waitMs?: number): Promise<boolean> {
+    return new NodeCalls(this.#state, call, shard).wake(node, waitMs);
   }
 }
 

@@ -164,7 +164,7 @@ export class LeaderCall<R extends RoutedRequest> {
     if (reason === "outcome-unknown" && !this.#isRepeatable) {
       // This request is over, but if the leader died in its sleep, the next one needs an election.
       const mayHaveLostLeader = !target.mayForward && next.mayForward && next.node !== target.node;
-      if (mayHaveLostLeader) await calls.wake(next.node);
+      if (mayHaveLostLeader) await calls.wakeFollower(next.node);
       throw attempts.problem();
     }
     const { successes } = calls.traffic.search;

@@ -22,7 +22,7 @@ const SALVAGE = "see `--salvage` in `timberline backup --help`";
 
 export function* shardVerdicts(shard: ShardSummary, { noun, flag }: ShardWording): Generator<VerdictDraft> {
   const { configuration, members, split, overload, erasure } = shard;
-  const unavailability = withoutMajority(shard) ?? (shard.leader === null ? leaderless(members) : null);
+  const unavailability = withoutMajority(shard) ?? (shard.leader === null ? leaderless(shard) : null);
   if (unavailability !== null) yield { ...unavailability, ...outage };
 
   const elections = Math.max(0, ...members.map(({ recentElections = 0 }) => recentElections));
@@ -100,18 +100,20 @@ function tooFewOf(voters: readonly ClusterMember[]): VerdictDraft {
   return { kind: "majority-lost", nodes, text, advice };
 }
 
-function leaderless(members: readonly ClusterMember[]): VerdictDraft {
+function leaderless(shard: ShardSummary): VerdictDraft {
   return {
     kind: "no-leader",
-    text: `There is no leader now: ${whyLeaderless(members)}.`,
+    text: `There is no leader now: ${whyLeaderless(shard)}.`,
     advice: "Check again in a few seconds. If this persists, check Cloudflare's status page.",
   };
 }
 
-function whyLeaderless(members: readonly ClusterMember[]): string {
+function whyLeaderless({ members, term }: ShardSummary): string {
   const waiting = members.filter(isUnstarted);
   if (waiting.length > 0) return `${nodeListWith(waiting, "has", "have")} not started yet`;
   if (members.some(({ storageExhausted }) => storageExhausted)) return "nodes are out of storage";
   if (members.some(keepsCrashing)) return "nodes keep crashing";
+  if (members.some((one) => one.role === "leader" && one.asleep && one.term === term))
+    return "nodes fail to wake, probably because they can't write";
   return "an election is in progress, or the nodes can't reach each other";
 }

@@ -119,6 +119,7 @@ export class ScriptedNodes implements Nodes {
   async status(to: NodeAddress): Promise<Status | null> {
     const node = this.#reach(to);
     if (this.hanging.has(nameOf(to))) return new Promise(() => {});
+    node.keepAlarm();
     return node.report();
   }
 

@@ -21,6 +21,8 @@ export interface ShardReport {
 const retry = { asksMax: 4, pauseMs: 200 };
 /** A status check asks again only if the nodes then have this long to answer, in ms. */
 const ANSWER_MS = 1_000;
+/** How long a shard may take to wake, even if it has to do without a member. */
+const WAKE_MS = 2_000;
 
 /** Shortens the wait for a minority of slow nodes. Operators need the status most while a region hangs. */
 export function withGrace(ctx: RequestContext): RequestContext {
@@ -49,18 +51,47 @@ function askMembers(
  * each answer.
  */
 export async function statusOfShard(ctx: RequestContext, heard?: () => void): Promise<ShardStatus> {
-  const { api, call, shard } = ctx;
+  const { api, shard } = ctx;
   let status = await askMembers(ctx, leftMs(ctx), heard);
   // A shard is known a moment before its nodes are initialized. That moment must not look like an outage.
   for (let asks = 0; asks < retry.asksMax && hasUninitialized(status) && leftMs(ctx) > ANSWER_MS; asks += 1) {
     await api.world.sleep(retry.pauseMs);
     status = await askMembers(ctx, leftMs(ctx), heard);
   }
+  if (isSleepInDoubt(status)) return withConfirmedLeader(ctx, status);
   const sleeper = toWake(status, shard);
-  // No deadline: a leader that hangs may have used up the time of this call.
-  if (sleeper !== undefined)
-    await api.router.wake({ ...call, deadline: Number.POSITIVE_INFINITY }, shard, sleeper);
+  if (sleeper !== undefined) await wake(ctx, sleeper);
   return status;
+}
+
+/** It has no deadline: a leader that hangs may have used up the time of this call. */
+function wake({ api, call, shard }: RequestContext, node: NodeAddress, waitMs?: number): Promise<boolean> {
+  return api.router.wake({ ...call, deadline: Number.POSITIVE_INFINITY }, shard, node, waitMs);
+}
+
+/**
+ * Suppose that the writes of a sleeping majority fail. Each append resets those nodes, and they start asleep
+ * again, as if all were well. But their isolates remember it, and a member that can write stays awake without
+ * a leader. Absent members don't count, or one sick region would make every probe wake the shard.
+ */
+function isSleepInDoubt({ leader, found }: ShardStatus): boolean {
+  if (!leader?.asleep) return false;
+  return leader.peers.some(({ id, isCutOff }) => {
+    const own = found.get(id);
+    return !isCutOff && typeof own === "object" && (own.leader === null || own.recent?.mayBeUnwritable);
+  });
+}
+
+/**
+ * Wakes the shard, which takes a write at each node. Unless a majority then confirms the leader, the shard
+ * has none. The others are woken too in that case, so that they elect one if they can.
+ */
+async function withConfirmedLeader(ctx: RequestContext, status: ShardStatus): Promise<ShardStatus> {
+  const members = membersFound(status, ctx.shard);
+  const leader = members.find(({ id }) => id === status.leader?.identity.id);
+  if (leader === undefined || (await wake(ctx, leader, WAKE_MS))) return status;
+  await Promise.all(members.filter((member) => member !== leader).map((member) => wake(ctx, member)));
+  return { ...status, leader: null };
 }
 
 /**

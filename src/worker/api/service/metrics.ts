@@ -53,8 +53,8 @@ export const metrics = (layer: LayerStatus) =>
   route({
     summary: "Get the cluster's metrics in the Prometheus text format",
     description:
-      "Queries every member without waking it. An unreachable member has only `up` and the values that " +
-      "the leader reports for it.",
+      "Queries every member without waking a healthy shard. An unreachable member has only `up` and the " +
+      "values that the leader reports for it.",
     allows: "read",
     problems: ["cluster-not-found"],
     query: metricsQuery,

@@ -74,9 +74,9 @@ export const readyz = (layer: LayerStatus) =>
   route({
     summary: "Check that the cluster takes appends",
     description:
-      "This route needs no token, wakes no node and creates nothing. The cluster is ready once it is " +
-      "bootstrapped, every shard has a leader, and no verdict has the level `down`. The result may be a " +
-      "few seconds old.",
+      "This route needs no token, wakes no healthy cluster and creates nothing. The cluster is ready once " +
+      "it is bootstrapped, every shard has a leader, and no verdict has the level `down`. The result may " +
+      "be a few seconds old.",
     responses: { 200: json("Every shard takes appends.", healthOutput) },
     async handle({ c, api, context }) {
       const result = await readiness.get(api, async () => readinessOf(layer, await context(STATUS_MS)));
