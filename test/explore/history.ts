@@ -107,7 +107,10 @@ function recordReads(history: History, before: NodeState, { node, out }: Applied
     );
   }
   const isAnswered = ({ context }: Read): boolean => out.reads.some((read) => read.context === context);
-  const isLost = ({ term }: Read): boolean => role.name !== "leader" || currentTerm !== term;
+  // A confirmed read that waits for the disk is still answered, and checked, if its leader steps down first.
+  const isHeld = ({ context }: Read): boolean => node.held.reads.some((read) => read.context === context);
+  const isLost = (read: Read): boolean =>
+    !isHeld(read) && (role.name !== "leader" || currentTerm !== read.term);
   return { ...history, reads: reads.filter((read) => !isMine(read) || !(isAnswered(read) || isLost(read))) };
 }
 
