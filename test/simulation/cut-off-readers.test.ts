@@ -53,7 +53,6 @@ async function longestDelayMs(reader: Reader, cut: Barrier): Promise<number> {
   const world = new SplitWorld(1, false, plan);
   const { network, code } = new Site(world, plan);
   const [near, far] = [new Edge(world, network, "wnam"), new Edge(world, network, "weur")];
-  for (const edge of [near, far]) await edge.load();
   const appendedAt: number[] = [];
   let [seen, longestMs] = [0, 0];
 
