@@ -4,13 +4,8 @@
 
 import { lowered } from "../base/soft-invariant.ts";
 import type { Command } from "../log/types.ts";
-import {
-  type Answer,
-  type Failure,
-  failureReasons,
-  type OutcomeAnswer,
-  type Request,
-} from "../protocol/transport/requests.ts";
+import { failureReasons } from "../protocol/transport/failures.ts";
+import type { Answer, Failure, OutcomeAnswer, Request } from "../protocol/transport/requests.ts";
 import type { Durations, MemberMeasures, ObjectMeasures } from "../protocol/transport/status.ts";
 import { membersOf } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";

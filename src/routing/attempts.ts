@@ -8,20 +8,16 @@ import { clusterNameOf } from "../log/slot.ts";
 import type { SpaceHolder } from "../log/state-machine/space-holder.ts";
 import type { Command } from "../log/types.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
-import type { ProblemName } from "../protocol/http/problem-table.ts";
 import { type AccountLimitName, describeLimit } from "../protocol/transport/account-limit.ts";
-import type { Failure, FailureReason } from "../protocol/transport/requests.ts";
+import type { FailureReason } from "../protocol/transport/failures.ts";
+import { failureRules } from "../protocol/transport/failures.ts";
+import type { Failure } from "../protocol/transport/requests.ts";
 import type { NodeCalls } from "./node-calls.ts";
 import { Throttle, type TrafficClass } from "./throttle.ts";
 import type { Call, World } from "./world.ts";
 
 /** The shortest time limit of an attempt, unless the deadline is even closer. */
 const ATTEMPT_MS_MIN = 500;
-
-function outcomeUnknown(): ProblemError {
-  const detail = "The answer was lost: this may have happened, or may still happen.";
-  return new ProblemError("outcome-unknown", detail);
-}
 
 /**
  * The problem for a shard whose members have all lost their storage. Its `cause` distinguishes it from a
@@ -47,7 +43,7 @@ export function withLimit(problem: ProblemError, limit: AccountLimitName | undef
 
 /** The problem for a request that a limit of the Cloudflare account has blocked. */
 export const limitReached = (limit: AccountLimitName | undefined): ProblemError =>
-  withLimit(new ProblemError("account-limit", "The request can't be served right now."), limit);
+  failureProblem("account-limit", "", limit);
 
 export function failureProblem(
   reason: FailureReason,
@@ -55,41 +51,10 @@ export function failureProblem(
   limit?: AccountLimitName,
   holder?: SpaceHolder,
 ): ProblemError {
-  if (reason === "account-limit") return limitReached(limit);
-  if (reason === "outcome-unknown") return withLimit(outcomeUnknown(), limit);
-  const noLeader = `No leader of the cluster ${cluster} answered in time. Check the status of its nodes.`;
-  const full = `The storage of the cluster ${cluster} has no room for this. ${howToMakeRoom(holder)}`;
-  const copying =
-    "Writes are held back so that a copy can end: a node's snapshot, a split or a backup. " +
-    "Check the cluster's status.";
-  const older = "Some nodes don't run the new version yet, or don't answer, so their version is not known.";
-  const problems: Record<typeof reason, readonly [ProblemName, string]> = {
-    overloaded: ["too-many-requests", `The cluster ${cluster} gets more requests than it can serve.`],
-    busy: ["too-many-requests", "The node has too many writes in flight, from this tenant or from all."],
-    "waits-for-copy": ["too-many-requests", copying],
-    "waits-for-checkpoint": ["too-many-requests", "Writes are held back until the leader's checkpoint ends."],
-    "too-many-requests": ["too-many-requests", "The node has too many requests from this tenant right now."],
-    "too-many-readers": ["too-many-requests", "The nodes have too many readers from this tenant right now."],
-    "too-many-calls": ["too-many-requests", "Too many calls wait for this log, handler or tenant."],
-    "appends-limit": ["too-many-requests", "This tenant has reached its limit of appends per second."],
-    "bytes-limit": ["quota-exceeded", "This would exceed the tenant's storage limit. Trim or delete logs."],
-    "logs-limit": ["quota-exceeded", "This tenant has reached its limit of logs. Delete some."],
-    "storage-full": ["storage-full", full],
-    "entry-too-large": ["too-large", "This changes more than a node can store at once. Send less."],
-    "upgrade-in-progress": ["unavailable", older],
-    unreadable: ["unreadable", "The nodes that were asked can't read these records from their storage."],
-    "archive-unavailable": ["unavailable", "The records are in the archive, which can't be read now."],
-    moved: ["moved", "The log is in another shard."],
-    timeout: ["no-leader", "No node could confirm the read in time."],
-    "not-leader": ["no-leader", noLeader],
-    undated: ["no-leader", noLeader],
-    "unknown-window": ["no-leader", noLeader],
-    "out-of-order": ["no-leader", noLeader],
-    superseded: ["no-leader", noLeader],
-    "no-such-peer": ["no-leader", noLeader],
-    "no-such-cluster": ["no-leader", noLeader],
-  };
-  return new ProblemError(...problems[reason]);
+  const { problem, detail } = failureRules[reason];
+  const text = typeof detail === "string" ? detail : detail(cluster);
+  const advice = reason === "storage-full" ? ` ${howToMakeRoom(holder)}` : "";
+  return withLimit(new ProblemError(problem, text + advice), limit);
 }
 
 /** It names no log, because that may belong to another tenant. */
@@ -113,7 +78,11 @@ export class Attempts {
   readonly #call: Call;
   readonly #cluster: string;
   readonly #throttle: Throttle;
+  readonly #members: number;
   #attempts = 0;
+  /** How many attempts Cloudflare has refused for overload. */
+  #overloads = 0;
+  #isShed = false;
   #last: FailureReason = "not-leader";
   #mayHaveHappened: boolean;
   #limit: AccountLimitName | undefined;
@@ -127,6 +96,7 @@ export class Attempts {
   constructor({ state: { world }, call, shard, traffic, present }: NodeCalls, trafficClass: TrafficClass) {
     this.isHedge = trafficClass === "hedge";
     this.#throttle = new Throttle({ traffic, world, call, members: present.members.length }, trafficClass);
+    this.#members = present.members.length;
     this.#world = world;
     this.#call = call;
     this.#cluster = clusterNameOf(shard.name);
@@ -150,12 +120,28 @@ export class Attempts {
     return Math.min(leftMs, waitMs + Math.max((leftMs - waitMs) / 2, ATTEMPT_MS_MIN));
   }
 
-  /** Notes why the last attempt failed. */
-  note(reason: FailureReason, limit: AccountLimitName | undefined, holder?: SpaceHolder): void {
+  /** Whether the last failure has shown that the shard is overloaded. */
+  get isShed(): boolean {
+    return this.#isShed;
+  }
+
+  /** Notes why the last attempt failed, and whether its node is known to lead. */
+  note(
+    reason: FailureReason,
+    limit: AccountLimitName | undefined,
+    holder?: SpaceHolder,
+    isAtLeader = false,
+  ): void {
+    const { shrinksLimit } = failureRules[reason];
+    if (shrinksLimit === "at-leader") this.#overloads += 1;
+    // Suppose that only the nearest follower is overloaded. If that counted, this isolate would hold back
+    // requests that the other members can serve.
+    const hasMetLeader = isAtLeader || this.#overloads >= this.#members;
+    this.#isShed = shrinksLimit === "yes" || (shrinksLimit === "at-leader" && hasMetLeader);
     this.#limit ??= limit;
     this.#holder = holder;
     this.#last = reason;
-    this.#throttle.failed(reason);
+    this.#throttle.failed(reason, this.#isShed);
     if (reason === "no-such-cluster") this.#hasMetEmpty = true;
     if (reason === "outcome-unknown") this.#mayHaveHappened = true;
   }
@@ -189,7 +175,7 @@ export class Attempts {
 
   /** Backs off, and then waits as `admit` does. A first attempt that was redirected needs no backoff. */
   async pause(isRedirected: boolean): Promise<void> {
-    const isShed = this.#last === "overloaded" && !this.#mayHaveHappened;
+    const isShed = this.#isShed && !this.#mayHaveHappened;
     if (isShed && !this.#throttle.mayRetryShed) throw this.problem();
     this.#attempts++;
     if (!isRedirected || this.#attempts > 1) await this.#throttle.backOff(this.#attempts);
@@ -258,19 +244,5 @@ export function canRepeat(command: Command): boolean {
 
 /** Whether a retry is pointless, because the node is full or at a limit. */
 export function isFinal({ reason, limit }: Failure): boolean {
-  return limit !== undefined || finalReasons.has(reason);
+  return limit !== undefined || failureRules[reason].retry === "no";
 }
-
-const finalReasons: ReadonlySet<Failure["reason"]> = new Set([
-  "busy",
-  "waits-for-copy",
-  "waits-for-checkpoint",
-  "storage-full",
-  "entry-too-large",
-  "appends-limit",
-  "bytes-limit",
-  "logs-limit",
-  "too-many-requests",
-  "too-many-readers",
-  "too-many-calls",
-]);

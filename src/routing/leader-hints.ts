@@ -1,3 +1,4 @@
+import { failureRules } from "../protocol/transport/failures.ts";
 import type { Answer, Failure, NodeAddress } from "../protocol/transport/requests.ts";
 import type { SilentNodes } from "./hedging.ts";
 import type { Shard } from "./shard.ts";
@@ -31,6 +32,8 @@ interface Hint {
  */
 const WINDOW_MS = 5_000;
 
+const RECHECK_MS = 1_000;
+
 const noHint: Hint = { leader: null, isDoubtful: false };
 
 /**
@@ -39,6 +42,7 @@ const noHint: Hint = { leader: null, isDoubtful: false };
  */
 export class LeaderHints {
   readonly #hints = new Map<string, Hint>();
+  readonly #recheckedAt = new Map<string, number>();
   readonly #silent: SilentNodes;
 
   constructor(silent: SilentNodes) {
@@ -80,6 +84,13 @@ export class LeaderHints {
     });
   }
 
+  /** Whether to check a hint that its own node can't confirm. Returns true once per `RECHECK_MS`. */
+  takeRecheck({ name }: Shard, now: number): boolean {
+    if (Math.abs(now - (this.#recheckedAt.get(name) ?? Number.NEGATIVE_INFINITY)) < RECHECK_MS) return false;
+    this.#recheckedAt.set(name, now);
+    return true;
+  }
+
   /** Records the leader that a node has named. */
   named(shard: Shard, leader: number | null): void {
     this.#hints.set(shard.name, { leader, isDoubtful: this.#of(shard).isDoubtful });
@@ -98,7 +109,7 @@ export class LeaderHints {
       this.#hints.set(shard.name, { leader: named.id, isDoubtful });
       return { node: named, mayForward: false };
     }
-    this.#hints.set(shard.name, { leader: null, isDoubtful });
+    if (!failureRules[failure.reason].keepsHint) this.#hints.set(shard.name, { leader: null, isDoubtful });
     return { node: this.#after(target.node, order), mayForward: true };
   }
 

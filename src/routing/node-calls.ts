@@ -5,6 +5,7 @@ import { isDistant } from "../isolate/time.ts";
 import { distance, type GeoLocation } from "../protocol/platform/regions.ts";
 import type { AnswerOf } from "../protocol/transport/answers.ts";
 import { UnusableStorageError } from "../protocol/transport/classes.ts";
+import { failureRules } from "../protocol/transport/failures.ts";
 import type { Answer, Failure, NodeAddress, Request } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
@@ -271,7 +272,7 @@ const isLocal = (request: Request): boolean =>
 
 /** Whether only a leader can have caused this answer. A leader that sheds a request is busy, but alive. */
 const provesLeader = (request: Request, answer: Answer): boolean =>
-  answer.kind === "failure" ? answer.reason === "overloaded" : !isLocal(request);
+  answer.kind === "failure" ? failureRules[answer.reason].shrinksLimit === "yes" : !isLocal(request);
 
 const isLeaderless = (answer: Answer): boolean =>
-  answer.kind === "failure" && ["not-leader", "timeout", "no-such-cluster"].includes(answer.reason);
+  answer.kind === "failure" && failureRules[answer.reason].makesSuspect;

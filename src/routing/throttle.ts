@@ -7,7 +7,8 @@
 // A waiting request polls with its own timer. Nobody else can be trusted to wake it, because the runtime
 // cancels a request's timers and calls when its client disconnects.
 
-import type { FailureReason } from "../protocol/transport/requests.ts";
+import type { FailureReason } from "../protocol/transport/failures.ts";
+import { failureRules } from "../protocol/transport/failures.ts";
 import type { ConcurrencyLimit, RequestPermit } from "./concurrency-limit.ts";
 import { hedgeMsOf } from "./hedging.ts";
 import type { LeaderSearch } from "./leader-search.ts";
@@ -43,13 +44,6 @@ const SHED_RETRIES_MAX = 2;
 
 /** A node's timer may end an attempt a little before the deadline on our clock. */
 const TIMER_SLACK_MS = 10;
-
-const leaderlessReasons: ReadonlySet<FailureReason> = new Set([
-  "not-leader",
-  "timeout",
-  "outcome-unknown",
-  "no-such-cluster",
-]);
 
 interface Parts {
   readonly traffic: Traffic;
@@ -121,15 +115,15 @@ export class Throttle {
     return this.#timesShed <= SHED_RETRIES_MAX && traffic.limit.overloadMs(world.now()) < this.#burstMs;
   }
 
-  failed(reason: FailureReason): void {
+  failed(reason: FailureReason, isShed: boolean): void {
     const { world, call, traffic } = this.#parts;
     const { search, limit } = traffic;
     this.#isInterrupted = false;
     // The caller chooses its deadline. Suppose that it keeps reading with `timeout_ms=1`. If those failures
     // counted, it would start a search in a healthy shard, take every turn, and lock out all other callers.
     const isOutOfTime = call.deadline - world.now() < TIMER_SLACK_MS;
-    if (leaderlessReasons.has(reason) && !isOutOfTime) search.failed(world.now());
-    if (reason === "overloaded") {
+    if (failureRules[reason].startsSearch && !isOutOfTime) search.failed(world.now());
+    if (isShed) {
       this.#timesShed += 1;
       if (this.#permit !== null) limit.shed(this.#permit, world.now());
     }

@@ -4,7 +4,9 @@
 import { clusterNameOf } from "../log/slot.ts";
 import type { AnswerOf, DoneAnswer } from "../protocol/transport/answers.ts";
 import { UnusableStorageError } from "../protocol/transport/classes.ts";
-import type { FailureReason, NodeAddress, QueryRequest } from "../protocol/transport/requests.ts";
+import type { FailureReason } from "../protocol/transport/failures.ts";
+import { failureRules } from "../protocol/transport/failures.ts";
+import type { NodeAddress, QueryRequest } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import type { NodeId } from "../raft/types.ts";
 import { type Attempts, failureProblem, isFinal, limitReached } from "./attempts.ts";
@@ -89,7 +91,7 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
     attempts.note(reason === "outcome-unknown" || reason === "timeout" ? ifLost : reason, limit);
     // Another request may have learned of newer members meanwhile.
     const hasNewMembers = calls.present !== present;
-    isLastRound = isFinal(answer) || reason === "archive-unavailable";
+    isLastRound = isFinal(answer) || failureRules[reason].retry === "writes";
     const willRetry = !isLastRound || hasNewMembers || at < order.length;
     if (willRetry && !isServed) await beforeRetry(calls, attempts, hasNewMembers);
     // Suppose that two of three regions hang. The third node answers at once that it knows no leader, and

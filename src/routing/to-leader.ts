@@ -16,6 +16,7 @@ import { distance, distanceBetween } from "../protocol/platform/regions.ts";
 import { type AnswerOf, type DoneAnswer, mayRunAgain } from "../protocol/transport/answers.ts";
 import { UnusableStorageError } from "../protocol/transport/classes.ts";
 import type { EraseRequest } from "../protocol/transport/erasure.ts";
+import { failureRules } from "../protocol/transport/failures.ts";
 import { isRepeatable, type LayerRequest } from "../protocol/transport/layer.ts";
 import type {
   Answer,
@@ -140,9 +141,10 @@ export class LeaderCall<R extends RoutedRequest> {
     const { reason, limit } = failure;
     if (reason === "no-such-peer" && request.kind === "transfer")
       throw nodeNotFound(calls.shard.name, request.to);
+    const isAtLeader = !wasShortcut && this.#isOverloadedLeader(target, failure);
     // A node reports `timeout` only for a command that it never accepted. That reason's message is about
     // reads, so report the lack of a leader instead.
-    attempts.note(reason === "timeout" ? "not-leader" : reason, limit, failure.holder);
+    attempts.note(reason === "timeout" ? "not-leader" : reason, limit, failure.holder, isAtLeader);
     // If an earlier attempt may have run before the split, this throws `outcome-unknown` instead of `moved`.
     if (reason === "moved") throw attempts.problem();
     if (reason === "unknown-window") {
@@ -153,7 +155,7 @@ export class LeaderCall<R extends RoutedRequest> {
       return this.#firstTarget();
     }
     // The leader is there, so keep the hint. Trying the followers would only bring it the same request again.
-    if (reason === "overloaded") {
+    if (attempts.isShed) {
       await attempts.pause(false);
       return target;
     }
@@ -172,6 +174,16 @@ export class LeaderCall<R extends RoutedRequest> {
     // Another request may have found the leader while this one waited.
     const isFound = calls.traffic.search.successes > successes && hints.leader(calls.present) !== null;
     return isFound ? this.#firstTarget() : next;
+  }
+
+  /**
+   * Whether Cloudflare has refused a node that we take for the leader. Suppose that this node is deposed, and
+   * stays overloaded. It could never tell us. So now and then one request goes on to another member.
+   */
+  #isOverloadedLeader(target: Target, { reason }: Failure): boolean {
+    if (failureRules[reason].shrinksLimit !== "at-leader" || !this.#isKnownLeader(target)) return false;
+    const { hints, world } = this.#calls.state;
+    return !hints.takeRecheck(this.#calls.present, world.now());
   }
 
   /**

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
 import { NodeHistory } from "../../src/node/history.ts";
-import { type Answer, failureReasons } from "../../src/protocol/transport/requests.ts";
+import { failureReasons } from "../../src/protocol/transport/failures.ts";
+import type { Answer } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 
 const create = { kind: "command", command: createCommand("a") } as const;
@@ -15,6 +16,7 @@ test("every failure of a write counts, except bad input, those of reads, and tho
     [
       "not-leader",
       "superseded",
+      "platform-overloaded",
       "entry-too-large",
       "account-limit",
       "too-many-readers",

@@ -1,7 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { encodeRecords } from "../../src/log/records.ts";
 import { createCommand } from "../../src/log/state.ts";
-import type { Answer, FailureReason, Request } from "../../src/protocol/transport/requests.ts";
+import type { FailureReason } from "../../src/protocol/transport/failures.ts";
+import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { between } from "../raft/harness/messages.ts";
 import { append, create, Leader, page } from "./leader.ts";

@@ -114,7 +114,7 @@ describe("an error of the platform", () => {
 
   it("of an overloaded object means that nothing happened, and that it must not be asked again at once", async () => {
     const { answer: given } = await askNode(failing({ overloaded: true, retryable: true }), request, options);
-    expect(given).toMatchObject({ kind: "failure", reason: "busy" });
+    expect(given).toMatchObject({ kind: "failure", reason: "platform-overloaded" });
     const messages = sendMessages(failing({ overloaded: true }), [], 1_000);
     await expect(messages).rejects.toMatchObject({ linkBroke: false });
   });

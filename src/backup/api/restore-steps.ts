@@ -6,6 +6,7 @@ import { isRefused } from "../../log/outcome.ts";
 import { createCommand } from "../../log/state.ts";
 import type { RestoreCommand } from "../../log/types.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
+import { failureRules } from "../../protocol/transport/failures.ts";
 import { failureProblem } from "../../routing/attempts.ts";
 import { execute, inEachShard, leftMs, type RequestContext } from "../../routing/context.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
@@ -109,7 +110,8 @@ async function sendToShard(
   for (const [at, answer] of answers.entries()) {
     // An error would make the client start over. Suppose that the first step restores a large timer that is
     // due. It fires, each retry restores it again, and the leader never has room for the later steps.
-    if (answer.kind === "failure" && passingReasons.includes(answer.reason)) return commands.slice(at);
+    if (answer.kind === "failure" && failureRules[answer.reason].repeatedBy === "restore")
+      return commands.slice(at);
     if (answer.kind === "failure") throw failureProblem(answer.reason, shard.name, answer.limit);
     if (!isRefused(answer.outcome)) continue;
     const { refusal } = answer.outcome;
@@ -139,6 +141,3 @@ export async function restoreForgotten(ctx: RequestContext, command: RestoreComm
     }
   });
 }
-
-/** After these failures, the same step can succeed a moment later. */
-const passingReasons = ["busy", "waits-for-copy", "waits-for-checkpoint"];

@@ -6,7 +6,8 @@ import { stepBytes } from "../../log/decide-restore.ts";
 import { APP_SNAPSHOT_BYTES_MAX } from "../../log/limits.ts";
 import type { Command } from "../../log/types.ts";
 import type { NodeOptions } from "../../protocol/platform/node-options.ts";
-import type { FailureReason, Request } from "../../protocol/transport/requests.ts";
+import type { FailureReason } from "../../protocol/transport/failures.ts";
+import type { Request } from "../../protocol/transport/requests.ts";
 
 /** The memory that a queued command is assumed to need in addition to its payload. */
 const OVERHEAD_BYTES = 256;

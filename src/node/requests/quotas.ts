@@ -11,7 +11,8 @@ import { ITEM_BYTES, metadataGrowth, type Quota, storedQuotas, type Usage } from
 import { schema } from "../../log/state-machine/schema.ts";
 import type { Command, LogEntry } from "../../log/types.ts";
 import type { LogView } from "../../log/view.ts";
-import type { FailureReason, RequestHeader } from "../../protocol/transport/requests.ts";
+import type { FailureReason } from "../../protocol/transport/failures.ts";
+import type { RequestHeader } from "../../protocol/transport/requests.ts";
 import type { Term } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import { resultCostMs } from "../reading/result-cost.ts";

@@ -3,7 +3,8 @@
 // caller gets exactly one answer.
 
 import { costMs } from "../../isolate/rate-limiter.ts";
-import type { Answer, FailureReason, Request } from "../../protocol/transport/requests.ts";
+import type { FailureReason } from "../../protocol/transport/failures.ts";
+import type { Answer, Request } from "../../protocol/transport/requests.ts";
 import { requestCostMs } from "../requests/load.ts";
 import { isSheddable, mustShed } from "../requests/overload.ts";
 import { PendingRequest } from "../requests/waiting.ts";

@@ -6,12 +6,13 @@
 // nothing happened might retry, and append its records twice.
 
 import type { SalvageRequest } from "../../protocol/transport/backup.ts";
+import type { FailureReason } from "../../protocol/transport/failures.ts";
+import { failureRules } from "../../protocol/transport/failures.ts";
 import type {
   Answer,
   BootstrapRequest,
   DecommissionRequest,
   Failure,
-  FailureReason,
   JoinRequest,
   QueryRequest,
   Request,
@@ -129,6 +130,9 @@ export function forward(
       deps.counters.lost(leader);
       deps.enter(() => detector.ping());
     }
+    // The caller could not tell whether Cloudflare has refused the leader or this node.
+    if (answer?.kind === "failure" && failureRules[answer.reason].shrinksLimit === "at-leader")
+      return give(failure(deps, "overloaded"));
     if (answer?.kind !== "provisional") return give(answer ?? lost());
     deps.enter(() => {
       raft.step(answer.durable, deps.now());

@@ -16,12 +16,12 @@ import { isRefused, type Outcome, type Refusal } from "../../log/outcome.ts";
 import { autoCreates } from "../../log/state.ts";
 import type { Command, LogEntry } from "../../log/types.ts";
 import { answerTo } from "../../protocol/transport/answers.ts";
+import type { FailureReason } from "../../protocol/transport/failures.ts";
 import type {
   Answer,
   CommandRequest,
   CommandsRequest,
   Failure,
-  FailureReason,
   OutcomeAnswer,
   RequestHeader,
 } from "../../protocol/transport/requests.ts";

@@ -1,8 +1,9 @@
 // Passes requests on to the layer. It decides them as of the leader's last entry. So each answer waits until
 // that entry is committed, and a majority has confirmed that this node still leads.
 
+import type { FailureReason } from "../../protocol/transport/failures.ts";
 import type { LayerAnswer, LayerRequest } from "../../protocol/transport/layer.ts";
-import type { Answer, FailureReason, RequestHeader } from "../../protocol/transport/requests.ts";
+import type { Answer, RequestHeader } from "../../protocol/transport/requests.ts";
 import type { LayerTerm } from "../layer/layer.ts";
 import type { PendingRequest } from "../requests/waiting.ts";
 import { confirmLeadership, failure } from "./context.ts";

@@ -10,6 +10,7 @@ import { toSeq } from "../../log/types.ts";
 import type { FollowMessage, FollowStateMessage } from "../../protocol/sessions/input.ts";
 import { positionAt, type ReaderPosition, type SocketContext } from "../../protocol/sessions/protocol.ts";
 import { type AnswerOf, isMissing } from "../../protocol/transport/answers.ts";
+import { failureRules } from "../../protocol/transport/failures.ts";
 import { type Answer, type Failure, isFailure, type Request } from "../../protocol/transport/requests.ts";
 import { toIndex } from "../../raft/types.ts";
 import { failureProblem } from "../../routing/attempts.ts";
@@ -113,11 +114,9 @@ async function askWithRetries<R extends Request>(node: AskableNode, request: R):
   }
 }
 
-const passingReasons = ["not-leader", "superseded", "out-of-order", "overloaded"];
-
 /** Whether the request had no effect, for a reason that passes by itself, and can be retried. */
 export function isUndone(answer: Answer): boolean {
-  return answer.kind === "failure" && passingReasons.includes(answer.reason);
+  return answer.kind === "failure" && failureRules[answer.reason].repeatedBy === "session";
 }
 
 /**

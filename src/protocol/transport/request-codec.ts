@@ -7,14 +7,8 @@ import type { StoredBatch } from "../../log/types.ts";
 import type { Members } from "../../raft/configuration.ts";
 import type { Index } from "../../raft/types.ts";
 import { type AnswerOf, answerTo, isKnown } from "./answers.ts";
-import {
-  type Answer,
-  type Failure,
-  failureReasons,
-  type PageResult,
-  type Reply,
-  type Request,
-} from "./requests.ts";
+import { failureReasons } from "./failures.ts";
+import type { Answer, Failure, PageResult, Reply, Request } from "./requests.ts";
 import { packWire, unpackWire } from "./wire-format.ts";
 
 /** A request, and what the node needs to know about its caller. */

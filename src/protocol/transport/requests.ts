@@ -33,6 +33,7 @@ import type {
   SalvageRequest,
 } from "./backup.ts";
 import type { EraseAnswer, EraseRequest } from "./erasure.ts";
+import type { FailureReason } from "./failures.ts";
 import type { CallOutcome, CallTerms, LayerAnswer, LayerRequest } from "./layer.ts";
 
 /**
@@ -615,69 +616,6 @@ export interface Failure {
 }
 
 export const isFailure = (answer: Answer): answer is Failure => answer.kind === "failure";
-
-export const failureReasons = [
-  /** This node does not lead, and knows no leader or could not reach it. */
-  "not-leader",
-  /** An entry of another leader has replaced the proposal. */
-  "superseded",
-  /** Too many bytes are in flight, from this tenant or from all tenants together. */
-  "busy",
-  /** Writers have outrun a snapshot, a split or a backup, or its pinned log fills the storage. */
-  "waits-for-copy",
-  /** The leader has no memory for more changes until a checkpoint has written the earlier ones. */
-  "waits-for-checkpoint",
-  /** The leader is behind with the requests that it has, and has shed this one. */
-  "overloaded",
-  /** The storage of a member has no room for more records or logs. */
-  "storage-full",
-  /** With all that it changes, the command's entry would not fit into a row. */
-  "entry-too-large",
-  /** The tenant has reached one of its `TenantLimits`. */
-  "appends-limit",
-  "bytes-limit",
-  "logs-limit",
-  /** The platform refuses, because the account has reached a limit. */
-  "account-limit",
-  /**
-   * A node runs an older version that does not know this request, or has not said yet which version it runs.
-   */
-  "upgrade-in-progress",
-  /**
-   * The tenant has used its quota of this node's permits for requests (see `PermitPool`), or its quota of the
-   * node's time.
-   */
-  "too-many-requests",
-  /** Too many reads wait (see `PermitPool`), at this node or at the leader that this node asked. */
-  "too-many-readers",
-  /** Too many calls of this log or tenant wait for their results. */
-  "too-many-calls",
-  /** A read was not confirmed in time. */
-  "timeout",
-  /** This node can't find the records in its map. Another node may. */
-  "unreadable",
-  /** The records are in the archive, which can't be read now. */
-  "archive-unavailable",
-  /**
-   * The log has changed within the last minute, so the caller must say when the request began: see
-   * `dating.ts`.
-   */
-  "undated",
-  /** The command names a window that this leader does not have. */
-  "unknown-window",
-  /** The call of a session that should precede this one is not in the leader's log. */
-  "out-of-order",
-  /** The proposal may be committed, now or later. */
-  "outcome-unknown",
-  /** The node is not a member, so it can't become the leader. */
-  "no-such-peer",
-  /** The log's slot belongs to another shard. */
-  "moved",
-  /** This node belongs to no shard. */
-  "no-such-cluster",
-] as const;
-
-export type FailureReason = (typeof failureReasons)[number];
 
 /** An answer, and the members if the caller knows only an older configuration. */
 export interface Reply<A extends Answer = Answer> {

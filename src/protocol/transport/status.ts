@@ -1,6 +1,7 @@
 import type { SplitPoint } from "../../log/splits.ts";
 import type { Configuration, Identity, Phase, Suffrage } from "../../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../raft/types.ts";
+import { reasonsInStatus } from "./failures.ts";
 
 /**
  * What a node reports about itself. The fields that users see are explained once, where they get their public
@@ -173,19 +174,7 @@ export interface RecentStatus {
 
 /** The failures and refusals that can meet a valid write at the right node. */
 export const refusalReasons = [
-  "overloaded",
-  "busy",
-  "timeout",
-  "outcome-unknown",
-  "too-many-requests",
-  "too-many-calls",
-  "appends-limit",
-  "bytes-limit",
-  "logs-limit",
-  "storage-full",
-  "waits-for-copy",
-  "waits-for-checkpoint",
-  "upgrade-in-progress",
+  ...reasonsInStatus,
   "handler-behind",
   "handler-blocked",
   "log-incomplete",

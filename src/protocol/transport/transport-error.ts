@@ -6,7 +6,7 @@ import { inTime, type SpareController, within } from "../../isolate/time.ts";
 import type { After } from "../../isolate/timers.ts";
 import { type AccountLimitName, accountLimitIn } from "./account-limit.ts";
 import { unusableStorageIn } from "./classes.ts";
-import type { FailureReason } from "./requests.ts";
+import type { FailureReason } from "./failures.ts";
 
 interface TransportErrorOptions extends ErrorOptions {
   readonly refusal?: FailureReason | null;
@@ -110,5 +110,5 @@ function refusalIn(error: unknown): FailureReason | null {
   // the peers may still commit the entry. So this limit does not prove that nothing happened.
   if (limit !== undefined) return remote || limit.startsWith("rows") ? null : "account-limit";
   // The flag alone is not enough: an object may also run out of memory or time while it works.
-  return overloaded && /is overloaded|too much load/.test(String(error)) ? "busy" : null;
+  return overloaded && /is overloaded|too much load/.test(String(error)) ? "platform-overloaded" : null;
 }

@@ -5,11 +5,11 @@ import type { AskableNode } from "../../../src/node/sessions/ask.ts";
 import { LeaderWaits } from "../../../src/node/sessions/leader-waits.ts";
 import { sessionLimits } from "../../../src/protocol/sessions/protocol.ts";
 import { type AnswerOf, answerTo } from "../../../src/protocol/transport/answers.ts";
+import type { FailureReason } from "../../../src/protocol/transport/failures.ts";
 import type {
   Answer,
   CommandsRequest,
   Failure,
-  FailureReason,
   OutcomeAnswer,
   Request,
 } from "../../../src/protocol/transport/requests.ts";
