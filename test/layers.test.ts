@@ -88,6 +88,7 @@ const nodeLayers = [
   ["backup.ts", "known-splits.ts", "transactions.ts"],
   ["propose.ts"],
   ["host.ts"],
+  ["peer-calls.ts"],
   ["comparison", "sickness", "leader-contact.ts"],
   ["tasks", "cycle-output.ts", "damaged.ts", "failure-detector.ts", "salvage.ts", "redirector.ts"],
   ["archive", "alarm-scheduler.ts", "shared-cycles.ts"],

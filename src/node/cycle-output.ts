@@ -1,7 +1,7 @@
 import type { Message } from "../raft/messages.ts";
 import type { Ready } from "../raft/ready.ts";
 import type { NodeId } from "../raft/types.ts";
-import type { NodeDeps } from "./host.ts";
+import type { PeerCalls } from "./peer-calls.ts";
 
 /** The messages that are returned in the response to a peer's call. */
 export interface MessageReply {
@@ -48,11 +48,8 @@ export class CycleOutput {
     }
   }
 
-  send({ host, counters }: Pick<NodeDeps, "host" | "counters">): void {
-    for (const [to, messages] of this.#byPeer) {
-      counters.sent(messages);
-      host.send(to, messages);
-    }
+  send({ peerCalls }: { readonly peerCalls: PeerCalls }): void {
+    for (const [to, messages] of this.#byPeer) peerCalls.send(to, messages);
   }
 
   reply(): void {

@@ -42,9 +42,9 @@ export interface Host {
   random(): number;
   /**
    * Sends messages to a peer, or none as a probe. The host then calls `Node.answered` and passes the replies
-   * to `Node.receive`, or it calls `Node.unreachable`.
+   * to `Node.receive`, or it calls `Node.unreachable`. Only `PeerCalls` may use this.
    */
-  send(to: NodeId, messages: readonly Message[]): void;
+  send(to: NodeId, messages: readonly Message[]): PeerCall;
   /**
    * Sends a request to a peer. `answer` is called at most once, with null if the peer is unreachable or times
    * out.
@@ -71,6 +71,14 @@ export interface Host {
    * Calls `run` after `ms`, and returns a function that cancels the timer. Timers don't survive a restart.
    */
   after(ms: number, run: () => void): () => void;
+}
+
+/** A call of `Host.send`. */
+export interface PeerCall {
+  /** False once it is answered, has failed, or was aborted. */
+  readonly isOpen: boolean;
+  /** Ends an open call as if its time were up. `Node.unreachable` follows, in a later event. */
+  abort(): void;
 }
 
 /**

@@ -3,7 +3,7 @@
 // Nothing here waits for the disk before sending, because the output gate already does.
 
 import { Clock } from "../isolate/time.ts";
-import { type Alarm, Deadlines } from "../isolate/timers.ts";
+import { type After, type Alarm, Deadlines } from "../isolate/timers.ts";
 import {
   archivePrefix,
   askBootstrapRecord,
@@ -22,6 +22,7 @@ import { Bucket } from "./archive/bucket.ts";
 import type { Ballast } from "./database/ballast.ts";
 import type { NodeTables } from "./database/node-tables.ts";
 import type { NodeHistory } from "./history.ts";
+import type { PeerCall } from "./host.ts";
 import type { HostWithLayer, Layer } from "./layer/layer.ts";
 import type { ObjectCounters } from "./measures.ts";
 import type { Node } from "./node.ts";
@@ -102,12 +103,20 @@ export class ObjectHost implements HostWithLayer {
     return Math.random();
   }
 
-  send(to: NodeId, messages: readonly Message[]): void {
+  send(to: NodeId, messages: readonly Message[]): PeerCall {
+    const call = new MessageCall(this.#deadlines.after);
+    this.#send(to, messages, call);
+    return call;
+  }
+
+  #send(to: NodeId, messages: readonly Message[], call: MessageCall): void {
     const { messageTimeoutMs, guard, node, counters } = this.#deps;
     const isKept = this.#links.has(to);
     const sentAt = this.now();
-    this.until(sendMessages(this.#keptLink(to), messages, messageTimeoutMs)).then(
+    const link = { ...this.#keptLink(to), after: call.after };
+    this.until(sendMessages(link, messages, messageTimeoutMs)).then(
       (answers) => {
+        call.isOpen = false;
         const tookMs = this.now() - sentAt;
         counters.answered(to, tookMs);
         node().answered(to, tookMs);
@@ -117,11 +126,12 @@ export class ObjectHost implements HostWithLayer {
         this.#links.delete(to);
         // A reused link breaks when the peer restarts, so the peer may well be healthy. Retry on a new link,
         // which is safe because Raft tolerates duplicate messages.
-        if (isKept && error instanceof TransportError && error.linkBroke) {
+        if (call.isOpen && isKept && error instanceof TransportError && error.linkBroke) {
           node().linkBroke(to);
-          this.send(to, messages);
+          this.#send(to, messages, call);
           return;
         }
+        call.isOpen = false;
         counters.lost(to);
         guard(() => node().unreachable(to));
       },
@@ -206,5 +216,29 @@ export class ObjectHost implements HostWithLayer {
     const { identity } = this.#deps.node();
     if (identity === null) throw new Error("this node does not belong to a shard");
     return identity.shard;
+  }
+}
+
+/** Aborts a call by running its timeout early, so that it needs no second abort signal. */
+class MessageCall implements PeerCall {
+  isOpen = true;
+  readonly after: After;
+  #expire: (() => void) | null = null;
+
+  constructor(after: After) {
+    this.after = (ms, expire) => {
+      const cancel = after(ms, expire);
+      this.#expire = expire;
+      return () => {
+        // The link now lends the signal to another call.
+        this.#expire = null;
+        cancel();
+      };
+    };
+  }
+
+  abort(): void {
+    this.isOpen = false;
+    this.#expire?.();
   }
 }

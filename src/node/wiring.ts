@@ -16,6 +16,7 @@ import { LayerDriver } from "./layer/driver.ts";
 import type { HostWithLayer } from "./layer/layer.ts";
 import { LeaderContact } from "./leader-contact.ts";
 import { NodeCounters } from "./measures.ts";
+import { PeerCalls } from "./peer-calls.ts";
 import { type NewEntry, type ProposeResult, proposeEntry } from "./propose.ts";
 import { Replica } from "./reading/replica.ts";
 import { Load } from "./requests/load.ts";
@@ -121,7 +122,8 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop
     seesAll: () => raft.state.role.name === "leader",
   });
   const quotas = new Quotas(node, logs, limiter, hints);
-  const sickness = new SicknessMonitor({ ...node, limiter });
+  const peerCalls = new PeerCalls(node);
+  const sickness = new SicknessMonitor({ ...node, limiter, peerCalls });
   const splitter = new Splitter(node);
   const permitted: TrimPermit = (log, before) => layer.term?.permittedTrim(log, before) ?? 0;
   const background = createTasks({ ...node, permitted, sickness }, hints, splitter, quotas);
@@ -151,6 +153,7 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop
     alarm: new AlarmScheduler(serving, clock, [...tasks, readers]),
     replica,
     readers,
+    peerCalls,
     detector,
     sickness,
     comparison,

@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { type RestoreCommand, type RestoreStep, toSeq } from "../../src/log/types.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { endedCall } from "../simulation/scripted/solo-node.ts";
 import { appendTo } from "./database/fixture.ts";
 import { append, create, Leader } from "./leader.ts";
 
@@ -166,7 +167,10 @@ it("a leader's entries leave before they are on its own disk, and it acknowledge
   leader.acknowledge();
   const before = leader.machine.database.written;
   const written: number[] = [];
-  leader.machine.send = () => written.push(leader.machine.database.written);
+  leader.machine.send = () => {
+    written.push(leader.machine.database.written);
+    return endedCall;
+  };
   const answers = leader.send(append());
   expect(written).toEqual([before]);
   expect(leader.machine.database.written).toBe(before + 1);

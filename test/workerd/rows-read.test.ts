@@ -57,7 +57,7 @@ class Metered {
   open(): Node {
     const nothing = (): void => {};
     const host: HostWithLayer = {
-      send: nothing,
+      send: () => ({ isOpen: false, abort: nothing }),
       forward: nothing,
       ask: nothing,
       updateBootstrapRecord: nothing,

@@ -62,7 +62,9 @@ it("a call that hangs on a kept link aborts no other call, at that time or later
 });
 
 it("messages to a peer use one stub until a call fails, so that calls get no deeper", async () => {
-  const fetch = vi.fn(async () => new Response(new Uint8Array(encodeMessages([]))));
+  const fetch = vi.fn(
+    async (_url: string, _init: RequestInit) => new Response(new Uint8Array(encodeMessages([]))),
+  );
   const stubsTaken: string[] = [];
   const get = (name: string) => {
     stubsTaken.push(name);
@@ -98,6 +100,18 @@ it("messages to a peer use one stub until a call fails, so that calls get no dee
   expect(stubsTaken).toEqual(["main/2", "main/3", "main/2"]);
   expect(outcomes.slice(4)).toEqual(["lost", "answered", "answered", "answered"]);
   expect(node.answered).toHaveBeenLastCalledWith(2, expect.any(Number));
+
+  // An abort ends only its own call, although calls take turns with one signal.
+  const ended = host.send(2, []);
+  await expect.poll(() => ended.isOpen, { interval: 1 }).toBe(false);
+  fetch.mockImplementationOnce(
+    (_, { signal }) => new Promise((_, reject) => signal?.addEventListener("abort", reject)),
+  );
+  const hanging = host.send(2, []);
+  ended.abort();
+  expect(fetch.mock.lastCall?.[1].signal?.aborted).toBe(false);
+  hanging.abort();
+  await expect.poll(() => outcomes.slice(8), { interval: 1 }).toEqual(["answered", "lost"]);
 });
 
 it("the runtime repeats no message and no request", () => {

@@ -51,7 +51,7 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
     id: NodeId,
     messages: readonly Message[],
     failed: () => void,
-    answered: () => void,
+    answered: () => boolean,
   ): void {
     const to = this.#machine(`${from.shard}/${id}`);
     const { scheduler, timeoutMs } = this.#world;
@@ -61,8 +61,7 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
       this.#carry(to, from, answers, () => {
         if (this.dropsLateAnswers && scheduler.now >= timeoutAt) return;
         timer.cancel();
-        answered();
-        if (answers.length > 0) from.receive(answers, () => {});
+        if (answered() && answers.length > 0) from.receive(answers, () => {});
       });
     this.#carry(from, to, messages, () => {
       if (to.isUp) return to.receive(messages, respond);

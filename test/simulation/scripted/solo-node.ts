@@ -1,3 +1,4 @@
+import type { PeerCall } from "../../../src/node/host.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
@@ -6,6 +7,9 @@ import type { Message } from "../../../src/raft/messages.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { ScriptedCluster } from "./cluster.ts";
 import type { ScriptedMachine } from "./machine.ts";
+
+/** For a test that takes the messages of `Host.send` itself. */
+export const endedCall: PeerCall = { isOpen: false, abort: () => {} };
 
 export interface SoloSetup {
   readonly id?: NodeId;
@@ -35,7 +39,10 @@ export class SoloNode {
     this.machine = machine;
     machine.gate.isManual = true;
     machine.random = () => 0;
-    machine.send = (_to, messages) => this.sent.push(...messages);
+    machine.send = (_to, messages) => {
+      this.sent.push(...messages);
+      return endedCall;
+    };
     machine.forward = (_to, request, _timeoutMs, answer) => {
       this.forwarded.push(request);
       answer(null);

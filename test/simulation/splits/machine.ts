@@ -1,3 +1,4 @@
+import type { PeerCall } from "../../../src/node/host.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { Answer, NodeAddress, Reply, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
@@ -36,7 +37,7 @@ export interface Wire {
     to: NodeId,
     messages: readonly Message[],
     failed: () => void,
-    answered: () => void,
+    answered: () => boolean,
   ): void;
   call(
     from: Machine,
@@ -193,11 +194,10 @@ export class Machine extends BaseMachine<Disk> {
     });
   }
 
-  send(to: NodeId, messages: readonly Message[]): void {
-    const back = this.wayBack();
-    const failed = (): void => back((node) => node.unreachable(to));
-    const answered = this.timeCall(to);
-    this.#letOut(messages, () => this.#wire.send(this, to, messages, failed, answered));
+  send(to: NodeId, messages: readonly Message[]): PeerCall {
+    const call = this.openCall(to);
+    this.#letOut(messages, () => this.#wire.send(this, to, messages, call.failed, call.answered));
+    return call;
   }
 
   forward(id: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {

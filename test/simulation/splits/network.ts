@@ -55,7 +55,7 @@ export class Network extends BaseNetwork<Machine | null> implements Wire {
     id: NodeId,
     messages: readonly Message[],
     failed: () => void,
-    answered: () => void,
+    answered: () => boolean,
   ): void {
     const { scheduler, plan } = this.#world;
     const to = this.machine(from.shard, id);
@@ -68,7 +68,7 @@ export class Network extends BaseNetwork<Machine | null> implements Wire {
     const respond = (answers: readonly Message[]): void =>
       this.travel(to, from, () => {
         timer.cancel();
-        if (scheduler.now < timeoutAt) answered();
+        if (scheduler.now < timeoutAt && !answered()) return;
         if (answers.length > 0) from.receive(answers, () => {});
       });
     const arrive = (): void => to.receive(messages, (answers) => back(() => respond(answers)));

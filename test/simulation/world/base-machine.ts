@@ -6,7 +6,7 @@
 import { Alarm as NodeAlarm } from "../../../src/isolate/timers.ts";
 import type { NodeTables } from "../../../src/node/database/node-tables.ts";
 import { NodeHistory } from "../../../src/node/history.ts";
-import type { Host, ObjectStore } from "../../../src/node/host.ts";
+import type { Host, ObjectStore, PeerCall } from "../../../src/node/host.ts";
 import { Node } from "../../../src/node/node.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { Identity } from "../../../src/raft/configuration.ts";
@@ -77,7 +77,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     this.archive = world.plan.archive.isThere ? bucket.from(way) : null;
   }
 
-  abstract send(...call: Parameters<Host["send"]>): void;
+  abstract send(...call: Parameters<Host["send"]>): PeerCall;
   abstract forward(...call: Parameters<Host["forward"]>): void;
   abstract ask(...call: Parameters<Host["ask"]>): void;
 
@@ -232,13 +232,31 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     if (!this.oldInstance.isActive) this.#nodeAlarm.ensure(at, this.now());
   }
 
-  /** Begins to time a call. Returns a function that tells the node of the answer. */
-  protected timeCall(to: NodeId): () => void {
+  /** Begins a call of `Host.send`. The network reports its end with `answered` or `failed`. */
+  protected openCall(to: NodeId) {
     const instance = this.workingInstance;
     const sentAt = this.now();
-    return () => {
-      if (instance === this.instance) this.node?.answered(to, this.now() - sentAt);
+    const report = (): void => this.stepOf(instance, (node) => node.unreachable(to));
+    let isAborted = false;
+    const call = {
+      isOpen: true,
+      abort: (): void => {
+        call.isOpen = false;
+        isAborted = true;
+        this.#world.scheduler.after(0, report);
+      },
+      failed: (): void => {
+        call.isOpen = false;
+        if (!isAborted) report();
+      },
+      /** Returns whether the answers reach the node. */
+      answered: (): boolean => {
+        call.isOpen = false;
+        if (!isAborted && instance === this.instance) this.node?.answered(to, this.now() - sentAt);
+        return !isAborted;
+      },
     };
+    return call;
   }
 
   /** The node in memory, which is made from storage if there is none. */

@@ -1,4 +1,5 @@
 import { Clocks } from "../../../src/isolate/time.ts";
+import type { PeerCall } from "../../../src/node/host.ts";
 import { Decommissioner } from "../../../src/node/tasks/decommissioner.ts";
 import type { Answer, NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
@@ -14,7 +15,13 @@ import type { World } from "./world.ts";
 
 /** How a machine reaches the others. */
 export interface Wire {
-  send(from: Machine, to: NodeId, messages: readonly Message[], answered: () => void): void;
+  send(
+    from: Machine,
+    to: NodeId,
+    messages: readonly Message[],
+    failed: () => void,
+    answered: () => boolean,
+  ): void;
   forward(
     from: Machine,
     to: NodeId,
@@ -106,10 +113,11 @@ export class Machine extends BaseMachine<Disk> {
     this.#world.oracle.restarted(this.id);
   }
 
-  send(to: NodeId, messages: readonly Message[]): void {
+  send(to: NodeId, messages: readonly Message[]): PeerCall {
     if (!this.#sleepsWithout.includes(to)) this.watch.deeds += 1;
-    const answered = this.timeCall(to);
-    this.leave(() => this.#wire.send(this, to, messages, answered));
+    const call = this.openCall(to);
+    this.leave(() => this.#wire.send(this, to, messages, call.failed, call.answered));
+    return call;
   }
 
   forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {

@@ -61,8 +61,14 @@ export class Network extends BaseNetwork<NodeId> implements Wire {
     this.#cuts.clear();
   }
 
-  send(from: Machine, to: NodeId, messages: readonly Message[], answered: () => void): void {
-    const call = new Call(this, this.#world, from, to, answered);
+  send(
+    from: Machine,
+    to: NodeId,
+    messages: readonly Message[],
+    failed: () => void,
+    answered: () => boolean,
+  ): void {
+    const call = new Call(this, this.#world, from, to, answered, failed);
     const delay = this.inspect(from, messages);
     this.sendOnceOrTwice(() => call.deliver(messages, delay));
     if (this.#world.healed) return;
@@ -136,10 +142,17 @@ class Call {
   readonly #world: World;
   readonly #from: Machine;
   readonly #to: NodeId;
-  readonly #answered: () => void;
+  readonly #answered: () => boolean;
   #timeout: Timer | null = null;
 
-  constructor(network: Network, world: World, from: Machine, to: NodeId, answered = (): void => {}) {
+  constructor(
+    network: Network,
+    world: World,
+    from: Machine,
+    to: NodeId,
+    answered = (): boolean => true,
+    failed?: () => void,
+  ) {
     this.#answered = answered;
     this.#network = network;
     this.#world = world;
@@ -148,7 +161,7 @@ class Call {
     const { instance } = from;
     const { random, plan, healed, scheduler } = world;
     if (!healed && random.chance(plan.network.silentLoss)) return;
-    this.#timeout = scheduler.after(plan.network.timeoutMs, () => from.unreachable(to, instance));
+    this.#timeout = scheduler.after(plan.network.timeoutMs, failed ?? (() => from.unreachable(to, instance)));
   }
 
   deliver(messages: readonly Message[], delayMs: number): void {
@@ -177,8 +190,8 @@ class Call {
 
   #settle(answers: readonly Message[]): void {
     this.#timeout?.cancel();
-    this.#answered();
-    if (answers.length > 0) this.#from.receive(answers, (more) => this.#network.inspect(this.#from, more));
+    if (this.#answered() && answers.length > 0)
+      this.#from.receive(answers, (more) => this.#network.inspect(this.#from, more));
   }
 }
 

@@ -111,14 +111,17 @@ export class BilledMachine {
       },
       sync: (done) => world.after(1, this.#awaiting(done)),
       wakeAt: (at) => this.#alarm.ensure(at, world.now()),
-      send: (to, messages) =>
+      send: (to, messages) => {
         this.#around.machineAt(peer(to)).call<typeof messages>(
           region,
           (node, reply) => node.receive(messages, reply),
           this.#awaiting((answers) =>
             answers ? this.node.receive(answers, () => {}) : this.node.unreachable(to),
           ),
-        ),
+        );
+        // No call hangs here, so none needs to be aborted.
+        return { isOpen: false, abort: () => {} };
+      },
       forward: (to, request, timeoutMs, done) => ask(peer(to), [request, timeoutMs, false], done),
       ask: (to, request, timeoutMs, done) => ask(to, [request, timeoutMs, true], done),
       updateBootstrapRecord: () => {},

@@ -1,0 +1,80 @@
+// Keeps at most two calls open to a peer that has been silent for an election timeout (decision 72).
+//
+// An object has six outgoing connections, and calls to objects may count. Suppose that a follower hangs. Each
+// heartbeat and read round would hold a connection until its timeout, and the calls to the healthy follower
+// would queue behind them. So only two calls stay open:
+//
+// - The oldest, which gets its full time, so that a peer that is merely slow can answer.
+// - The newest, so that a peer that has healed does not wait for the timeout of a call that was lost.
+//
+// Only timing depends on this file, not safety. To Raft, a call that is aborted or not made is a lost message.
+
+import type { Message } from "../raft/messages.ts";
+import type { NodeId } from "../raft/types.ts";
+import type { NodeDeps, PeerCall } from "./host.ts";
+
+type Deps = Pick<NodeDeps, "host" | "options" | "counters" | "now">;
+
+/**
+ * For this share of `heartbeatMs`, no heartbeat replaces the newest call. With 30 read rounds a second, each
+ * call would otherwise be aborted before its answer came. Regular heartbeats are further apart, and all leave.
+ */
+const ANSWER_SHARE = 0.75;
+
+/** The calls to a peer since its last answer. Times are on Raft's clock. */
+interface Unanswered {
+  readonly since: number;
+  /** Oldest first. */
+  calls: { readonly call: PeerCall; readonly sentAt: number }[];
+}
+
+export class PeerCalls {
+  readonly #deps: Deps;
+  readonly #unanswered = new Map<NodeId, Unanswered>();
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** Sends messages to a peer, or none as a probe. */
+  send(to: NodeId, messages: readonly Message[]): void {
+    const { host, options, counters, now } = this.#deps;
+    const sentAt = now();
+    const peer = this.#unanswered.get(to) ?? { since: sentAt, calls: [] };
+    this.#unanswered.set(to, peer);
+    const newest = this.#limit(peer, sentAt) ? peer.calls[1] : undefined;
+    if (newest !== undefined) {
+      const mayBeAnswered = sentAt - newest.sentAt < ANSWER_SHARE * options.heartbeatMs;
+      if (mayBeAnswered && messages.every(isHeartbeat)) return;
+      newest.call.abort();
+    }
+    counters.sent(messages);
+    peer.calls.push({ call: host.send(to, messages), sentAt });
+  }
+
+  /** The calls that are still open time out before the peer can count as silent again. */
+  answered(peer: NodeId): void {
+    this.#unanswered.delete(peer);
+  }
+
+  /** The first timeout marks the moment at which a peer becomes silent, so that needs no timer. */
+  failed(id: NodeId): void {
+    const peer = this.#unanswered.get(id);
+    if (peer !== undefined) this.#limit(peer, this.#deps.now());
+  }
+
+  /** Returns whether a peer is silent. If it is, only its oldest and its newest open call remain. */
+  #limit(peer: Unanswered, now: number): boolean {
+    const { electionTimeoutMs } = this.#deps.options;
+    if (now - peer.since < electionTimeoutMs) return false;
+    for (const { call, sentAt } of peer.calls)
+      if (call.isOpen && now - sentAt >= electionTimeoutMs) call.abort();
+    peer.calls = peer.calls.filter(({ call }) => call.isOpen);
+    for (const { call } of peer.calls.splice(1, peer.calls.length - 2)) call.abort();
+    return true;
+  }
+}
+
+/** The next heartbeat says all that this one does, including its read round. */
+const isHeartbeat = (message: Message): boolean =>
+  message.type === "AppendEntries" && message.entries.length === 0;
