@@ -57,6 +57,7 @@ export class Throttle {
   readonly #parts: Parts;
   readonly #class: TrafficClass;
   #permit: RequestPermit | null = null;
+  #keepsPermit = false;
   /** The attempts that are left of this request's turn to search. */
   #turnAttempts: number;
   #timesShed = 0;
@@ -127,7 +128,10 @@ export class Throttle {
       this.#timesShed += 1;
       if (this.#permit !== null) limit.shed(this.#permit, world.now());
     }
-    this.#release();
+    // The next member shows whether the shard is overloaded. If the request queued for a new permit first,
+    // every other waiting request would also call the node that has just refused it.
+    this.#keepsPermit = !isShed && failureRules[reason].shrinksLimit === "at-leader";
+    if (!this.#keepsPermit) this.#release();
   }
 
   /** Ends the request's wait, if any. */
@@ -156,7 +160,7 @@ export class Throttle {
   }
 
   #takePermit(now: number): boolean {
-    if (this.#class !== "ordinary") return true;
+    if (this.#class !== "ordinary" || this.#keepsPermit) return true;
     const { traffic, call } = this.#parts;
     this.#permit = traffic.limit.take(call.header?.tenant ?? "", now);
     return this.#permit !== null;

@@ -3,8 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { askNode, type NodeLink } from "../../src/protocol/transport/calls.ts";
 import type { NodeId } from "../../src/raft/types.ts";
-import { type Harness, problem, withLog } from "../worker/api/harness.ts";
-import { newIsolate } from "./running-nodes.ts";
+import { Harness, newNodes, problem } from "../worker/api/harness.ts";
 
 const body = '{"records":[{"data":"x"}]}';
 const producer = (id: number) => ({ "Producer-Id": `p${id}`, "Producer-Epoch": "0", "Producer-Seq": "0" });
@@ -15,11 +14,21 @@ const link = { name: "main/1", origin: "", stub: { fetch: () => Promise.reject(e
 // Node.js lacks the method that puts a short request into a header.
 const long = { kind: "leader", tenant: "x".repeat(3_000) } as const;
 const terms = { timeoutMs: 1_000, forwarded: false, knownIndex: null };
-const byPlatform = await askNode(link as unknown as NodeLink, long, terms);
-const byLeader = { answer: { kind: "failure", reason: "overloaded", leader: 1 }, members: null } as const;
+const refusal = await askNode(link as unknown as NodeLink, long, terms);
+
+/** Overloaded nodes don't sleep. */
+async function awakeCluster(): Promise<Harness> {
+  const api = new Harness(
+    { TIMBERLINE_LOCAL: "on", TIMBERLINE_DISTANT: "on" },
+    newNodes({ sleepAfterMs: 0 }),
+  );
+  await api.send("PUT", "/v1/logs/a");
+  await api.append("a", body);
+  return api;
+}
 
 /** All requests to these nodes are refused after 30 ms, those of peers too. Counts the refusals. */
-function overload({ cluster: { network, world } }: Harness, ids: readonly NodeId[], refusal = byPlatform) {
+function overload({ cluster: { network, world } }: Harness, ids: readonly NodeId[]) {
   const call = network.call.bind(network);
   const refused = { calls: 0 };
   network.call = (from, to, request, options, done) => {
@@ -45,33 +54,28 @@ describe.each([
     return (await Promise.all(replies)).map(({ status }) => status);
   }
 
-  async function refusedCalls(isNew: boolean, ids: readonly NodeId[], refusal = byPlatform): Promise<number> {
-    const api = await withLog();
-    const refused = overload(api, ids, refusal);
-    expect(new Set(await steadily(isNew ? newIsolate(api.nodes) : api, 200))).toEqual(new Set([429]));
-    console.log("REFUSED", _, ids, isNew, refusal.answer, refused.calls);
-    return refused.calls;
-  }
-
-  test("end with 429, and are held back about as well as if the leader had shed them", async () => {
-    const ifShed = await refusedCalls(false, [1], byLeader);
-    expect(await refusedCalls(false, [1])).toBeLessThanOrEqual(2 * ifShed);
-    expect(await refusedCalls(true, [1])).toBeLessThanOrEqual(2 * ifShed);
-    expect(await refusedCalls(true, [1, 2, 3])).toBeLessThanOrEqual(3 * ifShed);
+  test.each([
+    { ids: [1], isNew: false },
+    { ids: [1], isNew: true },
+    { ids: [1, 2, 3], isNew: true },
+  ])("are held back, and end with 429, if the leader is overloaded: %j", async ({ ids, isNew }) => {
+    const api = await awakeCluster();
+    const refused = overload(api, ids);
+    expect(new Set(await steadily(isNew ? api.sibling() : api, 200))).toEqual(new Set([429]));
+    expect(refused.calls).toBeLessThanOrEqual(30 * ids.length);
   });
 
   test("all succeed if only a follower is overloaded", async () => {
-    const api = await withLog();
+    const api = await awakeCluster();
     api.cluster.makeLeader(2);
     overload(api, [1]);
-    expect(new Set(await steadily(newIsolate(api.nodes), 30))).toEqual(new Set([200]));
+    expect(new Set(await steadily(api.sibling(), 30))).toEqual(new Set([200]));
   });
 
   test("find the successor of a leader that stays overloaded", async () => {
-    const api = await withLog();
+    const api = await awakeCluster();
     overload(api, [1]);
     await steadily(api, 150);
-    console.log("REFUSED", JSON.stringify([1,2,3].map(i=>{const s=api.cluster.node(i).status();return [s.role,s.currentTerm,s.leader,s.asleep]})));
     api.cluster.makeLeader(2);
     await api.nodes.world.sleep(1_000);
     expect(await send(api, 0)).toMatchObject({ status: 200 });
@@ -79,13 +83,13 @@ describe.each([
 });
 
 test("a follower reports its leader's overload as shedding, which sessions and older Workers know", async () => {
-  const api = await withLog();
+  const api = await awakeCluster();
   overload(api, [1]);
   expect(api.cluster.ask(2, { kind: "read-index" })).toMatchObject({ reason: "overloaded", leader: 1 });
 });
 
 test("a tenant at its limit does not make the isolate forget the leader", async () => {
-  const api = await withLog();
+  const api = await awakeCluster();
   api.cluster.makeLeader(3);
   await api.append("a", body);
   api.nodes.asked.length = 0;
