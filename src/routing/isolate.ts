@@ -9,16 +9,25 @@ import {
   askBootstrapRecord,
   askNode,
   linkTo,
+  linkToRunner,
   type NodeLink,
   nodeStatus,
   openSocket,
   prepareNode,
+  prestartObject,
   requestAbort,
+  runnerName,
   startNode,
 } from "../protocol/transport/calls.ts";
 import { isFailure } from "../protocol/transport/requests.ts";
 import { createApi } from "./context.ts";
-import { assertSameJurisdiction, type NodesEnv, nodesOf, pinJurisdiction } from "./jurisdiction.ts";
+import {
+  assertSameJurisdiction,
+  type NodesEnv,
+  nodesOf,
+  pinJurisdiction,
+  runnersOf,
+} from "./jurisdiction.ts";
 import { firstShard } from "./shard.ts";
 import type { Nodes, World } from "./world.ts";
 
@@ -32,6 +41,11 @@ export function objectNodes(env: NodesEnv): Nodes {
     ask(address, request, { mayForward, slow, timeoutMs, knownIndex, endsWithRequest }) {
       const link = linkTo(namespace, address, { after: slow && reportingSlow(slow), endsWithRequest });
       return askNode(link, request, { timeoutMs, knownIndex, forwarded: !mayForward });
+    },
+    prestart(address, handler) {
+      if (handler === undefined) return prestartObject(linkTo(namespace, address));
+      const runners = runnersOf(env);
+      if (runners !== undefined) prestartObject(linkToRunner(runners, address, runnerName(handler, 0)));
     },
     async status(address) {
       const status = await nodeStatus(namespace, address);

@@ -16,10 +16,14 @@ import type { NodeAddress } from "../protocol/transport/requests.ts";
 type Vars = Pick<Env, "TIMBERLINE_JURISDICTION" | "TIMBERLINE_LOCAL">;
 
 /** The bindings that lead to the nodes. */
-export type NodesEnv = Vars & Pick<Env, "TIMBERLINE_NODES">;
+export type NodesEnv = Vars & Pick<Env, "TIMBERLINE_NODES" | "TIMBERLINE_RUNNERS">;
 
 /** The nodes' namespace in the configured jurisdiction. Throws the problem `misconfigured`. */
 export const nodesOf = (env: NodesEnv): DurableObjectNamespace => inJurisdiction(env, env.TIMBERLINE_NODES);
+
+/** The same for the runners. Undefined if the Worker has no binding for them. */
+export const runnersOf = (env: NodesEnv): DurableObjectNamespace | undefined =>
+  env.TIMBERLINE_RUNNERS && inJurisdiction(env, env.TIMBERLINE_RUNNERS);
 
 /** Restricts a namespace to the configured jurisdiction. Throws the problem `misconfigured`. */
 export function inJurisdiction(env: Vars, objects: DurableObjectNamespace): DurableObjectNamespace {

@@ -37,6 +37,8 @@ export interface RoutingState {
   readonly nearest: NearestMember;
   /** By the name of the shard. */
   readonly traffic: Map<string, Traffic>;
+  /** When a request last needed a majority of each shard. */
+  readonly usedAt: Map<string, number>;
 }
 
 /** Calls the nodes of one shard on behalf of one request. */

@@ -26,10 +26,11 @@ import { LeaderHints } from "./leader-hints.ts";
 import type { MembershipCache } from "./membership-cache.ts";
 import { NearestMember } from "./nearest-member.ts";
 import { lostAnswer, NodeCalls, type RoutingState, trafficClassOf } from "./node-calls.ts";
+import { prestart } from "./prestart.ts";
 import { checkStatus } from "./recovery.ts";
 import type { Shard } from "./shard.ts";
 import type { ShardStatus } from "./shard-status.ts";
-import { socketToAny, toAny } from "./to-any.ts";
+import { readOrder, socketToAny, toAny } from "./to-any.ts";
 import { LeaderCall, type RoutedRequest } from "./to-leader.ts";
 import type { Call, World } from "./world.ts";
 
@@ -43,7 +44,15 @@ export class Router {
   constructor(world: World, membership: MembershipCache) {
     const silent = new SilentNodes();
     const hints = new LeaderHints(silent);
-    this.#state = { world, membership, silent, hints, nearest: new NearestMember(), traffic: new Map() };
+    this.#state = {
+      world,
+      membership,
+      silent,
+      hints,
+      nearest: new NearestMember(),
+      traffic: new Map(),
+      usedAt: new Map(),
+    };
   }
 
   /**
@@ -82,6 +91,7 @@ export class Router {
     const isServableLocally = needsNoLeader(request) && calls.present.members.some((one) => !silent.has(one));
     if (!isServableLocally && calls.takeStatusCheck()) await checkStatus(calls, attempts.leftMs() / 2);
     calls.probeSilent();
+    if (request.consistency !== "local") prestart(calls, () => readOrder(calls)[0]);
     try {
       await attempts.admit();
       const { answer, node } = await toAny(calls, attempts, build);

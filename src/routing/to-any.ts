@@ -12,6 +12,7 @@ import type { NodeId } from "../raft/types.ts";
 import { type Attempts, failureProblem, isFinal, limitReached } from "./attempts.ts";
 import { HedgedCalls, hedgeMsOf } from "./hedging.ts";
 import { type NodeCalls, waitMsOf } from "./node-calls.ts";
+import { prestart } from "./prestart.ts";
 import { beforeRetry } from "./recovery.ts";
 
 /** An answer, and the node that gave it. */
@@ -102,7 +103,7 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
 }
 
 /** The preferred node comes first, then the nearest. Sick and silent nodes come last. */
-function readOrder(calls: NodeCalls): readonly NodeAddress[] {
+export function readOrder(calls: NodeCalls): readonly NodeAddress[] {
   const rank = ({ id }: NodeAddress): number => (id === calls.call.preferred ? 0 : 1);
   return calls.state.silent.last(calls.nearestFirst().toSorted((a, b) => rank(a) - rank(b)));
 }
@@ -144,6 +145,8 @@ export async function socketToAny(calls: NodeCalls, opening: string): Promise<Re
     const leftMs = call.deadline - world.now();
     const node = leftMs > 0 ? socketOrder(calls).find(({ id }) => !asked.has(id)) : undefined;
     if (node !== undefined) {
+      // A session begins with an append or a linearizable read.
+      prestart(calls, () => node);
       asked.add(node.id);
       hedged.start(node, (onSlow) => open(node, Math.min(leftMs, OPENING_MS_MAX), onSlow));
     }

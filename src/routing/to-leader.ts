@@ -35,9 +35,10 @@ import { Attempts, canRepeat, isFinal } from "./attempts.ts";
 import { hedgeMsOf } from "./hedging.ts";
 import type { Target } from "./leader-hints.ts";
 import { lostAnswer, type NodeCalls, trafficClassOf, waitMsOf } from "./node-calls.ts";
+import { prestart } from "./prestart.ts";
 import { beforeRetry, checkStatus } from "./recovery.ts";
 import { nodeNotFound } from "./refusal.ts";
-import { toAny } from "./to-any.ts";
+import { readOrder, toAny } from "./to-any.ts";
 
 export type RoutedRequest =
   | CommandRequest
@@ -109,6 +110,7 @@ export class LeaderCall<R extends RoutedRequest> {
     for (;;) {
       if (!this.#isRepeatable && !this.#isKnownLeader(target)) target = await this.#findLeader();
       const follower = this.#takeShortcut(target);
+      prestart(calls, () => follower ?? target.node, handlerOf(this.#request));
       const answer = await (follower === null ? this.#askLeader(target) : this.#askFollower(follower));
       if (answer.kind === "failure") target = await this.#nextTarget(answer, target, follower !== null);
       else {
@@ -193,6 +195,7 @@ export class LeaderCall<R extends RoutedRequest> {
   async #findLeader(): Promise<Target> {
     const calls = this.#calls;
     const { hints, silent } = calls.state;
+    prestart(calls, () => readOrder(calls)[0]);
     const { answer, node } = await toAny(calls, this.#attempts, whoLeads);
     hints.named(calls.present, answer.leader);
     const leader = hints.leader(calls.present);
@@ -325,6 +328,9 @@ export class LeaderCall<R extends RoutedRequest> {
     return nearest === undefined ? {} : { near: nearest.id };
   }
 }
+
+const handlerOf = (request: RoutedRequest): string | undefined =>
+  request.kind === "command" ? request.call?.handler : undefined;
 
 const whoLeads = () => ({ kind: "leader" }) as const;
 

@@ -72,9 +72,11 @@ export interface AskOptions {
   readonly endsWithRequest?: boolean | undefined;
 }
 
-/** The calls that routing can make to any node. Every method can throw `TransportError`. */
+/** The calls that routing can make to any node. Each promise can reject with `TransportError`. */
 export interface Nodes {
   ask<R extends Request>(address: NodeAddress, request: R, options: AskOptions): Promise<Reply<AnswerOf<R>>>;
+  /** Brings a node's object into memory, or else its first runner of `handler`. This is best effort. */
+  prestart(address: NodeAddress, handler?: string): void;
   /** Returns the node's status, or null if it belongs to no shard. */
   status(address: NodeAddress): Promise<Status | null>;
   /** Gives a node its identity. Returns false if it already has a different one. */

@@ -8,6 +8,7 @@ import { neighborGoals } from "./neighbors.ts";
 import { withShop } from "./shop.ts";
 import { measureStateReaders } from "./state-readers.ts";
 import { measureLatencies, measureOutages } from "./times.ts";
+import { measureWakes } from "./wake.ts";
 
 /** The rows for handlers, by their names in `--only`. `trace` prints the Worker's log. */
 export const handlerGoals = {
@@ -20,6 +21,7 @@ export const handlerGoals = {
   "wide-backlog": measureWideBacklog,
   "bad-logs": measureBadLogs,
   calls: measureCalls,
+  wake: measureWakes,
   accounts: measureAccounts,
   "call-outages": measureCallOutages,
   timers: measureTimers,

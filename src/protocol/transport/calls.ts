@@ -7,13 +7,14 @@
 /// <reference lib="esnext.typedarrays" />
 
 import { packShared } from "../../base/packed.ts";
-import { Clocks } from "../../isolate/time.ts";
+import { Clocks, inTime } from "../../isolate/time.ts";
 import type { After } from "../../isolate/timers.ts";
 import { clusterNameOf } from "../../log/slot.ts";
 import type { Identity } from "../../raft/configuration.ts";
 import type { Message } from "../../raft/messages.ts";
 import type { AnswerOf } from "./answers.ts";
 import { originOf } from "./boundary.ts";
+import { CLASS_PATH } from "./classes.ts";
 import { askDated } from "./dating.ts";
 import { decodeMessages, encodeMessages } from "./message-codec.ts";
 import { type DatedReply, decodeReply, encodeCall, type NodeCall } from "./request-codec.ts";
@@ -86,6 +87,20 @@ export function linkToObject(
   const hint = region === "" ? {} : { locationHint: region as DurableObjectLocationHint };
   const id = objects.idFromName(name);
   return { stub: objects.get(id, { ...hint, retry }), origin: originOf(id) };
+}
+
+/** Names a runner among those of its node. A handler's pool counts them from 0. */
+export const runnerName = (handler: string, number: number): string => `${handler}/${number}`;
+
+/** A link to a runner, which is placed beside its node. */
+export function linkToRunner(runners: DurableObjectNamespace, node: NodeAddress, name: string): ObjectLink {
+  return linkToObject(runners, `${node.shard}/${node.id}/${name}`, node.region);
+}
+
+/** Starts an object with a call that has no effect. If it fails, the next real call finds out why. */
+export function prestartObject({ stub, origin }: ObjectLink): void {
+  const ask = async (signal: AbortSignal) => (await stub.fetch(origin + CLASS_PATH, { signal })).text();
+  inTime(CONTROL_TIMEOUT_MS, ask).catch(() => {});
 }
 
 /**

@@ -73,6 +73,8 @@ type ObjectClass = new (
 export function distantObject(Near: ObjectClass): ObjectClass {
   return class extends Near {
     readonly #wait: Wait;
+    /** Undefined until the first call arrives, and null if starts took no time then. */
+    #started: Promise<void> | null | undefined;
 
     constructor(ctx: DurableObjectState, env: Env) {
       const wait = sharedWait();
@@ -84,6 +86,9 @@ export function distantObject(Near: ObjectClass): ObjectClass {
       if (ownPath(request, originOf(this.ctx.id)) === RESTART_PATH) this.ctx.abort("a crash was asked for");
       const delayMs = Number(request.headers.get(DELAY_HEADER));
       if (delayMs > 0) await this.#wait(delayMs);
+      if (this.#started === undefined)
+        this.#started = network.startMs > 0 ? this.#wait(network.startMs) : null;
+      if (this.#started !== null) await this.#started;
       return super.fetch(request);
     }
   };
@@ -196,6 +201,10 @@ async function change(route: string, region: string, body: string, env: Env): Pr
     case "PUT jitter":
       if (!(factor >= 1 && factor <= 3)) return expected(["a number from 1 to 3"]);
       network.jitter = factor;
+      return null;
+    case "PUT start":
+      if (!(Number(body) >= 0 && Number(body) <= 10_000)) return expected(["a number from 0 to 10000"]);
+      network.startMs = Number(body);
       return null;
     case "PUT scale":
       if (!(factor >= 0 && factor <= 3)) return expected(["a number from 0 to 3"]);

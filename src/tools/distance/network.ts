@@ -20,6 +20,8 @@ export const network = {
   scale: 1,
   /** Each delay is multiplied by a random factor from 1 up to this one. */
   jitter: 1,
+  /** How long a new instance of an object holds its calls, from the arrival of the first. */
+  startMs: 0,
   /**
    * Whether new sockets without a delay skip the relay, which only exposes them to faults. A relay polls, so
    * a few hundred of them would take the whole thread.

@@ -176,6 +176,11 @@ export class Distance extends Control<{ readonly calls: Record<string, number> }
     await this.ask("PUT", name, String(factor));
   }
 
+  /** From now on, each object takes `ms` to start, up to 10,000. */
+  async slowStarts(ms: number): Promise<void> {
+    await this.ask("PUT", "start", String(ms));
+  }
+
   /** Makes new sockets within a region cheap enough for thousands. Faults no longer reach them. */
   async useDirectSockets(): Promise<void> {
     await this.ask("PUT", "direct-sockets");

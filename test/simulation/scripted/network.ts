@@ -34,6 +34,8 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
   readonly bucket: Bucket;
   /** A test makes its own assertions. */
   readonly oracle = { asked: () => () => {}, committed: () => {}, left: () => {}, sampleMap: () => {} };
+  /** The nodes that take time to start. `readyAt` is set when the first call arrives. */
+  readonly #starting = new Map<Machine | null, { readonly ms: number; readyAt?: number }>();
   readonly #world: ScriptedWorld;
   readonly #machine: (name: string) => ScriptedMachine;
 
@@ -45,6 +47,21 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
   }
 
   stepped(): void {}
+
+  /** Holds the calls to a node until `ms` after the next one has arrived. */
+  delayStart(machine: Machine, ms: number): void {
+    this.#starting.set(machine, { ms });
+  }
+
+  /** A call has arrived. Runs it once the node has started. */
+  whenStarted(machine: Machine | null, run: () => void): void {
+    const { scheduler } = this.#world;
+    const start = this.#starting.get(machine);
+    if (start !== undefined) start.readyAt ??= scheduler.now + start.ms;
+    const leftMs = (start?.readyAt ?? 0) - scheduler.now;
+    if (leftMs > 0) scheduler.after(leftMs, run);
+    else run();
+  }
 
   send(
     from: Machine,
@@ -111,7 +128,8 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
     return 0;
   }
 
-  #carry(from: Machine | null, to: Machine | null, messages: readonly Message[], arrive: () => void): void {
+  #carry(from: Machine | null, to: Machine | null, messages: readonly Message[], run: () => void): void {
+    const arrive = (): void => this.whenStarted(to, run);
     if (from === null || to === null) {
       this.travel(from, to, arrive);
       return;

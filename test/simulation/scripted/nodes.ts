@@ -83,6 +83,8 @@ export class ScriptedNodes implements Nodes {
   readonly sockets: RecordedSocket[] = [];
   /** Each node that a Worker has called, with its location hint. */
   readonly touched = new Map<string, string>();
+  /** The objects that were started ahead of their calls. With a handler, it is that node's runner. */
+  readonly prestarted: (NodeAddress & { readonly handler: string | undefined })[] = [];
   readonly aborted: NodeId[] = [];
   readonly bootstrapRecords = new Map<string, BootstrapRecord>();
 
@@ -115,6 +117,15 @@ export class ScriptedNodes implements Nodes {
     if (reply === null || fault === "lost-after") throw new TransportError("lost");
     await this.#happen("after", request, shard);
     return { ...reply, answer: answerTo(request, reply.answer) };
+  }
+
+  prestart(to: NodeAddress, handler?: string): void {
+    const { cluster } = this;
+    this.prestarted.push({ ...to, handler });
+    if (handler !== undefined || this.down.has(nameOf(to))) return;
+    const machine = cluster.machine(nameOf(to));
+    this.touched.set(machine.name, to.region);
+    cluster.network.whenStarted(machine, () => machine.step(() => {}));
   }
 
   async status(to: NodeAddress): Promise<Status | null> {

@@ -109,6 +109,10 @@ export function nodesOf(world: SplitWorld, network: Network): Nodes {
     start: never,
     socket: never,
     abort: never,
+    prestart({ shard, id }, handler) {
+      const machine = network.machines.find((one) => one.shard === shard && one.id === id);
+      if (handler === undefined) world.after(1, () => machine?.step(() => {}));
+    },
     bootstrapRecord: async ({ shard }) => ({ shards: world.plan.shards, lastId: recordedId(network, shard) }),
     status: async ({ shard, id }) =>
       network.machines.find((one) => one.shard === shard && one.id === id)?.status ?? null,

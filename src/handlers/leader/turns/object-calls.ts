@@ -14,7 +14,7 @@ import { clusterNameOf } from "../../../log/slot.ts";
 import type { AppendCommand } from "../../../log/types.ts";
 import type { LayerObject } from "../../../node/layer/layer.ts";
 import { isInUse } from "../../../protocol/http/cluster-name.ts";
-import { linkToObject, type ObjectLink } from "../../../protocol/transport/calls.ts";
+import { linkToRunner, type ObjectLink, runnerName } from "../../../protocol/transport/calls.ts";
 import { howToBind } from "../../../protocol/transport/classes.ts";
 import { reach, TransportError } from "../../../protocol/transport/transport-error.ts";
 import { packWire } from "../../../protocol/transport/wire-format.ts";
@@ -66,7 +66,7 @@ export class ObjectCalls implements HandlerHost {
   ): void {
     const { until, guard } = this.#deps;
     const { handler, jobs } = invocation;
-    const runner = `${handler}/${invocation.runner}`;
+    const runner = runnerName(handler, invocation.runner);
     const attempts = jobs.map((job) => job.attempts);
     const pending = new PendingJobs(invocation, (results) => {
       if (results.some(([at, result]) => mayBeBadStub(result, attempts[at] ?? 0)))
@@ -121,9 +121,10 @@ export class ObjectCalls implements HandlerHost {
     const { env, id, address } = this.#deps;
     if (env.TIMBERLINE_RUNNERS === undefined) throw new Error(howToBind("TIMBERLINE_RUNNERS"));
     const node = address();
+    if (node === null) throw new Error("this node does not belong to a shard");
     const jurisdiction = id.jurisdiction as DurableObjectJurisdiction | undefined;
     const runners = jurisdiction ? env.TIMBERLINE_RUNNERS.jurisdiction(jurisdiction) : env.TIMBERLINE_RUNNERS;
-    const link = linkToObject(runners, `${node?.shard}/${node?.id}/${name}`, node?.region);
+    const link = linkToRunner(runners, node, name);
     this.#runners.set(name, link);
     return link;
   }
