@@ -88,8 +88,8 @@ test.each([0, 40])("a peer that heals answers within a heartbeat, at %i requests
 test("a silent peer catches up even if its round trips now take three heartbeats", () => {
   const shard = new LoadedShard(10);
   shard.isolate(3);
-  shard.load(5_000);
   shard.network.transferMs = ([first]) => (first?.to === 3 ? 3 * heartbeatMs : 0);
+  shard.load(5_000);
   shard.heal();
   const lastIndex = shard.status?.commitIndex ?? Number.NaN;
   shard.load(4 * electionTimeoutMs);

@@ -38,6 +38,8 @@ export const tooLong = [
   "test/node/{archive,archive-readers,catching-up,decommission,due-keys,entry-size,erased-rows}.test.ts",
   "test/node/{erasure-steps,fan-out-model,hints,leaderless,obsolete-rows,outage,removal,scrubber}.test.ts",
   "test/node/{space-holder,split-copy,split-ends,split-faults,splits,tenants,trimmed-records}.test.ts",
+  "test/node/peer-calls.test.ts",
+  "test/routing/failures.test.ts",
   "test/routing/{later-members,lost-nodes,one-region,refused-forks,shards,split-names,splits}.test.ts",
   "test/simulation/mutants/stale-names.test.ts",
   "test/store/{deferred-ranges,full-disk,long-log,model,row-counter}.test.ts",

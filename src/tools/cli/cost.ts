@@ -2,7 +2,9 @@
  * The cost model. It predicts the requests, written rows and active time that Cloudflare bills for a steady
  * workload, and prices them. See docs/explanation/cost.md.
  */
+
 import { optionsFrom, pools } from "../../protocol/platform/node-options.ts";
+import { EVICTION_MS, PRESTARTS_MAX } from "../../routing/prestart.ts";
 import { OBJECT_GB } from "../strict/rules.ts";
 
 /** A steady load: appends at a constant rate. */
@@ -111,13 +113,15 @@ type Rates = Omit<Work, "activeS"> & { readonly calls: number };
 /**
  * The rates if each append wakes the cluster. Each node writes its sleep state when it falls asleep again.
  */
-function asleepBetween({ appendsPerS, nodes, readers, handlers = 0 }: Workload): Rates {
+function asleepBetween({ appendsPerS, nodes, readers, handlers = 0, areCalls }: Workload): Rates {
   const followers = nodes - 1;
   // A follower with readers gets an extra message about the commit, if it is among the first majority that
   // has the entry.
   const notified = Math.min(readersAtFollowers(nodes, readers), Math.floor(nodes / 2));
   const alarms = handlers > 0 ? nodes : 0;
-  const requests = appendsPerS * (1 + 2 * followers + notified + alarms);
+  const isEvicted = 1_000 / appendsPerS >= EVICTION_MS;
+  const prestarts = isEvicted ? Math.min(PRESTARTS_MAX, followers + (areCalls ? 1 : 0)) : 0;
+  const requests = appendsPerS * (1 + 2 * followers + notified + alarms + prestarts);
   return { requests, rows: appendsPerS * (nodes + alarms), calls: 2 * appendsPerS };
 }
 

@@ -16,6 +16,7 @@ import { mixedCodeMutants } from "./mixed-code-mutants.ts";
 import type { TestedMutant } from "./mutant.ts";
 import { namedTimerMutants } from "./named-timer-mutants.ts";
 import { outageMutants } from "./outage-mutants.ts";
+import { platformMutants } from "./platform-mutants.ts";
 import { quietMutants } from "./quiet-mutants.ts";
 import { restoreMutants } from "./restore-mutants.ts";
 import { sicknessMutants } from "./sickness-mutants.ts";
@@ -31,6 +32,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...expiryMutants,
   ...sicknessMutants,
   ...quietMutants,
+  ...platformMutants,
   ...comparisonMutants,
   ...gapMutants,
   ...mixedCodeMutants,

@@ -1,4 +1,5 @@
 /** The reference application on a `BilledShard`, with a past. */
+
 import {
   ALL_ORDERS,
   type Arrival,
@@ -18,6 +19,7 @@ import { OUTPUT_ID_LENGTH } from "../../../src/handlers/runner/ids.ts";
 import { PRODUCER_MEMORY_MS } from "../../../src/log/limits.ts";
 import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/log/state.ts";
 import type { Command, ProducerTuple } from "../../../src/log/types.ts";
+import { EVICTION_MS } from "../../../src/routing/prestart.ts";
 import { BilledShard } from "../billed-shard.ts";
 import { clientId, DAY_MS, handler, idAt, type Run, recordOf, runAll, steadyBill } from "./load.ts";
 import { loadPast, PAST_RECORDS, type Past, tupleOf } from "./past.ts";
@@ -42,6 +44,8 @@ export class Shop {
   readonly #producerIds: readonly string[];
   /** The client's pools of producers, by isolate and log. */
   readonly #pools = new Map<string, ProducerTuple[]>();
+  /** When each isolate last sent an order. */
+  readonly #usedAt = new Map<number, number>();
   #lastArrivalMs = 0;
   #lastCart = -1;
   #orders = 0;
@@ -123,6 +127,9 @@ export class Shop {
     await this.shard.pass(atMs - this.#lastArrivalMs);
     this.#lastArrivalMs = atMs;
     this.#orders += 1;
+    // After a pause, an isolate also starts the two other nodes.
+    if (atMs - (this.#usedAt.get(isolate.id) ?? 0) >= EVICTION_MS) this.shard.world.sums.requests += 2;
+    this.#usedAt.set(isolate.id, atMs);
     const send = (command: Command, done?: () => void) =>
       this.shard.ask({ kind: "command", command }, isolate.region, done);
     const append = (
