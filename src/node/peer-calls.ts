@@ -7,7 +7,7 @@
 // - The oldest, which gets its full time, so that a peer that is merely slow can answer.
 // - The newest, so that a peer that has healed does not wait for the timeout of a call that was lost.
 //
-// Only timing depends on this file, not safety. To Raft, a call that is aborted or not made is a lost message.
+// Only timing depends on this file, not safety. To Raft, an aborted or skipped call is a lost message.
 
 import type { Message } from "../raft/messages.ts";
 import type { NodeId } from "../raft/types.ts";
@@ -17,7 +17,7 @@ type Deps = Pick<NodeDeps, "host" | "options" | "counters" | "now">;
 
 /**
  * For this share of `heartbeatMs`, no heartbeat replaces the newest call. With 30 read rounds a second, each
- * call would otherwise be aborted before its answer came. Regular heartbeats are further apart, and all leave.
+ * call would otherwise be aborted before its answer came. Regular heartbeats are further apart.
  */
 const ANSWER_SHARE = 0.75;
 

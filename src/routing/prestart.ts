@@ -6,14 +6,9 @@
 // and a node that gets it stays asleep and writes no row.
 
 import { isDistant } from "../isolate/time.ts";
+import { EVICTION_MS, PRESTARTS_MAX } from "../protocol/platform/eviction.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import type { NodeCalls } from "./node-calls.ts";
-
-/** The platform evicts no object that was idle for less than this. */
-export const EVICTION_MS = 10_000;
-
-/** Enough for both followers and a runner, or for a majority of seven nodes. */
-export const PRESTARTS_MAX = 3;
 
 /**
  * Must precede each request that needs a majority. `first` returns the node that the request itself starts.

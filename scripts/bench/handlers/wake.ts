@@ -1,8 +1,9 @@
 /** The first request to a cluster whose objects were evicted, and start as slowly as Cloudflare's can. */
+import { setTimeout } from "node:timers/promises";
 import { Platform } from "../../../src/tools/local/requests.ts";
 import { timed } from "../../../src/tools/rehearsal/protocol.ts";
 import { Client } from "../regions/client.ts";
-import { clientRegions, type DistantCluster } from "../regions/cluster.ts";
+import { clientRegions, type DistantCluster, LEADER } from "../regions/cluster.ts";
 import type { Row } from "../regions/row.ts";
 import { median } from "../statistics.ts";
 import { untilQuiet } from "./bill.ts";
@@ -11,6 +12,8 @@ import { atMost, withShop } from "./shop.ts";
 
 const START_MS = 700;
 const ROUNDS = 3;
+/** For this long after a log is created, an isolate's first write takes a second attempt (decision 19). */
+const NEW_LOG_MS = 60_000;
 
 type Send = (client: Client) => Promise<unknown>;
 
@@ -19,9 +22,10 @@ const call: Send = ({ library }) => library.handler("ledger").call("accounts/a",
 
 export function measureWakes(trace: boolean): Promise<readonly Row[]> {
   return withShop({ worker: { entryPoint } }, trace, async (cluster) => {
+    await call(new Client(cluster.url, LEADER));
+    await setTimeout(NEW_LOG_MS);
     const rows: Row[] = [];
     for (const region of clientRegions) {
-      await call(new Client(cluster.url, region));
       rows.push(await measure(cluster, region, "append", append, 1_000));
       rows.push(await measure(cluster, region, "call", call, 1_750));
     }

@@ -3,8 +3,8 @@
  * workload, and prices them. See docs/explanation/cost.md.
  */
 
+import { EVICTION_MS, PRESTARTS_MAX } from "../../protocol/platform/eviction.ts";
 import { optionsFrom, pools } from "../../protocol/platform/node-options.ts";
-import { EVICTION_MS, PRESTARTS_MAX } from "../../routing/prestart.ts";
 import { OBJECT_GB } from "../strict/rules.ts";
 
 /** A steady load: appends at a constant rate. */

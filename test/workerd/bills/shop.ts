@@ -19,7 +19,7 @@ import { OUTPUT_ID_LENGTH } from "../../../src/handlers/runner/ids.ts";
 import { PRODUCER_MEMORY_MS } from "../../../src/log/limits.ts";
 import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/log/state.ts";
 import type { Command, ProducerTuple } from "../../../src/log/types.ts";
-import { EVICTION_MS } from "../../../src/routing/prestart.ts";
+import { EVICTION_MS } from "../../../src/protocol/platform/eviction.ts";
 import { BilledShard } from "../billed-shard.ts";
 import { clientId, DAY_MS, handler, idAt, type Run, recordOf, runAll, steadyBill } from "./load.ts";
 import { loadPast, PAST_RECORDS, type Past, tupleOf } from "./past.ts";
