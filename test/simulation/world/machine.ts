@@ -42,6 +42,8 @@ export class Machine extends BaseMachine<Disk> {
   readonly #wire: Wire;
   /** The status after the last step, because checks ask for it often. Null during a step. */
   #status: Status | null = null;
+  /** After each pre-vote, a follower may ask its leader once who leads, even in its sleep. */
+  #mayCheckLeader = false;
 
   constructor(id: NodeId, world: World, wire: Wire, bucket: Bucket) {
     const { oracle, plan } = world;
@@ -78,7 +80,10 @@ export class Machine extends BaseMachine<Disk> {
 
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
     this.#arrive(
-      (node) => node.receive(messages, (answer) => this.leave(() => reply(answer))),
+      (node) => {
+        this.#mayCheckLeader ||= messages.some(({ type }) => type === "PreVote");
+        node.receive(messages, (answer) => this.leave(() => reply(answer)));
+      },
       (staleTerm) => messages.every(({ term }) => term === staleTerm),
     );
   }
@@ -121,7 +126,9 @@ export class Machine extends BaseMachine<Disk> {
   }
 
   forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
-    this.watch.deeds += 1;
+    const isCheck = request.kind === "leader" && request.suspects === undefined;
+    if (isCheck && this.#mayCheckLeader) this.#mayCheckLeader = false;
+    else this.watch.deeds += 1;
     const back = this.wayBack();
     const step = (result: Answer | null): void => back(() => answer(result));
     this.leave(() => this.#wire.forward(this, to, request, timeoutMs, step));
