@@ -21,7 +21,7 @@ export class LeaderContact {
     this.afterCycle();
   }
 
-  /** Whether the last AppendEntries showed that this node lacks a committed entry. It can't win then. */
+  /** Whether a leader's last message showed that this node lacks a committed entry. It can't win then. */
   get isBehind(): boolean {
     return this.#isBehind;
   }
@@ -42,7 +42,8 @@ export class LeaderContact {
   received(message: Message): void {
     if (message.type !== "AppendEntries" && message.type !== "InstallSnapshot") return;
     const { raft, now } = this.#deps;
-    if (message.type === "AppendEntries") this.#isBehind = this.#lacksCommitted(message);
+    // A chunk may be all that this node lacked. If its leader dies then, it must be able to take over.
+    this.#isBehind = message.type === "AppendEntries" && this.#lacksCommitted(message);
     // Suppose that only this node's answers are lost. Heartbeats keep arriving, but entries never do.
     const isNews = message.type === "InstallSnapshot" || message.entries.length > 0 || !this.#isBehind;
     if (isNews && message.term === raft.state.currentTerm) this.#waitingSince = now();

@@ -2,6 +2,7 @@ import { describe, expect, test, vi } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
 import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { hasHadSnapshot, shardWith } from "./compacting.ts";
 import { evictIdleNodes, failWrites } from "./quiet-shard.ts";
 
 const minuteMs = 60_000;
@@ -117,4 +118,21 @@ describe.each(Object.entries(faults))("a follower whose %s", (_, fault) => {
     cluster.pass(10_000);
     expect(cluster.ask(id, create("a"))).toMatchObject({ outcome: { fresh: false } });
   });
+});
+
+test("a member that a snapshot has brought up to date can lead, and then sends heartbeats", () => {
+  const cluster = shardWith();
+  cluster.isolate(3);
+  cluster.ask(1, create("c"));
+  cluster.compact(1);
+  // The last chunk is the last message that it gets from this leader.
+  cluster.network.passes = (from) => from !== "main/1" || !hasHadSnapshot(cluster, 3);
+  cluster.until(() => hasHadSnapshot(cluster, 3));
+  cluster.stop(1);
+  cluster.network.passes = (from, _, [first]) => from !== "main/2" || first?.type !== "PreVote";
+  cluster.pass(2 * cluster.options.electionTimeoutMs);
+  cluster.send(3, create("d"));
+  cluster.until(() => cluster.leader() === 3);
+  cluster.pass(5 * cluster.options.electionTimeoutMs);
+  expect(cluster.node(2).status()).toMatchObject({ role: "follower", leader: 3, currentTerm: 2 });
 });
