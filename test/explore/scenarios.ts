@@ -69,6 +69,11 @@ export const scenarios: readonly Scenario[] = [
     bounds: { ...none, terms: 1, timeouts: 0, proposals: 1, rests: 2 },
   },
   {
+    name: "work that cancels an attempt to sleep, whose answers arrive during the next one",
+    start: "asleep",
+    bounds: { ...none, terms: 1, timeouts: 0, proposals: 1, reads: 1, rests: 2 },
+  },
+  {
     name: "an absent member that is probed while the others work and sleep",
     start: "asleep-without-one",
     bounds: { ...none, terms: 1, timeouts: 0, heartbeats: 1, proposals: 1, rests: 1 },
