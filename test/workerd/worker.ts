@@ -10,12 +10,6 @@ import { StoreMemory } from "../../src/store/memory.ts";
 import { strictCache, strictObject, strictWorker } from "../../src/tools/strict/strict.ts";
 import worker, { TimberlineCache as Cache } from "../../src/worker.ts";
 
-// They are loaded at their first use, but the test runner may need longer for that than a request waits.
-import "../../src/node/sessions/sockets.ts";
-import "../../src/worker/streams/append-to-stream.ts";
-import "../../src/worker/streams/create-stream.ts";
-import "../../src/worker/streams/read-stream.ts";
-
 /** An object with nothing but its storage. */
 export class BareObject extends DurableObject {}
 
