@@ -171,6 +171,10 @@ export class LeaderCall<R extends RoutedRequest> {
       if (mayHaveLostLeader) await calls.wakeFollower(next.node);
       throw attempts.problem();
     }
+    // Suppose that Cloudflare refuses all calls to a sleeping leader. This request would only ask the others
+    // who leads, which wakes nobody. So they would never replace it.
+    if (failureRules[reason].shrinksLimit === "at-leader" && !this.#isRepeatable)
+      await calls.wakeFollower(next.node);
     const { successes } = calls.traffic.search;
     await beforeRetry(calls, attempts, !next.mayForward);
     // Another request may have found the leader while this one waited.

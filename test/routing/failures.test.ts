@@ -16,12 +16,9 @@ const long = { kind: "leader", tenant: "x".repeat(3_000) } as const;
 const terms = { timeoutMs: 1_000, forwarded: false, knownIndex: null };
 const refusal = await askNode(link as unknown as NodeLink, long, terms);
 
-/** Overloaded nodes don't sleep. */
-async function awakeCluster(): Promise<Harness> {
-  const api = new Harness(
-    { TIMBERLINE_LOCAL: "on", TIMBERLINE_DISTANT: "on" },
-    newNodes({ sleepAfterMs: 0 }),
-  );
+/** By default, it never sleeps. */
+async function awakeCluster(sleepAfterMs = 0): Promise<Harness> {
+  const api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_DISTANT: "on" }, newNodes({ sleepAfterMs }));
   await api.send("PUT", "/v1/logs/a");
   await api.append("a", body);
   return api;
@@ -79,6 +76,16 @@ describe.each([
     api.cluster.makeLeader(2);
     await api.nodes.world.sleep(1_000);
     expect(await send(api, 0)).toMatchObject({ status: 200 });
+  });
+
+  test.each([false, true])("replace a sleeping leader that gets no call (new isolate: %s)", async (isNew) => {
+    const api = await awakeCluster(1_000);
+    api.cluster.untilAsleep();
+    overload(api, [1]);
+    api.cluster.isolate(1);
+    await send(isNew ? api.sibling() : api, 0);
+    await api.nodes.world.sleep(10_000);
+    expect(await send(api, 1)).toMatchObject({ status: 200 });
   });
 });
 
