@@ -62,8 +62,14 @@ export function serve(deps: ServeDeps, request: MemberRequest, context: ServeCon
  * that it can still send. It starts a read for that, which sends every follower a heartbeat.
  */
 function serveLeader(deps: ServeDeps, { suspects }: RequestHeader, pending: PendingRequest): void {
-  const { raft, detector } = deps;
+  const { host, raft, detector } = deps;
   raft.tickForRequest(deps.now());
+  // Suppose that a sleeping leader can't write. It can't store its successor's term either, so it would name
+  // itself for hours, and lose each append that follows. Waking takes a write, which stops this answer.
+  if (host.history.mayBeUnwritable && raft.state.sleepState?.leader === raft.state.id) {
+    raft.wake(deps.now());
+    deps.write();
+  }
   if (suspects?.includes(raft.state.id) && raft.state.role.name === "leader") {
     raft.wake(deps.now());
     confirmLeadership(deps, toIndex(0), pending, () => {});

@@ -94,3 +94,13 @@ test("probes of a healthy, sleeping shard write no row, even after a crash and e
   api.cluster.pass(30_000);
   await expectUpWithoutWrites(api);
 });
+
+test("a deposed leader that fails to wake does not attract the appends of new isolates", async () => {
+  const api = await asleep();
+  failWrites(api.cluster.machine(1));
+  await append(api, "wnam");
+  for (const ms of [15_000, 600_000]) {
+    api.cluster.pass(ms);
+    expect(await append(api, "wnam")).toBe(200);
+  }
+});
