@@ -105,8 +105,8 @@ export class Router {
    * Opens a WebSocket to the nearest node that accepts it. Throws `no-leader`, `account-limit` and
    * `too-many-requests`.
    */
-  socket(call: Call, shard: Shard, opening: string): Promise<Response> {
-    return socketToAny(new NodeCalls(this.#state, call, shard), opening);
+  socket(call: Call, shard: Shard, opening: string, isSession: boolean): Promise<Response> {
+    return socketToAny(new NodeCalls(this.#state, call, shard), opening, isSession);
   }
 
   /**

@@ -115,7 +115,7 @@ const OPENING_MS_MAX = 2_000;
  * Opens a WebSocket to the first node that accepts it. This hedges like `toAny`, but asks each node only
  * once. If a slower node accepts too, its socket is closed.
  */
-export async function socketToAny(calls: NodeCalls, opening: string): Promise<Response> {
+export async function socketToAny(calls: NodeCalls, opening: string, isSession: boolean): Promise<Response> {
   const { call, shard } = calls;
   const { silent, world } = calls.state;
   const hedged = new HedgedCalls<Response | null>();
@@ -145,8 +145,8 @@ export async function socketToAny(calls: NodeCalls, opening: string): Promise<Re
     const leftMs = call.deadline - world.now();
     const node = leftMs > 0 ? socketOrder(calls).find(({ id }) => !asked.has(id)) : undefined;
     if (node !== undefined) {
-      // A session begins with an append or a linearizable read.
-      prestart(calls, () => node);
+      // A session begins with an append or a linearizable read. Other sockets need only their own node.
+      if (isSession) prestart(calls, () => node);
       asked.add(node.id);
       hedged.start(node, (onSlow) => open(node, Math.min(leftMs, OPENING_MS_MAX), onSlow));
     }

@@ -73,6 +73,15 @@ test("a local read and the status start no further object", async () => {
   expect(api.nodes.prestarted).toEqual([]);
 });
 
+test("a session starts the other members, but the socket of a local reader does not", async () => {
+  const api = await evicted(0);
+  await api.read("a", "?consistency=local&wait=20000");
+  expect(api.nodes.sockets).toHaveLength(1);
+  expect(api.nodes.prestarted).toEqual([]);
+  await api.request("GET", "/v1/sessions", { headers: { Upgrade: "websocket" } });
+  expect(api.nodes.prestarted).toHaveLength(2);
+});
+
 test("a node that is only started writes no row, sets no alarm, and stays asleep", async () => {
   const { nodes, cluster } = await evicted(0);
   const effects = () => cluster.machines.map(({ database, alarm }) => [database.written, alarm.at]);

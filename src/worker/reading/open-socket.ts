@@ -29,7 +29,7 @@ export async function openNearestSocket(
   // A socket outlives its code, so it must not keep telling the shard that this code is in use.
   const { views: _, ...header } = call.header ?? {};
   const text = encodeOpening({ ...opening, ...header, cluster, prefix: prefixOf(call.env) });
-  return api.router.socket(call, shard, text);
+  return api.router.socket(call, shard, text, opening.kind === "session");
 }
 
 /**
