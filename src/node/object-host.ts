@@ -113,8 +113,8 @@ export class ObjectHost implements HostWithLayer {
     const { messageTimeoutMs, guard, node, counters } = this.#deps;
     const isKept = this.#links.has(to);
     const sentAt = this.now();
-    const link = { ...this.#keptLink(to), after: call.after };
-    this.until(sendMessages(link, messages, messageTimeoutMs)).then(
+    const link = this.#keptLink(to);
+    this.until(sendMessages({ ...link, after: call.after }, messages, messageTimeoutMs)).then(
       (answers) => {
         call.isOpen = false;
         const tookMs = this.now() - sentAt;
@@ -123,7 +123,10 @@ export class ObjectHost implements HostWithLayer {
         guard(() => node().receive(answers, () => {}));
       },
       (error: unknown) => {
-        this.#links.delete(to);
+        // Each new link may be one call deeper (see `#keptLink`). So a call that we have aborted early does
+        // not cost its link, and the failures of an old link don't cost its successor.
+        const wasCutShort = !call.isOpen && this.now() - sentAt < messageTimeoutMs;
+        if (!wasCutShort && this.#links.get(to) === link) this.#links.delete(to);
         // A reused link breaks when the peer restarts, so the peer may well be healthy. Retry on a new link,
         // which is safe because Raft tolerates duplicate messages.
         if (call.isOpen && isKept && error instanceof TransportError && error.linkBroke) {
