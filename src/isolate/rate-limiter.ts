@@ -2,7 +2,7 @@
 // CPU time, and `PermitPool` shares things that are held for a while, such as sockets and memory.
 
 import { lowered } from "../base/soft-invariant.ts";
-import { Clock } from "./time.ts";
+import { Clock, REQUEST_LAG_MS_MAX } from "./time.ts";
 import type { After } from "./timers.ts";
 
 /**
@@ -78,7 +78,7 @@ export class RateLimiter {
 
   constructor(parts: RateLimiterParts) {
     this.#parts = parts;
-    this.#clock = new Clock(() => parts.now());
+    this.#clock = new Clock(() => parts.now(), REQUEST_LAG_MS_MAX);
   }
 
   /** The tenants that caused most work, the busiest first. */

@@ -37,15 +37,24 @@ export async function inTime<T>(
 }
 
 /**
+ * Each request of a Worker has its own clock, which lags inside a late timer (decision 70). If a shared
+ * `Clock` took that for a jump back, it would count the same time again with the next request.
+ */
+export const REQUEST_LAG_MS_MAX = 1_000;
+
+/**
  * Time for consensus and for quotas. It follows the wall clock, but never goes back, even if the wall clock
  * does.
  */
 export class Clock {
   readonly #wallNow: () => number;
+  readonly #lagMsMax: number;
   #lastWall: number;
   #elapsed = 0;
 
-  constructor(wallNow: () => number) {
+  /** A reading that is at most `lagMsMax` behind the latest one is ignored. */
+  constructor(wallNow: () => number, lagMsMax = 0) {
+    this.#lagMsMax = lagMsMax;
     this.#wallNow = wallNow;
     this.#lastWall = wallNow();
   }
@@ -53,6 +62,7 @@ export class Clock {
   /** Milliseconds since this clock began. Never goes back. */
   now(): number {
     const wall = this.#wallNow();
+    if (wall < this.#lastWall && this.#lastWall - wall <= this.#lagMsMax) return this.#elapsed;
     this.#elapsed += Math.max(0, wall - this.#lastWall);
     this.#lastWall = wall;
     return this.#elapsed;

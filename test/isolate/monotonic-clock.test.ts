@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { Clock } from "../../src/isolate/time.ts";
+import { Clock, REQUEST_LAG_MS_MAX } from "../../src/isolate/time.ts";
 
 function clockAt(start: number) {
   const wall = { now: start };
@@ -27,4 +27,10 @@ it("says what the wall clock will show at one of its times, also after that was 
   wall.now = 400;
   const now = clock.now();
   expect(clock.toWall(now + 50)).toBe(450);
+});
+
+it("counts no time twice if requests with lagging clocks share it, and still follows a jump back", () => {
+  const readings = [60_000, 60_100, 60_020, 60_110, 60_030, 60_120, 500, 530];
+  const clock = new Clock(() => readings.shift() ?? Number.NaN, REQUEST_LAG_MS_MAX);
+  expect([...readings].map(() => clock.now())).toEqual([100, 100, 110, 110, 120, 120, 150]);
 });

@@ -1,5 +1,6 @@
 import { DurableObject, exports } from "cloudflare:workers";
 import { outages } from "../../isolate/outages.ts";
+import { Clock } from "../../isolate/time.ts";
 import { Deadlines } from "../../isolate/timers.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { type NodeVars, pools } from "../../protocol/platform/node-options.ts";
@@ -27,7 +28,8 @@ type RunnerEnv = Cloudflare.Env & Env & Pick<NodeVars, "TIMBERLINE_PLAN">;
  */
 export class TimberlineRunner extends DurableObject<RunnerEnv> {
   readonly #origin = originOf(this.ctx.id);
-  readonly #deadlines = new Deadlines(() => performance.now());
+  readonly #clock = new Clock(() => performance.now());
+  readonly #deadlines = new Deadlines(() => this.#clock.now());
   readonly #runner = new Runner({
     env: this.env,
     version: codeVersionOf(this.env),

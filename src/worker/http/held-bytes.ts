@@ -1,6 +1,6 @@
 import { viewOf } from "../../base/bytes.ts";
 import { memoize } from "../../isolate/memoize.ts";
-import { Clock } from "../../isolate/time.ts";
+import { Clock, REQUEST_LAG_MS_MAX } from "../../isolate/time.ts";
 import type { Api } from "../../routing/context.ts";
 import { type Permit, SMALL_BYTES } from "./account.ts";
 import { BODY_TIMEOUT_MS } from "./body.ts";
@@ -50,7 +50,7 @@ export class HeldBytes {
   readonly #clock: Clock;
 
   constructor(now: () => number) {
-    this.#clock = new Clock(now);
+    this.#clock = new Clock(now, REQUEST_LAG_MS_MAX);
   }
 
   /** What all tenants hold, in bytes. */
