@@ -79,7 +79,7 @@ export class AlarmScheduler {
    * campaigns would cost a request every second, which is most of the free plan. So it backs off. A request,
    * or a member that comes back and asks for votes, still starts an election at once.
    *
-   * A member that lacks committed entries backs off at once, because it can't win. Otherwise each probe that
+   * A member that lacks committed entries always backs off, because it can't win. Otherwise each probe that
    * reaches an absent member would start another minute of campaigns.
    *
    * The pause does not grow, because the object is evicted during it and would have to store its length.

@@ -80,3 +80,28 @@ test("a reader whose node sends it away opens a new watch, so that a crowd can't
   await api.send("GET", "/v1/logs/a/records?from=1&wait=5000");
   expect(api.nodes.sockets).toHaveLength(2);
 });
+
+test.each(["0", "earliest", "tail"])(
+  "an EventSource from %s keeps trying through an outage",
+  async (from) => {
+    const api = new Streams();
+    await api.put("a", plain);
+    const connect = (headers = {}) =>
+      api.request("GET", `/v1/logs/a/records?from=${from}`, {
+        headers: { Accept: "text/event-stream", ...headers },
+      });
+    let id = "";
+    for await (const chunk of (await connect()).body ?? []) {
+      id = /^id: (.*)/m.exec(new TextDecoder().decode(chunk))?.[1] ?? "";
+      break;
+    }
+    for (const node of [1, 2]) api.cluster.stop(node);
+    const again = await connect({ "Last-Event-ID": id });
+    expect([again.status, again.headers.get("Content-Type")]).toEqual([
+      200,
+      "text/event-stream; charset=utf-8",
+    ]);
+    expect(await again.text()).toMatch(/^: no leader\nretry: \d+\n\n$/);
+    expect((await connect()).status).toBe(503);
+  },
+);

@@ -127,23 +127,44 @@ function eventsOf(page: PageResult, caughtUp: Uint8Array | undefined): readonly 
   ].filter((event) => event instanceof Uint8Array);
 }
 
-async function eventsResponse(
-  followed: Paged,
-  events: (first: FoundPage, firstId: string | null) => Promise<ReadableStream<Uint8Array>>,
-): Promise<Response> {
+type OpenEvents = (first: FoundPage, firstId: string | null) => Promise<ReadableStream<Uint8Array>>;
+
+/** Event streams are always UTF-8, but general HTTP clients take text without a charset for Latin-1. */
+const eventsType = { "Content-Type": `${mediaTypes.events}; charset=utf-8` };
+
+/**
+ * Suppose that a shard has no leader for a minute. Its nodes end their streams, and each `EventSource`
+ * reconnects. An error would make it give up for good, so it gets an empty stream, and tries again.
+ */
+async function eventsResponse(followed: Paged, events: OpenEvents): Promise<Response> {
   const lastEvent = lastEventId(followed);
+  try {
+    return await eventsAfter(lastEvent, followed, events);
+  } catch (error) {
+    if (lastEvent === null || !(error instanceof ProblemError) || error.kind !== "no-leader") throw error;
+    const body = `: no leader\nretry: ${OUTAGE_PAUSE_MS + reconnectAfterMs()}\n\n`;
+    return new Response(body, { headers: { ...eventsType, "Cache-Control": "no-store" } });
+  }
+}
+
+async function eventsAfter(
+  lastEvent: PageStart | null,
+  followed: Paged,
+  events: OpenEvents,
+): Promise<Response> {
   const first = await firstPage(followed, lastEvent);
   const { page, index } = first;
   const ofPage = pageHeaders(page, index);
   const hasSeenAll = lastEvent !== null && !page.snapshot && isEmptyPage(page) && isEnd(page);
   if (hasSeenAll) return new Response(null, { status: 204, headers: ofPage });
-  // Event streams are always UTF-8, but general HTTP clients take text without a charset for Latin-1.
-  const headers = { ...ofPage, "Content-Type": `${mediaTypes.events}; charset=utf-8` };
+  const headers = { ...ofPage, ...eventsType };
   if (followed.c.req.method === "HEAD") return new Response(null, { headers });
   // Send an id up front. Suppose that a reader starts at the tail, and is disconnected before its first
   // record. Without an id, it would reconnect at the new tail, and miss what was appended in between.
   const isRelative = ["tail", "last"].includes((lastEvent ?? followed.query.from).at);
-  const firstId = isRelative ? eventId(page, page.from) : null;
+  // And only an id shows that a request is a reconnect, so a reader that gets no record yet needs one too.
+  const getsNoId = lastEvent === null && isEmptyPage(page) && !page.snapshot && page.log !== MISSING_LOG;
+  const firstId = isRelative || getsNoId ? eventId(page, page.from) : null;
   return new Response(await events(first, firstId), { headers });
 }
 
@@ -215,6 +236,8 @@ const IDLE_MS = 15_000;
 
 /** A node that restarts ends all its streams at once. The jitter spreads their reconnects. */
 const reconnectAfterMs = (): number => 250 + Math.floor(Math.random() * 1_000);
+/** What a reader waits in addition while there is no leader. */
+const OUTAGE_PAUSE_MS = 3_000;
 const utf8 = new TextEncoder();
 
 const preamble = (firstId: string | null): string =>

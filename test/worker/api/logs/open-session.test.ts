@@ -146,7 +146,7 @@ describe("an event stream", () => {
     expect(api.nodes.sockets[0]?.socket.closed).toBeNull();
     vi.advanceTimersByTime(1);
     expect(api.nodes.sockets[0]?.socket.closed).toBe(1000);
-    expect(await text).toMatch(/^retry: \d+\n\nevent: caught-up\n.*\n\n(: nothing yet\n\n)*$/);
+    expect(await text).toMatch(/^retry: \d+\nid: 0\n\nevent: caught-up\n.*\n\n(: nothing yet\n\n)*$/);
   });
 });
 
