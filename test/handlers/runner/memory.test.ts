@@ -35,7 +35,7 @@ it("a job that hangs keeps nothing of its invocation in memory, at the leader or
   const leader = new ObjectCalls({
     id: {} as DurableObjectId,
     env: { TIMBERLINE_RUNNERS: { idFromName: String, get: () => ({ fetch }) } } as unknown as Env,
-    address: () => null,
+    address: () => ({ shard: "main", id: 1, region: "" }),
     until: (work) => work,
     guard: (run) => run(),
   });
