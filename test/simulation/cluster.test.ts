@@ -35,7 +35,8 @@ test("fixed seeds of the whole path find nothing, and their clients meet every k
 });
 
 test("fixed seeds of the handlers and the bank find nothing, and replay to the same history", async () => {
-  const runs = await runsOf("handlers", [...seedsFrom(1, 13), 17, 20, 25, 32, 56, 115, 371, 517, 2]);
+  const withRareCases = [720_000, 720_008, 720_012, 720_013, 720_017, 720_053];
+  const runs = await runsOf("handlers", [...seedsFrom(1, 13), ...withRareCases, 2]);
   expect(runs.at(-1)).toEqual(runs[1]);
   expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
     expect.arrayContaining([

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { replayCommand, splitEvents } from "../replay-command.ts";
 import { simulateSplits } from "./simulate.ts";
 
-/** The last five reach rare cases. If a change to the simulator loses one, the test says which. */
-const seeds = [2, 3, 4, 16, 18, 32, 37, 69];
+/** The last three reach rare cases. If a change to the simulator loses one, the test says which. */
+const seeds = [2, 3, 4, 16, 18, 720_001, 720_078, 720_088];
 
 test("some seeds with splits find nothing, and their splits get to the end", async () => {
   const coverage: string[] = [];
