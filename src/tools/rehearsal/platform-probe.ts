@@ -27,7 +27,7 @@ const BUSY_STEPS_MAX = 1_000;
 const waitsMs = { expected: 20_000, unexpected: 1_000 };
 
 export class PlatformProbe extends DurableObject<PlatformProbeEnv> {
-  #onAlarm = (): void => {};
+  #onAlarm: (scheduledAt?: number) => void = () => {};
   #openCalls = 0;
   readonly #allCallsOpen = Promise.withResolvers<void>();
 
@@ -55,8 +55,8 @@ export class PlatformProbe extends DurableObject<PlatformProbeEnv> {
     return Response.json(await (op === "hold" ? this.#hold() : this.#programs[op]()));
   }
 
-  override alarm(): void {
-    this.#onAlarm();
+  override alarm(info?: AlarmInvocationInfo): void {
+    this.#onAlarm(info?.scheduledTime);
   }
 
   async #behindTimer(): Promise<string> {
@@ -73,10 +73,11 @@ export class PlatformProbe extends DurableObject<PlatformProbeEnv> {
     const { start, stop } = await keepBusy();
     const [first, second] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const at = start + 500;
-    this.#onAlarm = () => {
-      void this.ctx.storage.setAlarm(at + laterMs);
+    // On a busy machine, `at` may have passed before it is set. The runtime then schedules the alarm later.
+    this.#onAlarm = (scheduledAt = at) => {
+      void this.ctx.storage.setAlarm(scheduledAt + laterMs);
       stop();
-      this.#onAlarm = second.resolve;
+      this.#onAlarm = () => second.resolve();
       first.resolve();
     };
     void this.ctx.storage.setAlarm(at);
