@@ -70,7 +70,11 @@ describe("the client", () => {
     const files = Object.keys(metafile.inputs).map((path) => path.replace(/.*node_modules\//, ""));
     expect(
       files.filter((path) => !/^timberline\/dist\/client(\/sessions)?$/.test(dirname(path))).sort(),
-    ).toEqual(["timberline/dist/base/soft-invariant.js", "timberline/dist/protocol/transport/settling.js"]);
+    ).toEqual([
+      "timberline/dist/base/soft-invariant.js",
+      "timberline/dist/isolate/timers.js",
+      "timberline/dist/protocol/transport/settling.js",
+    ]);
   });
 });
 
@@ -103,7 +107,8 @@ test("timberline/react imports the application's React, which the package does n
     metafile: true,
   });
   const files = Object.keys(metafile.inputs);
-  expect(files.filter((path) => !path.includes("timberline/dist/client/"))).toEqual(["<stdin>"]);
+  const ofClient = /timberline\/dist\/(client\/|isolate\/timers\.js)/;
+  expect(files.filter((path) => !ofClient.test(path))).toEqual(["<stdin>"]);
 });
 
 test("a cluster for tests runs without a bundler", async () => {
@@ -130,6 +135,7 @@ test("a local rehearsal takes every step", async () => {
   expect(code, stdout + stderr).toBe(0);
   const text = readFileSync(report, "utf8");
   expect(text.match(/^.* \| not run/gm)).toEqual([
+    ...["wnam", "enam", "weur"].map((region) => `| data centre of ${region} | not run`),
     "| pause: a whole region | not run",
     "| processor limit | not run",
   ]);
@@ -138,6 +144,7 @@ test("a local rehearsal takes every step", async () => {
     "writers and live readers",
     "cache",
     "wake from sleep",
+    "wake from a long sleep",
     "slow handlers",
     "a long run",
     "a deployment under load",
@@ -156,6 +163,7 @@ test("a local rehearsal takes every step", async () => {
   // These verdicts depend on the machine's speed.
   for (const timed of ["new leader after a reset", "pause: the leader hangs", "pause: a split"])
     expect(text).toMatch(new RegExp(`${timed} \\| (passed|missed) \\|.*the goal is`));
+  expect(text.match(/a producer's [\d,]+ records?: each stored once/g)).toHaveLength(5);
   // Each of eight appends is stored by at least two nodes.
   expect(
     Number(/billed: rows written \| measured \| ([\d,]+)/.exec(text)?.[1]?.replace(",", "")),
