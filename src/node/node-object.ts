@@ -209,7 +209,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
     // Deadlines run before `fired`. Otherwise one could set an alarm for the tick that is about to run.
     this.#host.beginEvent();
     this.#alarm.fired(info?.scheduledTime);
-    this.#run(() => this.#node.alarm());
+    this.#run(() => this.#host.inAlarm(() => this.#node.alarm()));
   }
 
   override async webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> {

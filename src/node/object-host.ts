@@ -45,6 +45,11 @@ export interface ObjectDeps
   guard(run: () => void): void;
 }
 
+interface KeptLink extends NodeLink {
+  /** An alarm begins a new chain of calls, so a link that it has opened is as shallow as can be. */
+  readonly isFromAlarm: boolean;
+}
+
 export class ObjectHost implements HostWithLayer {
   readonly storage: NodeTables;
   readonly ballast: Ballast;
@@ -54,7 +59,8 @@ export class ObjectHost implements HostWithLayer {
   readonly history: NodeHistory;
   readonly #deps: ObjectDeps;
   readonly #deadlines: Deadlines;
-  readonly #links = new Map<NodeId, NodeLink>();
+  readonly #links = new Map<NodeId, KeptLink>();
+  #isInAlarm = false;
 
   constructor(deps: ObjectDeps) {
     const clock = new Clock(() => this.now());
@@ -80,6 +86,16 @@ export class ObjectHost implements HostWithLayer {
   /** See `Deadlines.beginEvent`. */
   beginEvent(): void {
     this.#deadlines.beginEvent();
+  }
+
+  /** Runs the node's alarm: see `#keptLink`. */
+  inAlarm(run: () => void): void {
+    this.#isInAlarm = true;
+    try {
+      run();
+    } finally {
+      this.#isInAlarm = false;
+    }
   }
 
   /** Awaits a call. Its time is billed, and its end is an event. */
@@ -111,9 +127,10 @@ export class ObjectHost implements HostWithLayer {
 
   #send(to: NodeId, messages: readonly Message[], call: MessageCall): void {
     const { messageTimeoutMs, guard, node, counters } = this.#deps;
-    const isKept = this.#links.has(to);
-    const sentAt = this.now();
+    const previous = this.#links.get(to);
     const link = this.#keptLink(to);
+    const isKept = link === previous;
+    const sentAt = this.now();
     this.until(sendMessages({ ...link, after: call.after }, messages, messageTimeoutMs)).then(
       (answers) => {
         call.isOpen = false;
@@ -202,9 +219,16 @@ export class ObjectHost implements HostWithLayer {
    * calls that led to it, and Cloudflare rejects the 16th call in a chain. A reused link stays at its depth,
    * but fails if the peer has restarted in the meantime. Raft messages can simply be resent then. A request
    * would be left with an unknown outcome, so requests always get a new link.
+   *
+   * Suppose that calls keep timing out while a follower forwards requests. Each replacement of a link is
+   * opened during such a request, so it is two calls deeper than the last. Once a link has reached the limit,
+   * the follower can forward nothing, although all else has healed. So the next heartbeat or campaign
+   * replaces any link that an alarm did not open.
    */
-  #keptLink(to: NodeId): NodeLink {
-    const link = this.#links.get(to) ?? { ...this.#linkTo(to), spares: [] };
+  #keptLink(to: NodeId): KeptLink {
+    const kept = this.#links.get(to);
+    if (kept !== undefined && (kept.isFromAlarm || !this.#isInAlarm)) return kept;
+    const link = { ...this.#linkTo(to), spares: [], isFromAlarm: this.#isInAlarm };
     this.#links.set(to, link);
     return link;
   }

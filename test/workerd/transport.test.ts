@@ -61,7 +61,7 @@ it("a call that hangs on a kept link aborts no other call, at that time or later
   expect(await Promise.all([1, 2].map(() => sendMessages(link, [], 60_000)))).toEqual([[], []]);
 });
 
-it("messages to a peer use one stub until a call fails, so that calls get no deeper", async () => {
+it("messages to a peer keep their stub, preferably an alarm's, so that calls get no deeper", async () => {
   const fetch = vi.fn(
     async (_url: string, _init: RequestInit) => new Response(new Uint8Array(encodeMessages([]))),
   );
@@ -112,6 +112,15 @@ it("messages to a peer use one stub until a call fails, so that calls get no dee
   expect(fetch.mock.lastCall?.[1].signal?.aborted).toBe(false);
   hanging.abort();
   await expect.poll(() => outcomes.slice(8), { interval: 1 }).toEqual(["answered", "lost"]);
+  await sendTo(2);
+  expect(stubsTaken).toHaveLength(3);
+
+  // These stubs may be deep. The first alarm replaces the one that it uses, and later ones keep the new one.
+  host.inAlarm(() => host.send(2, []));
+  host.inAlarm(() => host.send(2, []));
+  await expect.poll(() => outcomes, { interval: 1 }).toHaveLength(13);
+  await sendTo(2, 3);
+  expect(stubsTaken.slice(3)).toEqual(["main/2"]);
 });
 
 it("the runtime repeats no message and no request", () => {
