@@ -4,7 +4,7 @@ import type { HandlerHost } from "../../../src/handlers/leader/host.ts";
 import { handlerLayer } from "../../../src/handlers/leader/layer.ts";
 import type { Definition } from "../../../src/handlers/runner/definition.ts";
 import { Runner } from "../../../src/handlers/runner/runner.ts";
-import { Alarm, byTimer, LINGER_MS } from "../../../src/isolate/timers.ts";
+import { Alarm, LINGER_MS } from "../../../src/isolate/timers.ts";
 import { NodeTables } from "../../../src/node/database/node-tables.ts";
 import { NodeHistory } from "../../../src/node/history.ts";
 import type { HostWithLayer } from "../../../src/node/layer/layer.ts";
@@ -162,7 +162,8 @@ export class BilledMachine {
         // Computing takes no time. It is over at the first report, or once a real timer gets its turn.
         const reported = Promise.withResolvers<void>();
         let running = jobs.length;
-        world.stopUntil(reported.promise.finally(byTimer(0, reported.resolve)));
+        const timer = setTimeout(reported.resolve, 0);
+        world.stopUntil(reported.promise.finally(() => clearTimeout(timer)));
         const send: typeof report = (results) => {
           world.after(2, () => deliver(results));
           // By the time that the invocation's promise settles, the simulated clock may have run on.
