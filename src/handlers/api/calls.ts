@@ -194,7 +194,7 @@ export async function performCall({
  */
 export function findDeclaration(
   { handler, log }: z.output<typeof handlerLogParams>,
-  needed: keyof WorkerDeclaration["expose"] | null,
+  needed: "call" | "state" | null,
 ): WorkerDeclaration | ProblemError {
   const declaration = declarations.find(({ name }) => name === handler);
   if (needed !== null && !declaration?.expose[needed]) {

@@ -16,7 +16,12 @@ export interface WorkerDeclaration extends Declaration {
   readonly schema: StandardSchemaV1 | undefined;
   readonly stateShape: StateShape | null;
   /** What users may send, and which fields they may see. Null if they may not call, or not read. */
-  readonly expose: { readonly call: StandardSchemaV1 | null; readonly state: readonly string[] | null };
+  readonly expose: {
+    readonly call: StandardSchemaV1 | null;
+    /** Limits the body of a user's call, and its stored value. The header with the caller comes on top. */
+    readonly maxCallBytes: number;
+    readonly state: readonly string[] | null;
+  };
 }
 
 /**

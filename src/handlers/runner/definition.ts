@@ -23,7 +23,7 @@ import { type Duration, toMs } from "../../client/options.ts";
 import { BATCH_RECORDS_MAX } from "../../log/limits.ts";
 import type { WorkerDeclaration } from "../isolate/declarations.ts";
 import { handlerNamePattern } from "../rules/state.ts";
-import { checkExposure, type Exposure } from "./expose.ts";
+import { checkExposure, DEFAULT_CALL_BYTES, type Exposure } from "./expose.ts";
 import { type Migrations, stateShapeOf } from "./migration.ts";
 import { stateJson } from "./state.ts";
 import type { EmitOptions, TimerSchedule } from "./timer-options.ts";
@@ -317,7 +317,11 @@ export function define(
     form,
     schema,
     allowLoops,
-    expose: { call: expose.call ?? null, state: expose.state ?? null },
+    expose: {
+      call: expose.call ?? null,
+      maxCallBytes: expose.maxCallBytes ?? DEFAULT_CALL_BYTES,
+      state: expose.state ?? null,
+    },
     failsFast: options.maxRetries === undefined && onFailure !== "stop",
     hasState: state !== undefined,
     stateShape: state === undefined ? null : stateShapeOf(state, version, migrations),

@@ -10,6 +10,12 @@ export interface Exposure<Call = unknown, Field extends string = string> {
    * schema. Any other call gets `invalid-value`, and is not stored. The caller sees the whole result.
    */
   readonly call?: StandardSchemaV1<Call, unknown>;
+  /**
+   * The largest call of a user, in bytes, up to 1,000,000. It limits both the request's body and the stored
+   * value. A larger call gets `too-large`.
+   * @default 16384
+   */
+  readonly maxCallBytes?: number;
   /** The top-level fields that a token with the action `state` may read and follow. */
   readonly state?: readonly Field[];
 }
@@ -19,6 +25,16 @@ export type ExposedState<State, Field extends keyof State> = keyof State extends
   ? State
   : Pick<State, Field>;
 
+export const DEFAULT_CALL_BYTES = 16_384;
+
+/** Leaves room in a record for the header that names the caller. */
+const CALL_BYTES_MAX = 1_000_000;
+
+const aCallSize: TypeRule = [
+  `a whole number from 1 to ${CALL_BYTES_MAX}`,
+  (value) => Number.isInteger(value) && Number(value) >= 1 && Number(value) <= CALL_BYTES_MAX,
+];
+
 const aFieldList: TypeRule = [
   "a list of field names",
   (value) => Array.isArray(value) && value.every((field) => typeof field === "string"),
@@ -27,10 +43,12 @@ const aFieldList: TypeRule = [
 /** Throws a `TypeError`. A listed field may be optional, so the initial state need not have it. */
 export function checkExposure(expose: Exposure, state: object | undefined): void {
   try {
-    checkedOptions(expose, { call: aSchema, state: aFieldList });
+    checkedOptions(expose, { call: aSchema, maxCallBytes: aCallSize, state: aFieldList });
   } catch (error) {
     throw new TypeError(`expose.${(error as Error).message}`);
   }
+  if (expose.maxCallBytes !== undefined && expose.call === undefined)
+    throw new TypeError("expose.maxCallBytes needs expose.call.");
   if (expose.state !== undefined && state === undefined)
     throw new TypeError("expose.state needs the option state.");
 }

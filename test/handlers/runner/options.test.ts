@@ -65,6 +65,9 @@ it("a handler needs a name and a function, or all its records would become dead 
 it.each<[object, string]>([
   [{ call: true }, "expose.call must be a Standard Schema"],
   [{ calls: [] }, "expose.calls is not one of the options"],
+  [{ maxCallBytes: 0 }, "expose.maxCallBytes must be a whole number from 1 to 1000000"],
+  [{ maxCallBytes: 1_000_001 }, "expose.maxCallBytes must be a whole number"],
+  [{ maxCallBytes: 100 }, "expose.maxCallBytes needs expose.call"],
   [{ state: "sum" }, "expose.state must be a list"],
   [{ state: ["sum"] }, "expose.state needs the option state"],
 ])("a handler can't expose %o", (expose, why) => {
