@@ -118,7 +118,10 @@ interface Facts {
    * The exceeded limit is in `bytesMax` or `recordsMax`. If a single record is too large, `record` is its
    * position in the batch.
    */
-  "too-large": Readonly<Partial<Record<"bytes" | "bytesMax" | "recordsMax" | "record", number>>>;
+  "too-large": Readonly<Partial<Record<"bytes" | "bytesMax" | "recordsMax" | "record", number>>> & {
+    /** Present if the limit is this handler's `expose.maxCallBytes`. */
+    readonly handler?: string;
+  };
   "fork-too-deep": { readonly depthMax: number };
   "members-change-in-progress": Configured;
   "stale-configuration": Configured;

@@ -103,6 +103,40 @@ export function partsOf(json: string): string[] {
   return parts[0] === "" ? [] : parts;
 }
 
+/**
+ * Like `partsOf`, for every array and object within a text. It scans the text once, and not once for each
+ * level. A part is known by the offset at which it starts, which is 0 for the whole text.
+ */
+export class JsonIndex {
+  readonly #json: string;
+  /** Where the part ends that starts at each offset. */
+  readonly #ends: (number | undefined)[];
+
+  constructor(json: string) {
+    this.#json = json;
+    this.#ends = new Array(json.length + 1);
+    const starts: number[] = [];
+    for (let at = 0; at < json.length; at += 1) {
+      const character = json.charAt(at);
+      if (character === '"') at = closingQuote(json, at);
+      if (",:]}".includes(character)) this.#ends[starts.pop() ?? 0] = at;
+      if (",:[{".includes(character)) starts.push(at + 1);
+    }
+  }
+
+  textOf(part: number): string {
+    return part === 0 ? this.#json : this.#json.slice(part, this.#ends[part]).trim();
+  }
+
+  /** The items of an array, or an object's alternating keys and values. */
+  partsOf(parent: number, opening: "[" | "{"): number[] {
+    const first = this.#json.indexOf(opening, parent) + 1;
+    const parts: number[] = [];
+    for (let part = first; this.#ends[part]; part = (this.#ends[part] ?? 0) + 1) parts.push(part);
+    return this.textOf(first) === "" ? [] : parts;
+  }
+}
+
 function closingQuote(json: string, opening: number): number {
   let at = opening + 1;
   while (at < json.length && json[at] !== '"') at += json[at] === "\\" ? 2 : 1;
@@ -139,7 +173,7 @@ export function stringified(json: unknown): string {
 }
 
 /** Deep equality that ignores the order of fields. */
-function isEqual(parsed: unknown, value: unknown): boolean {
+export function isEqual(parsed: unknown, value: unknown): boolean {
   if (typeof parsed !== "object" || parsed === null || typeof value !== "object" || value === null)
     return parsed === value;
   const fields = Object.entries(parsed);

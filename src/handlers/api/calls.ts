@@ -25,9 +25,10 @@ import { declarations, type WorkerDeclaration } from "../isolate/declarations.ts
 import { whyNotCall } from "../isolate/running-handler.ts";
 import { handles } from "../rules/plan.ts";
 import { seesHandlers } from "../wire/exposure.ts";
-import { callBatch, fittedForUser, fittedTo } from "./call-record.ts";
+import { callBatch, fittedTo } from "./call-record.ts";
 import { CALLER_RULE, callerOf, isCallerName, producerIdOf } from "./caller.ts";
 import { handlerNotFound, handlerParams } from "./operations.ts";
+import { fittedForUser, readUserCall } from "./user-call.ts";
 
 const DEFAULT_WAIT_MS = 10_000;
 
@@ -76,7 +77,8 @@ export const callHandler = route({
     "Responds once the result is committed. A repeat with the same `Idempotency-Key` and record gets the " +
     "same result for at least a day, and is not applied again. To start a deleted or expired log again, " +
     "create it first. The record must be a JSON value without headers that fits the handler's " +
-    "`expose.call`, unless the token also allows `read` and `append` on all logs.",
+    "`expose.call` and `expose.maxCallBytes`, and the schema's output is stored. That does not apply if " +
+    "the token also allows `read` and `append` on all logs.",
   allows: "call",
   problems: [
     ...noWrite,
@@ -108,7 +110,8 @@ export const callHandler = route({
       query,
       headers,
       grant,
-      record: () => readRecord(raw.headers.get("Content-Type"), (bytesMax) => readBody(raw, bytesMax)),
+      record: (limit) =>
+        readRecord(raw.headers.get("Content-Type"), (usual) => readBody(raw, limit ?? usual)),
       context: async (timeoutMs) => endingWithRequest(c, await context(timeoutMs)),
     });
     return new Response(text, {
@@ -124,7 +127,7 @@ interface CallRequest {
   readonly query: z.output<typeof callQuery>;
   readonly headers: z.output<typeof callHeaders>;
   /** Reads the body. A caller who is refused anyway must not cost that much. */
-  record(): Promise<RawRecord>;
+  record(bytesMax?: number): Promise<RawRecord>;
   context(timeoutMs: number): Promise<RequestContext>;
 }
 
@@ -152,7 +155,8 @@ export async function performCall({
   if (nesting !== null) throw new ProblemError("nested-call", nesting);
 
   const id = headers["idempotency-key"] ?? sortedId();
-  const batch = await callBatch(await record(), { handler, caller: caller.name }, async (given) => {
+  const sent = await (caller.isUser ? readUserCall(exposedHandler(handler, "call"), record) : record());
+  const batch = await callBatch(sent, { handler, caller: caller.name }, async (given) => {
     if (!isHandled) throw declaration;
     return caller.isUser ? fittedForUser(declaration, log, given) : fittedTo(declaration.schema, given);
   });
@@ -186,22 +190,26 @@ export async function performCall({
 }
 
 /**
- * Returns the problem `not-found` if no such handler has the log. Throws `forbidden` if the request needs a
- * part of `expose` that the handler lacks. So a user can't tell a private handler from a missing one.
+ * Throws `forbidden` unless the handler has this part of `expose`. A user can't tell a private handler from a
+ * missing one. The problem does not suggest a wider token, which would give every user all the data.
  *
  * Suppose that a handler is `(order) => payments.charge(order)`, and customers append to its logs. Its author
  * never meant to return anything. So a customer may only call a handler that says so.
  */
+function exposedHandler(handler: string, needed: "call" | "state"): WorkerDeclaration {
+  const declaration = declarations.find(({ name }) => name === handler);
+  if (declaration?.expose[needed]) return declaration;
+  const detail = `No exposed handler has this name. Check its spelling, and that it has expose.${needed}.`;
+  throw new ProblemError("forbidden", detail);
+}
+
+/** Returns the problem `not-found` if no such handler has the log. Throws as `exposedHandler`. */
 export function findDeclaration(
   { handler, log }: z.output<typeof handlerLogParams>,
   needed: "call" | "state" | null,
 ): WorkerDeclaration | ProblemError {
-  const declaration = declarations.find(({ name }) => name === handler);
-  if (needed !== null && !declaration?.expose[needed]) {
-    const actions = needed === "call" ? '"read" and "append"' : '"read"';
-    const detail = `Unless the handler has expose.${needed}, the token needs ${actions} on all logs.`;
-    throw new ProblemError("forbidden", detail);
-  }
+  const declaration =
+    needed === null ? declarations.find(({ name }) => name === handler) : exposedHandler(handler, needed);
   if (declaration === undefined) return handlerNotFound(handler);
   if (handles(declaration, log)) return declaration;
   return new ProblemError("not-found", `${handler} handles ${declaration.pattern}, and not ${log}.`);

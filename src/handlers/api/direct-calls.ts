@@ -33,7 +33,7 @@ export async function serveDirectCall(
       }),
       params: validated(handlerLogParams, "path", { handler, log }),
       headers: validated(callHeaders, "header", { "idempotency-key": idempotencyKey }),
-      record: () => readRecord(mediaTypes.json, async (bytesMax) => ownBody(body, bytesMax)),
+      record: (limit) => readRecord(mediaTypes.json, async (usual) => ownBody(body, limit ?? usual)),
       context: (timeoutMs) => contextOf(ownSource(worker, line?.traceparent), api, timeoutMs),
     });
     line?.write({ ...request, status: 200 });

@@ -6,8 +6,9 @@ import { aSchema, checkedOptions, type TypeRule } from "../../client/arguments.t
 /** What a handler offers to your users' tokens. */
 export interface Exposure<Call = unknown, Field extends string = string> {
   /**
-   * The JSON values that a token with the action `call` may send. They must also fit the handler's own
-   * schema. Any other call gets `invalid-value`, and is not stored. The caller sees the whole result.
+   * The JSON values that a token with the action `call` may send. The log stores this schema's output. Each
+   * `expose.call` of the log must accept that unchanged, and the handler's own schema must accept it too.
+   * Any other call gets `invalid-value`, and is not stored. The caller sees the whole result.
    */
   readonly call?: StandardSchemaV1<Call, unknown>;
   /**

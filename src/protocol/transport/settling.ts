@@ -44,8 +44,10 @@ type SettlesNothing =
 const rules: Readonly<Record<Exclude<Reason, SettlesNothing>, boolean | ((facts: object) => boolean)>> = {
   // Every attempt has the same body.
   "invalid-body": true,
-  "too-large": true,
   "batch-too-large": true,
+
+  // But a handler's own limit may have been higher in the deployment that got the earlier attempt.
+  "too-large": (facts) => !("handler" in facts),
 
   // The leader looks for a producer's batch before it checks these, and none of them can be undone.
   "log-closed": true,

@@ -144,7 +144,7 @@ describe("a command can't be smuggled in", () => {
     const { user, seen } = await auction(schema);
     await user.sendJson("POST", calls, { json: { amount: 4, type: "paid" } });
     await user.sendJson("POST", calls, { json: { amount: 5 } });
-    expect(seen).toEqual([{ amount: 5 }]);
+    expect(seen).toEqual([{ amount: 4 }, { amount: 5 }]);
   });
 
   const anyType = z.object({ type: z.string().default("paid") });
@@ -153,13 +153,17 @@ describe("a command can't be smuggled in", () => {
   const lenient = z.object({ type: z.string().transform(() => "bid") });
 
   test.each([
-    ["renamed", lenient.transform(renamed), anyType.transform(renamed), paid.json],
-    ["left out", onlyBid, anyType, {}],
-  ])("under a key that is %s", async (_, call, schema, json) => {
-    const echo = other((record: HandlerRecord) => record.json, { logs: "lots/*", schema, expose: { call } });
-    const user = (await setUp({}, echo)).as(["call", "admin"], "lots/");
-    expect((await user.sendJson("POST", calls, { json })).json).not.toHaveProperty("result");
-    expect((await user.sendJson("POST", calls, { json: { type: "bid" } })).status).toBe(200);
+    ["renamed", lenient.transform(renamed), anyType.transform(renamed), paid.json, []],
+    ["left out", onlyBid, anyType, {}, [{ type: "bid" }]],
+  ])("under a key that is %s", async (_, call, schema, json, expected) => {
+    const seen: unknown[] = [];
+    const run = (record: HandlerRecord) => seen.push(record.json);
+    const beside = { logs: "lots/*", expose: { call: z.unknown() } };
+    const { app, as } = await setUp(beside, other(run, { logs: "lots/*", schema, expose: { call } }));
+    for (const to of [calls, calls.replace("other", "bill")])
+      await as(["call", "admin"], "lots/").sendJson("POST", to, { json });
+    await app.pass(100);
+    expect(seen).toEqual(expected);
   });
 
   test("through another handler of the log", async () => {
@@ -172,12 +176,30 @@ describe("a command can't be smuggled in", () => {
   });
 });
 
-test("a transform that both schemas share applies once", async () => {
-  const schema = z
-    .object({ euros: z.int(), note: z.string().trim(), key: z.string().default(() => crypto.randomUUID()) })
-    .transform(({ euros, ...rest }) => ({ cents: 100 * euros, ...rest }));
-  const echo = other(({ json }: HandlerRecord) => json, { logs: "lots/*", schema, expose: { call: schema } });
-  const { as } = await setUp({}, echo);
-  const answer = await as(["call", "admin"], "").sendJson("POST", calls, { json: { euros: 2, note: " a " } });
+test("a transform belongs in the handler's own schema, and then applies once", async () => {
+  const call = z.object({
+    euros: z.int(),
+    note: z.string().trim(),
+    key: z.string().default(() => crypto.randomUUID()),
+  });
+  const schema = call.transform(({ euros, ...rest }) => ({ cents: 100 * euros, ...rest }));
+  const echo = other(({ json }: HandlerRecord) => json, { logs: "lots/*", schema, expose: { call } });
+  const user = (await setUp({ schema, expose: { call: schema } }, echo)).as(["call", "admin"], "");
+  const record = { json: { euros: 2, note: " a " } };
+  const answer = await user.sendJson("POST", calls, record);
   expect(answer.json.result).toEqual({ cents: 200, note: "a", key: expect.any(String) });
+  expect(await user.sendJson("POST", "/v1/handlers/bill/logs/in%2Fa/calls", record)).toMatchObject(
+    problem(422, "invalid-value", { detail: expect.stringContaining("Transform values in the handler") }),
+  );
+});
+
+test("a misspelled handler looks like a private one, and nobody is advised to widen a token", async () => {
+  const { user } = await auction();
+  const ask = async (name: string) => [
+    (await user.sendJson("POST", calls.replace("other", name), paid)).json,
+    (await user.send("GET", `${lot.replace("other", name)}/state`)).json,
+  ];
+  const answers = await ask("auctoin");
+  expect(answers).toEqual(await ask("bill"));
+  for (const { detail } of answers) expect(detail).toMatch(/^No exposed handler has this name(?!.*token)/);
 });
