@@ -7,7 +7,7 @@
 // out, and only kept if readers still get the same output.
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { comparableText, partsOf, setOutput, type WithJson } from "./json-text.ts";
+import { comparableText, JsonIndex, setOutput, type WithJson } from "./json-text.ts";
 
 /** A value that fits its schema. */
 export interface Validated {
@@ -15,17 +15,27 @@ export interface Validated {
   readonly output: unknown;
   /** Whether the text came from a log or from `jsonText`. It then gets no defaults. */
   readonly isVerbatim: boolean;
+  readonly meter?: SearchMeter | undefined;
 }
+
+/** Is told how many bytes a search reads, so that a runner can charge them to the record's tenant. */
+export type SearchMeter = (bytes: number) => void;
 
 /** Validates a record that was read. If it fits, its value becomes the schema's output. */
 export async function applySchema(
   schema: StandardSchemaV1,
   record: WithJson,
+  meter?: SearchMeter,
 ): Promise<StandardSchemaV1.Result<unknown>> {
   const pending = schema["~standard"].validate(record.json);
   const result = await pending;
   if (result.issues !== undefined) return result;
-  const value = (): Validated => ({ text: record.jsonText ?? "", output: result.value, isVerbatim: true });
+  const value = (): Validated => ({
+    text: record.jsonText ?? "",
+    output: result.value,
+    isVerbatim: true,
+    meter,
+  });
   // Few records are passed on, so their text is stripped on demand. But `emit` can't await a schema.
   const stripped = pending instanceof Promise ? await storedText(schema, value()) : undefined;
   setOutput(record, result.value, () => stripped ?? storedTextSync(schema, value()));
@@ -73,6 +83,12 @@ type Trials<Result> = Generator<string, Result, unknown>;
 /** Bounds the work on a value with very many renamed keys. Edits that are not tried are not made. */
 const TRIALS_MAX = 200;
 
+/**
+ * No further edit is tried once a search has read this much. Each run of the schema counts with the length of
+ * the whole value, so the largest record gets about eight.
+ */
+const SEARCH_BYTES_MAX = 8 * 1_048_576;
+
 /** Marks a value under test. No record contains it, because the cluster refuses half of a surrogate pair. */
 const MARK = "\ud800";
 const PROBE = JSON.stringify(MARK);
@@ -87,56 +103,67 @@ function parseTrial(text: string): unknown {
 }
 
 /** Tries all edits at once, which nearly always works, and otherwise in smaller groups. */
-function* search({ text, output: value, isVerbatim }: Validated): Trials<string> {
-  const output = outputOf({ value });
+function* search({ text, output: value, isVerbatim, meter }: Validated): Trials<string> {
+  const outputText = comparableText(value);
+  if (outputText === undefined || outputText === text) return text;
+  const output: unknown = JSON.parse(outputText);
+  const size = Math.max(text.length, outputText.length);
+  let readBytes = 0;
+  const counted = (read: string): string => {
+    readBytes += size;
+    meter?.(size);
+    return read;
+  };
+
   const root = new Path();
+  const index = new JsonIndex(counted(text));
+  const edited = (edit: Edit): string => editedPart(index, 0, output, root, edit);
   const possible = new Set<Path>();
   const added = new Set<Path>();
-  edited(text, output, root, (path, given) => {
+  edited((path, given) => {
     if (given !== undefined) possible.add(path);
     else if (!isVerbatim) added.add(path);
     return given;
   });
   const withEdits = (paths: ReadonlySet<Path>, stripped?: string): string =>
-    edited(text, output, root, (path, given, fresh) => (paths.has(path) ? (fresh ?? stripped) : given));
+    edited((path, given, fresh) => (paths.has(path) ? (fresh ?? stripped) : given));
 
   // Suppose that a transform adds a decrypted text, which must not be stored. A new key is only a default if
   // the schema looks at its value.
   for (const paths of groupedBy([...added], ({ key }) => key).slice(0, TRIALS_MAX)) {
+    // Many defaults must not use up the trials that would strip a password.
+    if (readBytes >= SEARCH_BYTES_MAX / 2) break;
     const key = paths[0]?.key;
-    const read = yield edited(
-      text,
-      output,
-      root,
-      (path, given) => given ?? (path.key === key ? PROBE : given),
-    );
+    const read = yield counted(edited((path, given) => given ?? (path.key === key ? PROBE : given)));
     if (read === undefined) for (const path of paths) possible.add(path);
   }
 
   function* readsTheSame(candidate: string, paths: ReadonlySet<Path>): Trials<boolean> {
-    const read = yield candidate;
+    const read = yield counted(candidate);
     if (read === undefined) return false;
     const changed = differences(output, read, root);
     if (changed.length === 0) return true;
     // A random default that is not stored differs in every run, whatever the edits are.
-    const unstable = new Set(differences(output, yield text, root));
+    const unstable = new Set(differences(output, yield counted(text), root));
     return changed.every((path) => unstable.has(path) && !paths.has(path));
+  }
+
+  function* isHarmless(candidate: string, paths: ReadonlySet<Path>): Trials<boolean> {
+    if (!(yield* readsTheSame(candidate, paths))) return false;
+    // Suppose that a transform renames `at`, whose default is the current time. Removing it seems harmless
+    // within this millisecond. So a key only counts as stripped if its value doesn't matter either.
+    const probe = withEdits(paths, PROBE);
+    return probe === candidate || (yield* readsTheSame(probe, paths));
   }
 
   let best = { text, paths: new Set<Path>() };
   const groups = possible.size === 0 ? [] : [[...possible]];
   for (const [trial, group] of groups.entries()) {
-    if (trial === TRIALS_MAX) break;
+    // The first trial has all edits, and is made however large the value is.
+    if (trial === TRIALS_MAX || (trial > 0 && readBytes >= SEARCH_BYTES_MAX)) break;
     const paths = new Set([...best.paths, ...group]);
     const candidate = withEdits(paths);
-    // Suppose that a transform renames `at`, whose default is the current time. Removing it seems harmless
-    // within this millisecond. So a key only counts as stripped if its value doesn't matter either.
-    const probe = withEdits(paths, PROBE);
-    if (
-      (yield* readsTheSame(candidate, paths)) &&
-      (probe === candidate || (yield* readsTheSame(probe, paths)))
-    )
-      best = { text: candidate, paths };
+    if (yield* isHarmless(candidate, paths)) best = { text: candidate, paths };
     else groups.push(...divided(group));
   }
   return best.text;
@@ -165,7 +192,7 @@ function groupedBy(paths: readonly Path[], labelOf: (path: Path) => unknown): Pa
 /** Chooses the text for a key that only the input or only the output has. Undefined leaves the key out. */
 type Edit = (path: Path, given: string | undefined, added?: string) => string | undefined;
 
-export const isNested = (value: unknown): value is Readonly<Record<string, unknown>> =>
+const isNested = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === "object" && value !== null;
 
 /** A place in a value. As a string, it would repeat a hostile, long key for each key below it. */
@@ -189,39 +216,51 @@ class Path {
   }
 }
 
-/** Each level scans its text again, so we stop at the depth beyond which the cluster refuses a value. */
+/** The depth beyond which the cluster refuses a value. */
 const DEPTH_MAX = 128;
 
+/** Down to this depth, serializing a part to see that it needs no edit is cheaper than walking through it. */
+const SHORTCUT_DEPTH_MAX = 2;
+
 /** Edits the keys of a JSON text at every depth. Whatever has no edit keeps its text. */
-function edited(text: string, output: unknown, path: Path, edit: Edit): string {
-  if (!isNested(output) || text.trimStart()[0] !== (Array.isArray(output) ? "[" : "{")) return text;
-  if (path.depth > DEPTH_MAX || text === JSON.stringify(output)) return text;
-  const parts = partsOf(text);
+function editedPart(index: JsonIndex, part: number, output: unknown, path: Path, edit: Edit): string {
+  const text = index.textOf(part);
+  const opening = Array.isArray(output) ? "[" : "{";
+  if (!isNested(output) || text.trimStart()[0] !== opening || path.depth > DEPTH_MAX) return text;
+  if (part > 0 && path.depth <= SHORTCUT_DEPTH_MAX && text === JSON.stringify(output)) return text;
+  const parts = index.partsOf(part, opening);
   if (Array.isArray(output)) {
-    const items = parts.map((item, at) => edited(item, output[at], path.to(null), edit));
-    return items.every((item, at) => item === parts[at]) ? text : `[${items.join(",")}]`;
+    const items = parts.map((item, at) => editedPart(index, item, output[at], path.to(null), edit));
+    return parts.every((item, at) => index.textOf(item) === items[at]) ? text : `[${items.join(",")}]`;
   }
-  const given = new Map<string, string | undefined>();
-  for (const [at, part] of parts.entries()) if (at % 2 === 0) given.set(JSON.parse(part), parts[at + 1]);
-  const textOf = (key: string): string | undefined => {
-    const old = given.get(key);
+  const given = new Map<string, number | undefined>();
+  for (const [at, key] of parts.entries())
+    if (at % 2 === 0) given.set(JSON.parse(index.textOf(key)), parts[at + 1]);
+  const members = Array.from(new Set([...given.keys(), ...Object.keys(output)]), (key) => {
+    const member = given.get(key);
     const below = path.to(key);
-    if (old === undefined) return edit(below, old, JSON.stringify(output[key]));
-    return Object.hasOwn(output, key) ? edited(old, output[key], below, edit) : edit(below, old);
-  };
-  const keys = new Set([...given.keys(), ...Object.keys(output)]);
-  const members = Array.from(keys, (key) => ({ key, value: textOf(key) }));
-  if (members.every(({ key, value }) => value === given.get(key))) return text;
+    if (member === undefined)
+      return { key, old: undefined, value: edit(below, undefined, JSON.stringify(output[key])) };
+    const old = index.textOf(member);
+    const isKept = Object.hasOwn(output, key);
+    return {
+      key,
+      old,
+      value: isKept ? editedPart(index, member, output[key], below, edit) : edit(below, old),
+    };
+  });
+  if (members.every(({ old, value }) => value === old)) return text;
   const kept = members.filter(({ value }) => value !== undefined);
   return `{${kept.map(({ key, value }) => `${JSON.stringify(key)}:${value}`).join(",")}}`;
 }
 
 /** The paths at which two JSON values differ. */
-function differences(a: unknown, b: unknown, path: Path): Path[] {
-  if (!isNested(a) || !isNested(b)) return a === b ? [] : [path];
-  return Object.keys({ ...a, ...b }).flatMap((key) =>
-    differences(a[key], b[key], path.to(Array.isArray(a) ? null : key)),
-  );
+function differences(a: unknown, b: unknown, path: Path, found: Path[] = []): Path[] {
+  if (isNested(a) && isNested(b))
+    for (const key of Object.keys({ ...a, ...b }))
+      differences(a[key], b[key], path.to(Array.isArray(a) ? null : key), found);
+  else if (a !== b) found.push(path);
+  return found;
 }
 
 /** Why a value does not fit its schema, in one line that names the fields. */

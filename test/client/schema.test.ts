@@ -109,6 +109,31 @@ test("many renamed keys neither hide a stripped key nor cause many runs of the s
   expect(run.mock.calls.length).toBeLessThan(10);
 });
 
+test("a megabyte of unknown keys beside a renamed one causes a few runs of the schema", () => {
+  const run = vi.fn((value: unknown) => value);
+  const unknown = Array.from({ length: 1_000 }, (_, at) => [`k${at}`, "x".repeat(1_000)]);
+  const text = encodeRecord(z.preprocess(run, renaming), { json: { a: 1, ...Object.fromEntries(unknown) } });
+  expect(JSON.parse(text).json.a).toBe(1);
+  expect(run.mock.calls.length).toBeLessThanOrEqual(10);
+});
+
+test("a large value with many defaults still loses a stripped key", () => {
+  const defaults = Object.keys(entries(20)).map((key) => [key, z.int().default(1)]);
+  const schema = z.object({ text: z.string(), ...Object.fromEntries(defaults) });
+  const json = { text: "x".repeat(1_000_000), secret: 1 };
+  expect(Object.keys(JSON.parse(encodeRecord(schema, { json })).json)).not.toContain("secret");
+});
+
+test("a deep value is not serialized again at each level", () => {
+  const jsonText = `${"[".repeat(120)} "${"x".repeat(10_000)}"${"]".repeat(120)}`;
+  const stringify = vi.spyOn(JSON, "stringify");
+  const text = encodeRecord(z.unknown(), { jsonText });
+  const written = stringify.mock.results.map(({ value }) => value).join("");
+  stringify.mockRestore();
+  expect(text).toBe(`{"json":${jsonText}}`);
+  expect(written.length).toBeLessThan(5 * jsonText.length);
+});
+
 test("an error names the record and the field", async () => {
   const schema = z.object({ prices: z.array(z.int()) });
   const batch = encodeBatch(schema, [{ json: { prices: [] } }, { json: { prices: [0.5] } }]);

@@ -126,7 +126,10 @@ export interface Handled {
   readonly failure: RecordFailure | null;
   /** The version of the runner's code, if that is known. */
   readonly version?: number;
-  /** How much state the runs have copied, if any. The log's tenant is charged for that time. */
+  /**
+   * How much JSON the runs have copied, if any: states, and records in the search for what a schema strips.
+   * The log's tenant is charged for that time.
+   */
   readonly copiedBytes?: number;
 }
 

@@ -53,7 +53,7 @@ export interface RunnerHost {
 
 /** How much the jobs of one invocation may compute. */
 export class TimeSlice {
-  /** How much state their runs have copied. */
+  /** How much JSON their runs have copied: see `Handled`. */
   copiedBytes = 0;
   readonly #host: RunnerHost;
   readonly #endsAt: number;
@@ -158,6 +158,12 @@ export class RunningJob {
     this.#deps.host.logError(line, thrown, source);
   }
 
+  /** Counts work on JSON, which ends the time slice and is charged to the log's tenant. */
+  readonly #meter = (bytes: number): void => {
+    this.#copiedBytes += bytes;
+    this.#deps.slice.copiedBytes += bytes;
+  };
+
   #attemptsAt(seq: number): number {
     return 1 + (seq === this.#first ? this.#job.attempts : 0);
   }
@@ -219,7 +225,8 @@ export class RunningJob {
     const { schema } = this.#handler;
     const { rollout } = this.#deps;
     const thrown =
-      schema && (await this.#attempt(() => this.#watchdog.watch(validate(record, schema, rollout))));
+      schema &&
+      (await this.#attempt(() => this.#watchdog.watch(validate(record, schema, rollout, this.#meter))));
     if (thrown) return batch.length === 0 && this.#fail(thrown, 1, false);
     batch.push(input);
     return this.#hasRoom;
@@ -233,7 +240,7 @@ export class RunningJob {
     const { record, wantsResult } = input;
     const { schema, form } = this.#handler;
     return this.#handle([input], wantsResult, async (run) => {
-      if (schema !== undefined) await validate(record, schema, this.#deps.rollout);
+      if (schema !== undefined) await validate(record, schema, this.#deps.rollout, this.#meter);
       return run(form === "batch" ? [record] : record);
     });
   }
@@ -250,8 +257,7 @@ export class RunningJob {
     const ids = new OutputIds(records, this.#job);
     const scope = this.#scopeOf(records, ids);
     const context = this.#contextOf(scope, ids);
-    this.#copiedBytes += this.#state?.json.length ?? 0;
-    this.#deps.slice.copiedBytes += this.#state?.json.length ?? 0;
+    this.#meter(this.#state?.json.length ?? 0);
     const run = (input: unknown) => runAs(this.#running, () => this.#handler.run(input, context));
     const thrown = await this.#attempt(async () => {
       const returned = await this.#watchdog.watch(body(run));
@@ -273,7 +279,8 @@ export class RunningJob {
   #scopeOf([first]: readonly JobRecord[], ids: OutputIds): Scope {
     const handler = this.#handler;
     const input = handler.form === "record" ? first : undefined;
-    const named = new RunTimers(this.#timers, { handler, job: this.#job, host: this.#deps.host, ids, input });
+    const run = { handler, job: this.#job, host: this.#deps.host, ids, input, meter: this.#meter };
+    const named = new RunTimers(this.#timers, run);
     return { emitted: new Outputs(handler.name), named, isOver: false };
   }
 
@@ -288,7 +295,7 @@ export class RunningJob {
         const due = options === undefined ? null : dueOf(options, host.now());
         if (due === null && typeof log === "string" && !handler.allowLoops && handles(handler, log))
           throw invalid(`the handler would get its own output in ${log}. Set allowLoops if you want that`);
-        scope.emitted.add({ log, due, seq }, record, ids, schema);
+        scope.emitted.add({ log, due, seq }, record, ids, schema, this.#meter);
       },
       setTimer: (name, record, schedule) => {
         if (scope.isOver) throw this.#lateOutput(seq);

@@ -3,6 +3,7 @@
 import { aDuration, aString, checkedOptions } from "../../client/arguments.ts";
 import type { RecordInput } from "../../client/codec.ts";
 import { type Duration, toMs } from "../../client/options.ts";
+import type { SearchMeter } from "../../client/schema.ts";
 import { recordBytes } from "../../log/records.ts";
 import { schemasIn, schemasOf } from "../rules/accepted.ts";
 import type { Declaration, Job, NewTimer } from "../rules/invocation.ts";
@@ -35,6 +36,7 @@ interface Run {
   readonly job: Job;
   readonly host: { readonly declarations: readonly Declaration[]; now(): number };
   readonly ids: OutputIds;
+  readonly meter: SearchMeter;
   /** Undefined for a batch. */
   readonly input: JobRecord | undefined;
 }
@@ -55,12 +57,12 @@ export class RunTimers {
 
   set(name: string, given: RecordInput, options: TimerSchedule): void {
     this.#change("set", name, ({ record: cause }) => {
-      const { handler, job, host, ids } = this.#run;
+      const { handler, job, host, ids, meter } = this.#run;
       const { log } = job;
       const { live, added } = without(this.timers, name);
       if (live.length >= TIMER_NAMES_MAX) throw new Error(`a log can have ${TIMER_NAMES_MAX} named timers`);
       const timing = timingOf(options, cause.timestamp, this.#run);
-      const record = checkedRecord(given, handler.schema, log);
+      const record = checkedRecord(given, handler.schema, log, meter);
       if (recordBytes(record) > TIMER_RECORD_BYTES_MAX)
         throw new Error(`its record can have at most ${TIMER_RECORD_BYTES_MAX} bytes`);
 

@@ -10,7 +10,7 @@ import type { LogRecord as ClientRecord, RecordInput } from "../../client/codec.
 import { jsonTextOf } from "../../client/json-text.ts";
 import type { LogDefinition } from "../../client/log-definition.ts";
 import { type Duration, toMs } from "../../client/options.ts";
-import { describeIssues, storedTextSync } from "../../client/schema.ts";
+import { describeIssues, type SearchMeter, storedTextSync } from "../../client/schema.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, CALL_HEADER, HEADERS_MAX } from "../../log/limits.ts";
 import { encodeRecords, type RawRecord, recordBytes } from "../../log/records.ts";
 import type { SchemaVersion } from "../../log/types.ts";
@@ -86,10 +86,16 @@ export class Outputs {
   }
 
   /** Adds a copy of a record. Throws `NonRetryableError` if it is invalid or exceeds a limit. */
-  add(envelope: Envelope, input: RecordInput, ids: OutputIds, schema?: StandardSchemaV1): void {
+  add(
+    envelope: Envelope,
+    input: RecordInput,
+    ids: OutputIds,
+    schema?: StandardSchemaV1,
+    meter?: SearchMeter,
+  ): void {
     const { log, due } = envelope;
     if (!isLogName(log)) throw invalid(`${JSON.stringify(log)} is not a valid log name`);
-    const record = checkedRecord(input, schema, log);
+    const record = checkedRecord(input, schema, log, meter);
     if (this.#count === BATCH_RECORDS_MAX) throw tooMuch(`${BATCH_RECORDS_MAX} records`);
     if (this.#bytes + recordBytes(record) > BATCH_BYTES_MAX) throw tooMuch(`${BATCH_BYTES_MAX} bytes`);
     if (due === null && this.#logs.size === EMIT_LOGS_MAX && !this.#logs.has(log))
@@ -220,15 +226,21 @@ export function checkedRecord(
   input: RecordInput,
   schema: StandardSchemaV1 | undefined,
   log: string,
+  meter?: SearchMeter,
 ): RawRecord {
   const given = (input ?? {}) as Partial<ClientRecord>;
-  return schema === undefined ? toRecord(given) : toTypedRecord(given, schema, log);
+  return schema === undefined ? toRecord(given) : toTypedRecord(given, schema, log, meter);
 }
 
 /**
  * Validates the value as readers will see it, after serialization. A `Date`, for example, is then a string.
  */
-function toTypedRecord(input: Partial<ClientRecord>, schema: StandardSchemaV1, log: string): RawRecord {
+function toTypedRecord(
+  input: Partial<ClientRecord>,
+  schema: StandardSchemaV1,
+  log: string,
+  meter?: SearchMeter,
+): RawRecord {
   const record = toRecord(input);
   if (record.format !== "json") throw invalid(`${log} has a schema, and only accepts json`);
   const text = decoder.decode(record.value);
@@ -244,6 +256,7 @@ function toTypedRecord(input: Partial<ClientRecord>, schema: StandardSchemaV1, l
     text,
     output: result.value,
     isVerbatim: text === input.jsonText,
+    meter,
   });
   return jsonText === text ? record : toRecord({ jsonText, headers: input.headers ?? {} });
 }

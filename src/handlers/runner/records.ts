@@ -2,7 +2,7 @@
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { withJsonText } from "../../client/json-text.ts";
-import { applySchema, describeIssues, storedText } from "../../client/schema.ts";
+import { applySchema, describeIssues, type SearchMeter, storedText } from "../../client/schema.ts";
 import { CALL_HEADER } from "../../log/limits.ts";
 import { decodeRecords, type RawRecord } from "../../log/records.ts";
 import { mayApplyCall, oldCallError, tooNewError, versionNeeded } from "../rules/accepted.ts";
@@ -91,10 +91,11 @@ export async function validate(
   record: HandlerRecord,
   schema: StandardSchemaV1,
   rollout: Pick<Rollout, "isInProgress">,
+  meter: SearchMeter,
 ): Promise<void> {
   const { isInProgress } = rollout;
-  const result = await applySchema(schema, record);
-  if (isInProgress && (result.issues !== undefined || (await dropsField(record, schema))))
+  const result = await applySchema(schema, record, meter);
+  if (isInProgress && (result.issues !== undefined || (await dropsField(record, schema, meter))))
     throw new RolloutError(NEWER_RECORD);
 
   if (result.issues !== undefined) {
@@ -108,6 +109,10 @@ export async function validate(
 }
 
 /** Whether the schema has ignored a field of a validated record. One that a transform renames is not lost. */
-async function dropsField({ json: output, jsonText: text }: HandlerRecord, schema: StandardSchemaV1) {
-  return text !== undefined && (await storedText(schema, { text, output, isVerbatim: true })) !== text;
+async function dropsField(
+  { json: output, jsonText: text }: HandlerRecord,
+  schema: StandardSchemaV1,
+  meter: SearchMeter,
+) {
+  return text !== undefined && (await storedText(schema, { text, output, isVerbatim: true, meter })) !== text;
 }

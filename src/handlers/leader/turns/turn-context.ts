@@ -240,7 +240,7 @@ export class TurnContext {
   }
 
   /**
-   * Charges the log's tenant for the state that its runs have copied. One small append can cause seconds of
+   * Charges the log's tenant for the JSON that its runs have copied. One small append can cause seconds of
    * that. Beyond its quota the turn waits in line with the tenant's requests, so neither starves the other.
    * It keeps its memory meanwhile, which limits how many of the tenant's logs can run before they pay.
    */
