@@ -2,6 +2,7 @@ import { RESULT_BYTES_MAX, STATE_BYTES_MAX } from "../../src/handlers/rules/app-
 import { LETTER_COPY_BYTES_MAX } from "../../src/handlers/rules/letters.ts";
 import { TIMER_NAMES_MAX, TIMER_RECORD_BYTES_MAX } from "../../src/handlers/rules/named-timers.ts";
 import { INTERVAL_MS_MIN } from "../../src/handlers/rules/schedule.ts";
+import { DEFAULT_CALL_BYTES } from "../../src/handlers/runner/expose.ts";
 import { EMIT_LOGS_MAX, TIMER_MS_MAX } from "../../src/handlers/runner/outputs.ts";
 import {
   APP_SNAPSHOT_BYTES_MAX,
@@ -95,6 +96,11 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ["a named timer's record", `${TIMER_RECORD_BYTES_MAX / 1_024} KiB`, recordFails],
     ["shortest interval of a repeating timer", `${INTERVAL_MS_MIN / 1_000} s`, recordFails],
     ["a log's [state](state.md#state), as JSON", `${STATE_BYTES_MAX / 1_024} KiB`, recordFails],
+    [
+      "a [user's call](authorization.md#calls-and-state), as sent and as stored",
+      `${DEFAULT_CALL_BYTES / 1_024} KiB by default`,
+      "too-large",
+    ],
     ["a call's [result](state.md#calls), as JSON", `${RESULT_BYTES_MAX / 1_024} KiB`, recordFails],
     [
       "records that it keeps in one log beyond [retention](appending.md#retention)",

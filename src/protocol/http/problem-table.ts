@@ -400,7 +400,8 @@ export const problemTable = {
     description:
       "A body, a batch or one record has more than `bytes_max` bytes, or a batch has more than " +
       "`records_max` records. If one record is too large, `record` is its position in the batch. " +
-      "With `handler`, the limit is that handler's `expose.maxCallBytes`. Send less at once. Nothing was written.",
+      "With `handler`, the limit is that handler's `expose.maxCallBytes`. " +
+      "Send less at once. Nothing was written.",
   },
   "unsupported-media-type": {
     status: 415,

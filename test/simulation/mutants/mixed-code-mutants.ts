@@ -28,7 +28,7 @@ export const mixedCodeMutants: readonly TestedMutant[] = [
   {
     name: "mixed code: old code drops a field in the first minute",
     file: "src/handlers/runner/records.ts",
-    original: "await dropsField(record, schema)",
+    original: "await dropsField(record, schema, meter)",
     fault: "false",
     ...generated,
   },
