@@ -98,13 +98,13 @@ export function encodeId(id: string | number): string {
   return namePart.test(part) ? part : `0:${part}`;
 }
 
-/** The reverse of `encodeId`. Any other part stays as it is, so that `ad:61` can't pass for `ada`. */
-export function decodeId(part: string): string {
+/** The reverse of `encodeId`. Returns null for any other part, so that `ad:61` can't pass for `ada`. */
+export function decodeId(part: string): string | null {
   try {
     const id = decodeURIComponent(part.replace(/^0:(?=[._:-])/, "").replaceAll(":", "%"));
-    return encodeId(id) === part ? id : part;
+    return encodeId(id) === part ? id : null;
   } catch {
-    return part;
+    return null;
   }
 }
 

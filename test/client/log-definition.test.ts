@@ -67,7 +67,7 @@ describe("a family", () => {
     });
     fc.assert(property, { numRuns: 1_000, examples: [["a/b"], [".."], ["0:_"], ["0@"], ["a:40"]] });
     expect(["a-1", "a@b.c", "auth0|1", "_a"].map(encodeId)).toEqual(["a-1", "a:40b.c", "auth0:7C1", "0:_a"]);
-    expect(["ad:61", "a:"].map(decodeId)).toEqual(["ad:61", "a:"]);
+    expect(["ad:61", "a:"].map(decodeId)).toEqual([null, null]);
   });
 
   it.each(["auth0|", "+49170", "_", "a~", "é"])("spreads ids that begin with %s over the shards", (start) => {

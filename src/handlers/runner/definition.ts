@@ -18,13 +18,14 @@ import {
   notNull,
 } from "../../client/arguments.ts";
 import type { LogRecord, RecordInput } from "../../client/codec.ts";
-import { decodeId, type LogDefinition, type LogFamily, paramIn } from "../../client/log-definition.ts";
+import { type LogDefinition, type LogFamily, paramIn } from "../../client/log-definition.ts";
 import { type Duration, toMs } from "../../client/options.ts";
 import { BATCH_RECORDS_MAX } from "../../log/limits.ts";
 import type { WorkerDeclaration } from "../isolate/declarations.ts";
 import { handlerNamePattern } from "../rules/state.ts";
 import { checkExposure, DEFAULT_CALL_BYTES, type Exposure } from "./expose.ts";
 import { type Migrations, stateShapeOf } from "./migration.ts";
+import { paramOf } from "./params.ts";
 import { stateJson } from "./state.ts";
 import type { EmitOptions, TimerSchedule } from "./timer-options.ts";
 
@@ -220,6 +221,7 @@ export interface Definition extends WorkerDeclaration {
   /** Whether a call that throws fails at once. */
   readonly failsFast: boolean;
   /** Extracts the parameters from the name of a log. */
+  /** Throws a `NonRetryableError` if no parameters give this name. */
   paramsOf(log: string): HandlerContext["params"];
   /** The user's function. Depending on `form`, `input` is one record or an array of records. */
   run(input: unknown, context: HandlerContext): unknown;
@@ -325,8 +327,7 @@ export function define(
     failsFast: options.maxRetries === undefined && onFailure !== "stop",
     hasState: state !== undefined,
     stateShape: state === undefined ? null : stateShapeOf(state, version, migrations),
-    paramsOf: (log) =>
-      Object.fromEntries(params.map(([param, at]) => [param, decodeId(log.split("/")[at] ?? "")])),
+    paramsOf: (log) => Object.fromEntries(params.map(([param, at]) => [param, paramOf(log, at)])),
     run,
   };
 }

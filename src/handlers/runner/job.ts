@@ -92,7 +92,8 @@ export class RunningJob {
   readonly #handler: Definition;
   readonly #job: Job;
   readonly #deps: Deps;
-  readonly #params: HandlerContext["params"];
+  /** Undefined until the first run. */
+  #params: HandlerContext["params"] | undefined;
   readonly #watchdog: Watchdog;
   readonly #outputs: Outputs;
   #state: JobState | null = null;
@@ -114,7 +115,6 @@ export class RunningJob {
     this.#outputs = new Outputs(handler.name, schemasOf(deps.host.declarations));
     this.#timers = { live: job.liveTimers ?? [], added: [] };
     this.#running = { handler: handler.name, isOver: false };
-    this.#params = handler.paramsOf(job.log);
     this.#first = job.batches[0]?.start ?? 0;
     this.#next = this.#first;
   }
@@ -256,10 +256,10 @@ export class RunningJob {
     const failsFast = wantsResult && this.#handler.failsFast && this.#job.replayedAt === undefined;
     const ids = new OutputIds(records, this.#job);
     const scope = this.#scopeOf(records, ids);
-    const context = this.#contextOf(scope, ids);
     this.#meter(this.#state?.json.length ?? 0);
-    const run = (input: unknown) => runAs(this.#running, () => this.#handler.run(input, context));
     const thrown = await this.#attempt(async () => {
+      const context = this.#contextOf(scope, ids);
+      const run = (input: unknown) => runAs(this.#running, () => this.#handler.run(input, context));
       const returned = await this.#watchdog.watch(body(run));
       // Both checks can throw. The state is only saved after the second, and nothing can fail after that.
       const json = wantsResult ? resultJson(returned) : null;
@@ -288,6 +288,7 @@ export class RunningJob {
     const { host } = this.#deps;
     const handler = this.#handler;
     const seq = this.#next;
+    this.#params ??= handler.paramsOf(this.#job.log);
     return {
       emit: (target, record, options) => {
         if (scope.isOver) throw this.#lateOutput(seq);

@@ -1,6 +1,7 @@
+import fc from "fast-check";
 import { expect, expectTypeOf, it, onTestFinished } from "vitest";
 import * as z from "zod";
-import { defineLog, Timberline } from "../../../src/client/index.ts";
+import { defineLog, encodeId, Timberline } from "../../../src/client/index.ts";
 import { declarations } from "../../../src/handlers/isolate/declarations.ts";
 import type { Definition, HandlerContext } from "../../../src/handlers/runner/definition.ts";
 import { registeredHandler } from "../../../src/handlers/runner/registry.ts";
@@ -45,6 +46,25 @@ it("a handler gets decoded ids, passes records on as they were, and emits no str
   });
   const { outputs } = await runner().run(declared(), jobOf([{ price: 30 }], { log: "in/auth0:7C1" }));
   expect(valuesIn(outputs)).toEqual([{ price: 30 }, { id: "auth0|1" }]);
+});
+
+it("`of(params)` is the record's own log, or the function does not run", async () => {
+  const lots = defineLog("lots/:lot", z.int());
+  const named: string[] = [];
+  handle("typed", { logs: lots }, (_, { params }) => named.push(lots.of(params).name));
+  const handler = declared();
+  const run = (part: string) => runner().run(handler, jobOf([1], { log: `lots/${part}` }));
+  const ends = fc.string({ unit: fc.constantFrom(..."a0:~_.", ":3A", ":3a", ":61", ":D0"), maxLength: 4 });
+  const parts = ends.map((end) => `0${end}`);
+
+  const property = fc.asyncProperty(parts, async (part) => {
+    const { skipped } = await run(part);
+    await run(encodeId(part));
+    const encoded = `lots/${encodeId(part)}`;
+    expect(named.splice(0)).toEqual(skipped.length > 0 ? [encoded] : [`lots/${part}`, encoded]);
+    for (const { error } of skipped) expect(error).toContain(encodeId(part));
+  });
+  await fc.assert(property, { examples: [["2027:vase"], ["sale~7"]] });
 });
 
 it("a client's typed log is a source too", () => {
