@@ -1,20 +1,30 @@
 // Who makes a call, how far they are trusted, and which call ids are theirs (decision 66).
 
 import { utf8ToBytes } from "@noble/hashes/utils.js";
+import { encodeId } from "../../client/log-definition.ts";
 import { fingerprintOf } from "../../log/fingerprint.ts";
 import { allows, type Grant } from "../../protocol/auth/grant.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { callProducerId } from "../../protocol/http/producer-id.ts";
 import { seesHandlers } from "../wire/exposure.ts";
 
-/** OpenID Connect has the same limit for a subject. */
-const NAME_LENGTH_MAX = 255;
+/**
+ * The most characters of a caller's name as a part of a log's name, which leaves 55 for the other parts.
+ *
+ * Suppose that a bidder's name has 41 Cyrillic letters, which `encodeId` turns into 248 characters. If that
+ * bid won, the handler could not emit to `users/:user/wallet`, and the lot would never close.
+ */
+const NAME_LENGTH_MAX = 200;
 
-export const CALLER_RULE = `must be a string of 1 to ${NAME_LENGTH_MAX} Unicode characters`;
+export const CALLER_RULE = `must be a string of 1 to ${NAME_LENGTH_MAX} characters, also after encodeId`;
 
 /** UTF-8 can't hold half of a surrogate pair, so two such names could become the same. */
 export const isCallerName = (name: unknown): boolean =>
-  typeof name === "string" && name !== "" && name.length <= NAME_LENGTH_MAX && name.isWellFormed();
+  typeof name === "string" &&
+  name !== "" &&
+  name.length <= NAME_LENGTH_MAX &&
+  name.isWellFormed() &&
+  encodeId(name).length <= NAME_LENGTH_MAX;
 
 interface Caller {
   /** What the handler gets as `caller`. */

@@ -14,7 +14,7 @@ export interface Permissions {
   readonly actions: readonly ("read" | "append" | "call" | "state" | "admin")[];
   /** The permissions apply to logs whose names begin with this prefix. Use `""` for all logs. */
   readonly prefix: string;
-  /** The user's id, of 1 to 255 characters. A handler gets it as the `caller` of the user's calls. */
+  /** The user's id, of up to 200 characters after `encodeId`. A handler gets it as a call's `caller`. */
   readonly subject?: string | undefined;
   /**
    * When the permissions expire, in ms since the epoch. Sessions and event streams end at that time. By

@@ -3,9 +3,11 @@ import fc from "fast-check";
 import { SignJWT } from "jose";
 import { expect, test } from "vitest";
 import * as z from "zod";
+import { defineLog } from "../../../src/client/index.ts";
 import { producerIdOf } from "../../../src/handlers/api/caller.ts";
 import { define, type HandlerContext, type HandlerRecord } from "../../../src/handlers/runner/definition.ts";
 import { CALL_HEADER } from "../../../src/log/limits.ts";
+import { isLogName } from "../../../src/protocol/http/log-name.ts";
 import { isProducerId, isStoredProducerId } from "../../../src/protocol/http/producer-id.ts";
 import { Harness, problem } from "../../worker/api/harness.ts";
 import { fileOf, laterApp, restore } from "../leader/restoring.ts";
@@ -40,6 +42,28 @@ test("the caller is the subject of a signed token, also if its permissions are i
   for (const sub of ["auth0|1", " anna  ü ", undefined]) expect(await statusAs(sub)).toBe(200);
   for (const sub of ["", 7, ["anna"], "a".repeat(256), "\ud800"]) expect(await statusAs(sub)).toBe(403);
   expect(callers).toEqual(["auth0|1", " anna  ü ", null]);
+});
+
+test("each caller can have a log in a family whose other parts have 55 characters", async () => {
+  const { as, client, callers } = await withCallers();
+  const wallets = defineLog(`${"w".repeat(54) as "w"}/:user`, z.int());
+  const statusAs = async (name: string) =>
+    (await as(["call"], "in/", name).sendJson("POST", calls, { json: 1 })).status;
+  const runs = fc.tuple(fc.constantFrom(..."a_@я語🌲"), fc.integer({ min: 1, max: 50 }));
+  const names = fc
+    .array(runs, { minLength: 1, maxLength: 3 })
+    .map((all) => all.map(([letter, count]) => letter.repeat(count)).join(""));
+
+  const property = fc.asyncProperty(names, async (user) => {
+    const status = await statusAs(user);
+    await Promise.allSettled([client.handler("other").call("in/a", { json: 1 }, { caller: user })]);
+    const fits = isLogName(wallets.of({ user }).name);
+    expect([status, callers.splice(0)]).toEqual(fits ? [200, [user, user]] : [403, []]);
+  });
+  await fc.assert(property, {
+    numRuns: 25,
+    examples: [["я".repeat(41)], ["a".repeat(200)], ["a".repeat(201)]],
+  });
 });
 
 test("no write can forge a caller with the stored header", async () => {
