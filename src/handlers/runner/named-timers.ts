@@ -119,10 +119,21 @@ function timingOf(
   const schedule = cron === undefined ? { everyMs: intervalMs(every) } : { cron };
   try {
     const tick = openingTick(schedule, timestamp, job.ticksAfter);
+    if (cron !== undefined) checkWeekdays(cron);
     return { due: { at: tick }, repeat: { schedule, tick } };
   } catch (error) {
     throw new Error(`"${cron}" is not a valid cron pattern: ${(error as Error).message}`);
   }
+}
+
+/**
+ * `2-6` is Tuesday to Saturday in a crontab, but Monday to Friday in a Cloudflare trigger. The step after a
+ * slash means the same in both. Leaders don't check this, so that a stored series keeps ticking.
+ */
+function checkWeekdays(cron: string): void {
+  const weekdays = cron.slice(cron.lastIndexOf(" ")).replace(/\/\d+/g, "");
+  if (/\d/.test(weekdays))
+    throw new Error("numbers for weekdays differ between systems. Use SUN, MON, TUE, WED, THU, FRI, SAT");
 }
 
 function intervalMs(every: Duration): number {

@@ -34,7 +34,7 @@ export type TimerSchedule =
     }
   | {
       /**
-       * A cron pattern in UTC: minute, hour, day of the month, month, and day of the week (0 is Sunday).
+       * A cron pattern in UTC: minute, hour, day of the month, month, and weekday by name (`SUN` to `SAT`).
        * @example "0 9 * * MON-FRI"
        */
       readonly cron: string;

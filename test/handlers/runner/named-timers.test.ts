@@ -52,6 +52,20 @@ it.each([
   expect((await runner().run(handler, jobOf([0]))).skipped[0]?.error).toContain(message);
 });
 
+it("a cron pattern takes weekdays by name, and never by number", async () => {
+  const names = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
+  const forms = fc.constantFrom("a", "a-b", "a,b", "a-b/2", "aL", "MON,a", "SUN-b", "*/2,a");
+  const run = (days: string) => runner().run(handlerOf(setting({ cron: `0 9 * * ${days}` })), jobOf(["x"]));
+
+  const property = fc.asyncProperty(forms, fc.nat(3), fc.integer({ min: 4, max: 6 }), async (form, a, b) => {
+    const numbered = await run(form.replace("a", `${a}`).replace("b", `${b}`));
+    expect(numbered.skipped).toMatchObject([{ error: expect.stringContaining(names.join(", ")) }]);
+    const named = await run(form.replace("a", `${names[a]}`).replace("b", `${names[b]}`));
+    expect([named.skipped, named.timers.length]).toEqual([[], 1]);
+  });
+  await fc.assert(property, { examples: [["a-b", 2, 6]] });
+});
+
 it("a run that has returned can change no timer", async () => {
   const contexts: HandlerContext[] = [];
   await runner().run(
