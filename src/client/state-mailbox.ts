@@ -35,6 +35,8 @@ export class Mailbox {
   readonly #end = new AbortController();
   /** Tells the transport to stop. Its reason is a `MailboxEnd`. */
   readonly ended = this.#end.signal;
+  /** The newest push, even if it was taken or cleared. */
+  last: Push | null = null;
   #push: Push | null = null;
   #wake: () => void = () => {};
 
@@ -44,6 +46,7 @@ export class Mailbox {
   }
 
   put(push: Push): void {
+    this.last = push;
     this.#push = push;
     this.#wake();
   }

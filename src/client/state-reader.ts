@@ -14,7 +14,14 @@ import { logDeleted, poolFor, RETRY_MS, type TailOptions } from "./live-reader.t
 import type { Signalled } from "./options.ts";
 import { backoffMs, pause, unlessAborted, whenAborted } from "./pause.ts";
 import type { Claim, SessionPool } from "./sessions/pool.ts";
-import { Mailbox, type MailboxEnd, type StateTarget, stateAt, type WireState } from "./state-mailbox.ts";
+import {
+  Mailbox,
+  type MailboxEnd,
+  type Push,
+  type StateTarget,
+  stateAt,
+  type WireState,
+} from "./state-mailbox.ts";
 
 /** The options of `Handler.follow`. */
 export interface FollowOptions extends Signalled {
@@ -159,7 +166,19 @@ export class StateReader {
         if (read.epoch === push.epoch) yield* this.#deliver(read);
         else mailbox.end("done");
       }
+      if (this.#hasPassed(mailbox.last)) mailbox.end("done");
     }
+  }
+
+  /**
+   * Whether a read has found a newer state than the node's last one, with other values. Suppose that the node
+   * has sent "free", the read finds "held", and the seat is freed again. If the node skips "held", it sees no
+   * change, and sends nothing. So the reader must subscribe again.
+   */
+  #hasPassed(push: Push | null): boolean {
+    const { text, index } = this.#latest;
+    if (push?.state === undefined || push.index >= index) return false;
+    return JSON.stringify(push.state) !== JSON.stringify(JSON.parse(text).state);
   }
 
   async *#deliver(state: WireState): States {

@@ -125,6 +125,25 @@ describe.each([
   );
 });
 
+it.each([100, 400, 1_000])(
+  "a state that changes and changes back is not missed, if a node sends it %i ms after a signal",
+  async (ms) => {
+    const { server, loop } = await started();
+    // The second signal comes so soon that its read has to wait.
+    server.push("state-changed", { epoch: 1, index: 1 });
+    await pass(1);
+    server.readMs = 300;
+    server.current = stateOf(3);
+    server.push("state-changed", { epoch: 1, index: 1 });
+    // Once that read has found 3, the state is 2 again. The node skips 3, so it has nothing more to send.
+    void pause(300).then(() => Object.assign(server, { current: { ...stateOf(2), index: 4 } }));
+    await pass(ms);
+    server.push("state", stateOf(2));
+    await pass(10_000);
+    expect([loop.seen, loop.statuses]).toEqual([[1, 3, 2], ["live"]]);
+  },
+);
+
 it("readers share a socket, and a quiet state causes no request", async () => {
   const { server, client, loop } = await started();
   follow(client);

@@ -6,9 +6,11 @@
  * signals the change, and leaves the answer to the Worker: a migration, the initial state, or a refusal.
  */
 
+import { utf8ToBytes } from "@noble/hashes/utils.js";
+import { fingerprintOf } from "../../log/fingerprint.ts";
 import type { MapReads } from "../../log/state-machine/reads.ts";
 import type { LogId } from "../../log/types.ts";
-import type { CommittedState, LayerStates } from "../../node/layer/layer.ts";
+import type { CommittedState, LayerStates, ShownState } from "../../node/layer/layer.ts";
 import type { Grant } from "../../protocol/auth/grant.ts";
 import { mapKeys } from "../map/map-keys.ts";
 import type { StoredState } from "../rules/app-state.ts";
@@ -50,11 +52,10 @@ export class CommittedStates implements LayerStates {
     // ask again when a rollout ends the dispute, or a rollback begins one.
     const dispute = Number(newest?.dispute !== undefined);
     const signal = { tag: `${changedAt} ${view} ${knownVersion} ${dispute}`, members: null };
-    const tag = `${changedAt} ${view}`;
-    const show = (fields: VisibleFields) =>
-      maySend ? { tag, members: () => membersOf(state, cursor, fields) } : signal;
-    const whole = show("all");
-    const exposed = show(declared?.expose?.state ?? []);
+    const whole = maySend
+      ? { tag: `${changedAt} ${view}`, members: () => membersOf(state.json, cursor) }
+      : signal;
+    let exposed: ShownState | undefined;
 
     return {
       // The read of an unused name has the index 0, so it would never count as newer than a deployment.
@@ -65,7 +66,9 @@ export class CommittedStates implements LayerStates {
         if (fields === null) return null;
         // The code that opened this socket has not reached the shard yet, so nobody here knows its views.
         if (version > knownVersion) return signal;
-        return fields === "all" ? whole : exposed;
+        if (fields === "all" || !maySend) return whole;
+        exposed ??= exposedPart(state, cursor, fields, view);
+        return exposed;
       },
     };
   }
@@ -88,8 +91,21 @@ function isUsable(state: StoredState, { name, pattern, stateShape }: Declaration
   return isAdmitted && !!stateShape && hasShape(state, stateShape.initial);
 }
 
-function membersOf({ json }: StoredState, { position, stateStart }: LogCursor, fields: VisibleFields) {
-  const state = fields === "all" ? json : JSON.stringify(visibleState(JSON.parse(json), fields));
+/**
+ * The tag depends only on what the reader sees. Suppose that the highest sealed bid is a hidden field. A
+ * message for each change of the state would tell all bidders which bids have raised it.
+ */
+function exposedPart(
+  { json }: StoredState,
+  cursor: LogCursor,
+  fields: VisibleFields,
+  view: number,
+): ShownState {
+  const visible = JSON.stringify(visibleState(JSON.parse(json), fields));
+  return { tag: fingerprintOf(utf8ToBytes(`${view} ${visible}`)), members: () => membersOf(visible, cursor) };
+}
+
+function membersOf(state: string, { position, stateStart }: LogCursor): string {
   const start = stateStart ?? position;
   return `"state":${state},"position":${position}${start > 0 ? `,"start":${start}` : ""}`;
 }

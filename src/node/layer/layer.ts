@@ -34,7 +34,7 @@ import type { StorageLimit } from "../tasks/storage-limit.ts";
 export { isFault, StorageError } from "../../store/errors.ts";
 export { BlocksMissing } from "../archive/reading.ts";
 export { mustProposeAgain, type NewEntry, type ProposeResult } from "../propose.ts";
-export type { CommittedState, LayerStates } from "../reading/layer-states.ts";
+export type { CommittedState, LayerStates, ShownState } from "../reading/layer-states.ts";
 
 /** What a node is made from. Its components only know `Host`. */
 export interface HostWithLayer extends Host {

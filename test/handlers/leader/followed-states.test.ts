@@ -1,3 +1,4 @@
+import fc from "fast-check";
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { createCommand, plainSettings } from "../../../src/log/state.ts";
 import { toAttachment } from "../../../src/node/sessions/attachment.ts";
@@ -33,6 +34,24 @@ describe("the reader of a state", () => {
     expect(last).toMatchObject({ position: 2, epoch: before.epoch });
     expect(last.index).toBeGreaterThan(before.index);
     expect(last.index).toBeLessThan(read().index);
+  });
+
+  it("gets a message only if a field that it sees has changed, also after hibernation", async () => {
+    await app.deploy(exposing("sum"), ({ json }, { state }) => void Object.assign(Object(state), json));
+    let socket = await app.follow();
+    const operator = await app.follow({}, { grant: everything });
+    let before = { sum: 1, secret: 7 };
+    const states = fc.sample(fc.record({ sum: fc.nat(1), secret: fc.nat(2) }), 40);
+
+    for (const [at, state] of [{ sum: 1, secret: 8 }, ...states].entries()) {
+      for (const { wire } of [socket, operator]) wire.said.length = 0;
+      if (at === 30) socket = await app.resume(socket);
+      app.append("in/a", state);
+      await app.pass(2_000);
+      expect(newsOf(socket)).toEqual(state.sum === before.sum ? [] : [{ sum: state.sum }]);
+      if (at < 30 && state.secret !== before.secret) expect(newsOf(operator)).toEqual([state]);
+      before = state;
+    }
   });
 
   it("never begins with the old state of a node that lags", async () => {
