@@ -13,7 +13,7 @@ import {
   either,
 } from "./arguments.ts";
 import { encodeRecord, type RecordInput } from "./codec.ts";
-import { type ApiCall, type Connection, logPath, pathSegment } from "./connection.ts";
+import { type ApiCall, type AttemptHistory, type Connection, logPath, pathSegment } from "./connection.ts";
 import { isProblem, OutcomeUnknownError, snakeCased } from "./errors.ts";
 import type { BufferedResponse } from "./failure.ts";
 import type { LogSettings } from "./log-description.ts";
@@ -29,7 +29,8 @@ export interface CallOptions extends Signalled, Pick<AppendOptions, "create"> {
    */
   readonly id?: string | undefined;
   /**
-   * The user for whom your own code makes the call, in 1 to 255 characters. The handler gets it as `caller`.
+   * The user for whom your own code makes the call. The handler gets it as `caller`.
+   * It can have up to 200 characters after `encodeId`.
    * Throws `forbidden` unless the token has `read`, `append` and `admin` on all logs.
    * @default the subject of the token, if it has one
    */
@@ -128,6 +129,23 @@ export interface OwnOptions extends TimberlineOptions {
   readonly [directCalls]?: (call: DirectCall) => Promise<BufferedResponse>;
 }
 
+/** A call whose id and record are fixed, so that it can be sent later, and more than once. */
+export interface PreparedCall {
+  readonly connection: Connection;
+  /** It names the handler and the log. */
+  readonly path: string;
+  readonly history: AttemptHistory;
+  send(timeoutMs: number, signal?: AbortSignal): Promise<unknown>;
+}
+
+/** The key of an option that only `useHandler` passes. The package does not export it. */
+export const callQueue = Symbol();
+
+export interface QueuedCallOptions extends CallOptions {
+  /** Sends the call when its turn has come. */
+  readonly [callQueue]?: (call: PreparedCall, timeoutMs: number, signal?: AbortSignal) => Promise<unknown>;
+}
+
 /**
  * How long the first request waits for the result, and each later one, in milliseconds. The callers of a
  * stuck handler would otherwise soon send more repeats than all others send calls.
@@ -147,55 +165,71 @@ const callRules = {
   signal: aSignal,
 };
 
+export function sendCall(
+  connection: Connection,
+  handler: string,
+  log: string,
+  record: RecordInput,
+  options: QueuedCallOptions,
+): Promise<unknown> {
+  const { timeout = "1m", signal } = checkedOptions<CallOptions>(options, callRules);
+  const call = prepareCall(connection, handler, log, record, options);
+  const enqueue = options[callQueue];
+  return enqueue ? enqueue(call, toMs(timeout), signal) : call.send(toMs(timeout), signal);
+}
+
 /**
  * With `recreate`, a request of its own creates the log, and only after a definite refusal. Suppose that a
  * call is applied, its answer is lost, and its customer is erased. If the call's own request could start the
  * log again, a retry or a late copy would bring the erased record back.
  */
-export async function sendCall(
+function prepareCall(
   connection: Connection,
   handler: string,
   log: string,
   record: RecordInput,
   options: CallOptions,
-): Promise<unknown> {
-  const { id = sortedId(), timeout = "1m", caller, signal } = checkedOptions(options, callRules);
-  const { create = connection.options.createsLogs, recreate = false } = options;
+): PreparedCall {
+  const { id = sortedId(), caller, create = connection.options.createsLogs, recreate = false } = options;
   const history = { isUncertain: false };
   const { [directCalls]: serve }: OwnOptions = connection.options;
   const idempotencyKey = JSON.stringify(id);
   const headers = { "Content-Type": "application/json", "Idempotency-Key": idempotencyKey };
   const body = encodeRecord(undefined, record);
   const path = `handlers/${pathSegment(handler)}/${logPath(log, "calls")}`;
-  const creation = recreate && { ...creationOf(log, recreate, body), signal };
-  const call = { method: "POST", path, headers, body, signal, history, isRepeatable: true };
-  let leftMs = toMs(timeout);
-  const deadline = performance.now() + leftMs;
-  let restartsLeft = recreate ? RESTARTS_MAX : 0;
-  let isMissing = false;
-  for (;;) {
-    const waitMs = history.isUncertain ? LATER_WAIT_MS : FIRST_WAIT_MS;
-    const query = { wait: Math.ceil(Math.min(leftMs, waitMs)), create: !recreate && create, caller };
-    const retryForMs = Math.min(leftMs, connection.options.retryForMs ?? leftMs);
-    const direct = serve && (() => serve({ handler, log, path, query, idempotencyKey, body }));
-    try {
-      if (creation && isMissing) await connection.json({ ...creation, retryForMs });
-      return await connection.request({ ...call, query, retryForMs, direct }, resultIn);
-    } catch (error) {
-      isMissing = isProblem(error, "log-not-found") && (create !== false || error.problem.deleted === true);
-      if ((isMissing || isProblem(error, "overtaken")) && restartsLeft-- > 0) continue;
-      if (!isProblem(error, "call-pending", "result-gone", "outcome-unknown")) throw error;
-      // The record may be stored, so a later refusal must not suggest that nothing happened.
-      history.isUncertain = true;
-      const cause = error instanceof OutcomeUnknownError ? error.cause : error;
-      leftMs = Math.min(leftMs - query.wait, deadline - performance.now());
-      if (leftMs > 0 && isProblem(cause, "call-pending")) continue;
-      const detail = isProblem(cause, "call-pending", "result-gone")
-        ? cause.problem.detail
-        : `This may have happened, or may still happen. To find out, repeat the call with the id ${id}.`;
-      throw new OutcomeUnknownError(cause, { id, detail });
+  const creation = recreate && creationOf(log, recreate, body);
+  const call = { method: "POST", path, headers, body, history, isRepeatable: true };
+
+  const send: PreparedCall["send"] = async (timeoutMs, signal) => {
+    let leftMs = timeoutMs;
+    const deadline = performance.now() + leftMs;
+    let restartsLeft = recreate ? RESTARTS_MAX : 0;
+    let isMissing = false;
+    for (;;) {
+      const waitMs = history.isUncertain ? LATER_WAIT_MS : FIRST_WAIT_MS;
+      const query = { wait: Math.ceil(Math.min(leftMs, waitMs)), create: !recreate && create, caller };
+      const retryForMs = Math.min(leftMs, connection.options.retryForMs ?? leftMs);
+      const direct = serve && (() => serve({ handler, log, path, query, idempotencyKey, body }));
+      try {
+        if (creation && isMissing) await connection.json({ ...creation, signal, retryForMs });
+        return await connection.request({ ...call, signal, query, retryForMs, direct }, resultIn);
+      } catch (error) {
+        isMissing = isProblem(error, "log-not-found") && (create !== false || error.problem.deleted === true);
+        if ((isMissing || isProblem(error, "overtaken")) && restartsLeft-- > 0) continue;
+        if (!isProblem(error, "call-pending", "result-gone", "outcome-unknown")) throw error;
+        // The record may be stored, so a later refusal must not suggest that nothing happened.
+        history.isUncertain = true;
+        const cause = error instanceof OutcomeUnknownError ? error.cause : error;
+        leftMs = Math.min(leftMs - query.wait, deadline - performance.now());
+        if (leftMs > 0 && isProblem(cause, "call-pending")) continue;
+        const detail = isProblem(cause, "call-pending", "result-gone")
+          ? cause.problem.detail
+          : `This may have happened, or may still happen. To find out, repeat the call with the id ${id}.`;
+        throw new OutcomeUnknownError(cause, { id, detail });
+      }
     }
-  }
+  };
+  return { connection, path, history, send };
 }
 
 /** The request that creates a call's log. As with a first append, a JSON record makes it a log of JSON. */

@@ -7,6 +7,7 @@ import type { CallOptions, TypesOf } from "../calls.ts";
 import type { LogRecord, RecordInput } from "../codec.ts";
 import { definitionOf, type LogDefinition } from "../log-definition.ts";
 import type { Timberline } from "../timberline.ts";
+import { inOrder } from "./call-queue.ts";
 import { noState, stateStore } from "./state-store.ts";
 import { type LiveStatus, LogStore } from "./store.ts";
 import { Fold, type FoldOptions, List, type ListOptions } from "./views.ts";
@@ -72,7 +73,11 @@ export function useLog(
 export interface LiveHandler<In = unknown, State = unknown, Result = unknown> extends LiveStatus {
   /** Undefined at first, and after a failure. Components share it, so don't change it. */
   readonly state: State | undefined;
-  /** Like `Handler.call`, for this log. It stays the same function until the hook's arguments change. */
+  /**
+   * Like `Handler.call`, for this log. Calls are applied in their order, because each waits for the previous
+   * one. If its `timeout` ends meanwhile, it throws `unreachable`, and is not sent.
+   * It stays the same function until the hook's arguments change.
+   */
   readonly call: (record: RecordInput<In>, options?: CallOptions) => Promise<Result>;
 }
 
@@ -102,7 +107,7 @@ export function useHandler(
   const { store, call } = useMemo(() => {
     const call: LiveHandler["call"] = async (record, options) => {
       if (name === null) throw new TypeError("useHandler can't make a call while its log is null.");
-      return client.handler(handler).call(name, record, options);
+      return client.handler(handler).call(name, record, inOrder(options));
     };
     return { store: stateStore(client, handler, name), call };
   }, [client, handler, name]);

@@ -38,6 +38,7 @@ async function open(log: string, options: object = {}) {
     errors,
     claims,
     run: (code: string) => page.evaluate(code),
+    loseNextCall: () => page.route(/\/calls/, (route) => route.abort(), { times: 1 }),
     subscriptions: () => frames.filter((frame) => frame.includes("follow-state")).length,
     shows: (text: string) => eventually(() => page.locator("main").textContent()).toContain(text),
   };
@@ -84,4 +85,13 @@ it("never shows the state of the previous log or user", async () => {
     'lots/b live {"high":2}',
     expect.stringContaining("lots/b failed forbidden"),
   ]);
+});
+
+it("applies calls in their order, although the first request is lost", async () => {
+  await bid("lots/c", 0);
+  const page = await open("lots/c");
+  await page.shows('live {"high":0}');
+  await page.loseNextCall();
+  const results = await page.run("Promise.all([1, 2, 3].map((json) => app.calls.at(-1)({ json })))");
+  expect(results).toEqual([true, true, true]);
 });

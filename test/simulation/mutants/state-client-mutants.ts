@@ -32,4 +32,20 @@ export const stateClientMutants: readonly TestedMutant[] = [
     fault: '"reader")',
     named: "not taken for blocked sockets",
   },
+  {
+    name: "state client: a change that is undone after a read is missed",
+    file: "src/client/state-reader.ts",
+    original: "this.#hasPassed(mailbox.last)",
+    fault: "false",
+    tests: "test/client/follow.test.ts",
+    named: "changes back",
+  },
+  {
+    name: "state client: a call overtakes one whose outcome is unknown",
+    file: "src/client/react/call-queue.ts",
+    original: "this.#inDoubt = call;",
+    fault: "this.#inDoubt = null;",
+    tests: "test/client/call-queue.test.ts",
+    named: "overtakes",
+  },
 ];

@@ -1,0 +1,108 @@
+// Keeps the calls of `useHandler` in order. A page calls on each key, and does not await the results.
+//
+// Invariant: a call is only sent once each earlier one is stored or refused. The log recognizes a late copy
+// of a stored call by its id, and the handler gets the records in the log's order.
+
+import { byTimer } from "../../isolate/timers.ts";
+import { type CallOptions, callQueue, type PreparedCall, type QueuedCallOptions } from "../calls.ts";
+import type { Connection } from "../connection.ts";
+import { isProblem, isRefusal, OutcomeUnknownError, TimberlineError } from "../errors.ts";
+import { isConclusive } from "../failure.ts";
+import { unlessAborted } from "../pause.ts";
+
+/** Makes a call wait for the earlier ones with this option, to the same handler and log. */
+export const inOrder = (options?: CallOptions): QueuedCallOptions => ({ ...options, [callQueue]: enqueue });
+
+/** Each user's queues, by path. They outlive components, so one that mounts again overtakes nothing. */
+const queuesOf = new WeakMap<Connection, Map<string, CallQueue>>();
+
+async function enqueue(call: PreparedCall, timeoutMs: number, signal?: AbortSignal): Promise<unknown> {
+  const queues = queuesOf.get(call.connection) ?? new Map<string, CallQueue>();
+  const queue = queues.get(call.path) ?? new CallQueue(() => queues.delete(call.path));
+  queuesOf.set(call.connection, queues.set(call.path, queue));
+  return queue.add(call, performance.now() + timeoutMs, signal);
+}
+
+class CallQueue {
+  readonly #onEmpty: () => void;
+  /** Resolves when all calls so far have returned or thrown. */
+  #tail: Promise<void> = Promise.resolve();
+  /** A call that has thrown, but may still reach the log. */
+  #inDoubt: PreparedCall | null = null;
+
+  constructor(onEmpty: () => void) {
+    this.#onEmpty = onEmpty;
+  }
+
+  add(call: PreparedCall, deadline: number, signal?: AbortSignal): Promise<unknown> {
+    const result = awaitTurn(this.#tail, deadline, signal).then(async () => {
+      await this.#resolveDoubt(deadline, signal);
+      return this.#send(call, deadline, signal);
+    });
+    const tail = Promise.allSettled([this.#tail, result]).then(() => {
+      if (this.#tail === tail && this.#inDoubt === null) this.#onEmpty();
+    });
+    this.#tail = tail;
+    return result;
+  }
+
+  /**
+   * Suppose that "hell" times out while its request is stuck in a proxy. If "hello" were sent now, "hell"
+   * could still arrive after it. Nothing can recall that request, so "hell" is repeated first.
+   */
+  async #resolveDoubt(deadline: number, signal?: AbortSignal): Promise<void> {
+    try {
+      if (this.#inDoubt !== null) await this.#send(this.#inDoubt, deadline, signal);
+    } catch (error) {
+      signal?.throwIfAborted();
+      const cause = causeOf(error);
+      if (this.#inDoubt !== null) throw isRefusal(cause) ? cause : notSent(cause);
+    }
+  }
+
+  async #send(call: PreparedCall, deadline: number, signal?: AbortSignal): Promise<unknown> {
+    this.#inDoubt = null;
+    try {
+      return await call.send(msUntil(deadline), signal);
+    } catch (error) {
+      if (call.history.isUncertain && !endsDoubt(causeOf(error))) this.#inDoubt = call;
+      throw error;
+    }
+  }
+}
+
+async function awaitTurn(turn: Promise<void>, deadline: number, signal?: AbortSignal): Promise<void> {
+  let cancelTimer: (() => void) | undefined;
+  const late = new Promise<never>((_, reject) => {
+    cancelTimer = byTimer(msUntil(deadline), () => reject(notSent()));
+  });
+  await unlessAborted(Promise.race([turn, late]), signal).finally(() => cancelTimer?.());
+}
+
+/**
+ * Whether the call is stored, or its late copy would be refused too. That could change with a deployment or a
+ * new log. But to wait for it would let one invalid call hold up all others for good.
+ */
+function endsDoubt(cause: unknown): boolean {
+  if (isConclusive(cause) || isProblem(cause, "call-pending", "result-gone")) return true;
+  return isRefusal(cause) && !isProblem(cause, ...passingRefusals);
+}
+
+/** A late copy may have another token, or find room. These would refuse the next call anyway. */
+const passingRefusals = [
+  "unauthorized",
+  "overtaken",
+  "quota-exceeded",
+  "handler-behind",
+  "handler-blocked",
+  "log-incomplete",
+] as const;
+
+const causeOf = (error: unknown): unknown => (error instanceof OutcomeUnknownError ? error.cause : error);
+
+const msUntil = (deadline: number): number => Math.max(0, deadline - performance.now());
+
+function notSent(cause?: unknown): TimberlineError {
+  const detail = "An earlier call to this log has no answer yet, so this one was not sent.";
+  return new TimberlineError({ kind: "unreachable", status: 0, detail }, cause);
+}
