@@ -1,9 +1,11 @@
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { LogRecord } from "../../client/codec.ts";
 import type { RecordActivity } from "../../client/handler-status.ts";
+import { CALL_HEADER } from "../../log/limits.ts";
 import { size, visible, visibleLines } from "../../wording/text.ts";
 import { clockOf, Fact, Time } from "../widgets.tsx";
 import { ActivityBadge, ActivityDetail } from "./activity.tsx";
+import { Caller, callOf } from "./caller.tsx";
 import { formatJson } from "./format-json.ts";
 
 /** How many characters of a value a collapsed record shows. */
@@ -36,6 +38,7 @@ export function RecordItem({ record, isOpen: isOpenAtFirst, href, activity }: Re
               <span class="minor">.{String(record.timestamp % 1_000).padStart(3, "0")}</span>
             </Time>
             <code>{record.text.slice(0, LINE_MAX)}</code>
+            <Caller of={record} label="by" />
             {activity && <ActivityBadge {...activity} />}
           </summary>
           {isOpen && <Whole record={record} href={href} activity={activity} comesIntoView={!isOpenAtFirst} />}
@@ -53,7 +56,8 @@ interface WholeProps extends Omit<RecordItemProps, "isOpen"> {
 function Whole({ record, href, activity, comesIntoView }: WholeProps) {
   const container = useRef<HTMLDivElement>(null);
   const [isAll, setAll] = useState(false);
-  const headers = Object.entries(record.headers);
+  const headers = Object.entries(record.headers).filter(([name]) => name !== CALL_HEADER);
+  const call = callOf(record);
   const { jsonText, text: line } = record;
   const text = useMemo(
     () => (jsonText === undefined ? line : visibleLines(formatJson(jsonText, "  "))),
@@ -64,6 +68,12 @@ function Whole({ record, href, activity, comesIntoView }: WholeProps) {
   }, []);
   return (
     <div class="whole" ref={container}>
+      {call && (
+        <p class="call">
+          A call to <code>{visible(call.handler)}</code> {call.caller ? "by " : "without a caller"}
+          {call.caller && <code dir="auto">{visible(call.caller)}</code>}
+        </p>
+      )}
       {headers.length > 0 && (
         <dl>
           {headers.map(([name, value]) => (

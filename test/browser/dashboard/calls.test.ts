@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { useChromium } from "../chromium.ts";
-import { expectSound, openView } from "./seen-page.ts";
+import { expectInSight, expectSound, openView } from "./seen-page.ts";
 
 const cluster = useCluster({ entryPoint: fileURLToPath(new URL("../worker/handlers.ts", import.meta.url)) });
 const browser = useChromium();
@@ -34,5 +34,35 @@ test("a log shows what became of each call, and who emitted a record", async () 
 
   await page.goto(`${cluster.url}/#/logs/invoices`);
   await expect.poll(badges).toEqual(Array(3).fill("emitted by invoicing"));
+  await page.close();
+});
+
+test("each call says who made it, whatever that name is", async () => {
+  const client = new Timberline({ url: cluster.url });
+  const plain = [
+    "anna",
+    "W".repeat(200),
+    "<img src=x onerror=alert(1)>",
+    "דנה 12",
+    `Z${"\u0489".repeat(30)}`,
+  ];
+  // The other handler of this log makes a dead letter of each.
+  for (const caller of [undefined, ...plain, "\u202eanna\n"])
+    await client.handler("audit").call("sales/2", { json: 0 }, { caller });
+  const opened = await openView(browser, cluster.url, "logs/sales/2");
+  const { page } = opened;
+  const badges = page.getByText("call returned");
+  await expect.poll(() => badges.count()).toBe(7);
+  const shown = [...plain, "\\u202eanna^J"];
+  expect(await page.locator("summary .caller bdi").allTextContents()).toEqual(shown);
+
+  await badges.nth(2).click();
+  await expect.poll(() => page.locator(".whole .call").textContent()).toBe(`A call to audit by ${plain[1]}`);
+  await expectSound(opened);
+  await expectInSight(page);
+
+  await page.goto(`${cluster.url}/#/handlers/invoicing`);
+  await expect.poll(() => page.locator(".reader .caller bdi").allTextContents()).toEqual(shown);
+  await expectInSight(page);
   await page.close();
 });

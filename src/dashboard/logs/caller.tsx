@@ -1,0 +1,22 @@
+import type { LogRecord } from "../../client/codec.ts";
+import { type CallParties, callIn } from "../../handlers/rules/call-header.ts";
+import { visible } from "../../wording/text.ts";
+
+type WithHeaders = Pick<LogRecord, "headers">;
+
+/** Null if the record is not a call. */
+export const callOf = ({ headers }: WithHeaders): CallParties | null => callIn(Object.entries(headers));
+
+/**
+ * Who made a call, in one line. Users may choose their own names, so a name must not turn around or cover
+ * the text beside it.
+ */
+export function Caller({ of, label }: { readonly of: WithHeaders; readonly label: string }) {
+  const caller = callOf(of)?.caller;
+  if (!caller) return null;
+  return (
+    <span class="caller" title={visible(caller)}>
+      {label} <bdi>{visible(caller)}</bdi>
+    </span>
+  );
+}
