@@ -130,6 +130,8 @@ const schedule = z
   .strictObject({ everyMs: z.int().min(INTERVAL_MS_MIN).max(EXPIRES_AT_MAX) })
   .or(z.strictObject({ cron: z.string() }));
 
+const skipped = z.strictObject({ from: dueTime, until: dueTime }).optional();
+
 const timer = z
   .strictObject({
     handler,
@@ -139,7 +141,7 @@ const timer = z
     at: dueTime,
     output,
     name: timerName.optional(),
-    repeat: z.strictObject({ schedule, tick: dueTime }).optional(),
+    repeat: z.strictObject({ schedule, tick: dueTime, skipped }).optional(),
   })
   .refine((one) => one.name === undefined || one.output.log === one.log);
 

@@ -36,6 +36,7 @@ import type {
   RetryState,
   RunningReplay,
   Scan,
+  SkippedTicks,
   Timer,
   UnprocessedRecords,
   WaitReason,
@@ -64,6 +65,7 @@ const outputFields = {
 const output = objectOf<Output>(outputFields);
 
 const schedule = eitherObject("cron", objectOf({ cron: toText }), objectOf({ everyMs: toNatural }));
+const skipped = optional(objectOf<SkippedTicks>({ from: toNumber, until: toNumber }));
 
 export const timer = objectOf<Timer>({
   handler: toText,
@@ -73,7 +75,7 @@ export const timer = objectOf<Timer>({
   at: toNumber,
   output,
   name: optional(toText),
-  repeat: optional(objectOf<Repeat>({ schedule, tick: toNumber })),
+  repeat: optional(objectOf<Repeat>({ schedule, tick: toNumber, skipped })),
 });
 
 const timerName = objectOf<TimerName>({

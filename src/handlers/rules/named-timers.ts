@@ -8,6 +8,7 @@
  */
 
 import { decodeRecords, encodeRecords } from "../../log/records.ts";
+import type { SeriesStep } from "./series.ts";
 import type { Output } from "./state.ts";
 
 export const timerNamePattern = /^[\w.:~-]{1,64}$/;
@@ -52,11 +53,14 @@ export const generationOf = ({ seq, timestamp }: { seq: number; timestamp: numbe
 
 /**
  * What a record says about its timer. This is a part of its `outputId`, which no client can set or read:
- * `<id>#<name>#<generation>`, with `<tick>@` in front if the timer repeats.
+ * `<id>#<name>#<generation>`, with `<tick>@` in front if the timer repeats, and `#skipped` at the end if
+ * `wasSkipped`.
  */
 export interface TimerTag extends Pick<LiveTimer, "name" | "generation"> {
   /** The scheduled time in ms since the epoch, or null if the timer does not repeat. */
   readonly tick: number | null;
+  /** See `SeriesStep`. */
+  readonly wasSkipped: boolean;
 }
 
 export const taggedId = (id: string, { name, generation }: LiveTimer): string =>
@@ -67,16 +71,17 @@ export const untaggedId = (outputId: string): string => outputId.replace(/#.*/, 
 
 /** Returns null for any other output. */
 export function tagOf(outputId = ""): TimerTag | null {
-  const [id = "", name, generation] = outputId.split("#");
+  const [id = "", name, generation, skipped] = outputId.split("#");
   if (name === undefined || generation === undefined) return null;
-  return { name, generation, tick: id.includes("@") ? Number.parseInt(id, 10) : null };
+  const tick = id.includes("@") ? Number.parseInt(id, 10) : null;
+  return { name, generation, tick, wasSkipped: skipped !== undefined };
 }
 
 /** The output of a repeating timer for one scheduled time. */
-export function tickOutput(output: Output, tick: number): Output {
+export function tickOutput(output: Output, { tick, wasSkipped }: SeriesStep): Output {
   const records = decodeRecords(output.records).map((one) => ({
     ...one,
-    outputId: `${tick}@${one.outputId}`,
+    outputId: `${tick}@${one.outputId}${wasSkipped ? "#skipped" : ""}`,
   }));
   return { ...output, records: encodeRecords(records) };
 }
@@ -93,13 +98,15 @@ export const isSameTimer = (a: Generation, b: Generation): boolean =>
 export function isLive(tag: TimerTag, timers: readonly LiveTimer[]): boolean {
   const timer = timers.find((one) => isSameTimer(one, tag));
   if (timer === undefined) return false;
-  return timer.lastTick === null ? tag.tick === null : (tag.tick ?? 0) > timer.lastTick;
+  return timer.lastTick === null ? tag.tick === null : tag.wasSkipped || (tag.tick ?? 0) > timer.lastTick;
 }
 
 /** The timers once a live record is handled. One that does not repeat gives up its name. */
 export function afterHandling({ name, tick }: TimerTag, timers: readonly LiveTimer[]): readonly LiveTimer[] {
   if (tick === null) return timers.filter((one) => one.name !== name);
-  return timers.map((one) => (one.name === name ? { ...one, lastTick: tick } : one));
+  return timers.map((one) =>
+    one.name === name ? { ...one, lastTick: Math.max(one.lastTick ?? 0, tick) } : one,
+  );
 }
 
 /** The timer for the retry of a dead letter, which may be a tick that later ones have overtaken. */

@@ -263,6 +263,14 @@ export interface Repeat {
   readonly schedule: Schedule;
   /** The scheduled time of the waiting tick. Unlike `Timer.at`, no restore or operator changes it. */
   readonly tick: number;
+  /** The ticks that the series last passed over. Those fire if the clock comes back: see `series.ts`. */
+  readonly skipped?: SkippedTicks;
+}
+
+/** From the scheduled time `from`, up to but not including `until`. It may be empty. */
+export interface SkippedTicks {
+  readonly from: number;
+  readonly until: number;
 }
 
 export const timerId = ({ log, id }: Pick<Timer, "log" | "id">): string => `${log} ${id}`;

@@ -63,12 +63,11 @@ describe.each<TimerSchedule>([{ cron: "0 * * * *" }, { every: "1h" }])(
 );
 
 it.each<TimerSchedule>([{ cron: "0 * * * *" }, { every: "1h" }])(
-  "the status shows %o while a wrong clock has left it ahead",
+  "the status shows %o if it was first set while a wrong clock was ahead",
   async (schedule) => {
     const { app } = await begin(schedule);
-    app.append("in/a", "start");
-    await app.pass(minuteMs);
     app.cluster.jumpClocks(24 * hourMs);
+    app.append("in/a", "start");
     await app.pass(minuteMs);
     expect(app.status()?.overdueTimer).toBeNull();
 

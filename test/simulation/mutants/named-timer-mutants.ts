@@ -105,4 +105,28 @@ export const namedTimerMutants: readonly TestedMutant[] = [
     tests: "test/handlers/leader/series.test.ts",
     named: "the status shows",
   },
+  {
+    name: "clock leaps: a series that has gone back repeats its early tick",
+    file: "src/handlers/rules/series.ts",
+    original: "{ ...repeat, skipped: { from, until } }",
+    fault: "{ ...repeat, tick: from, skipped: { from, until } }",
+    tests: "test/handlers/leader/clock-leaps.test.ts",
+    named: "each hour",
+  },
+  {
+    name: "clock leaps: the handler drops the ticks that were skipped",
+    file: "src/handlers/rules/named-timers.ts",
+    original: "tag.wasSkipped || ",
+    fault: "",
+    tests: "test/handlers/leader/clock-leaps.test.ts",
+    named: "each hour",
+  },
+  {
+    name: "clock leaps: a new leader does not see that the clock is back",
+    file: "src/handlers/leader/outputs/clock-watch.ts",
+    original: "?? latestTime(this.#store)",
+    fault: "?? now",
+    tests: "test/handlers/leader/clock-leaps.test.ts",
+    named: "each hour",
+  },
 ];

@@ -7,6 +7,7 @@
 import { handlerKeys, sourceKeys } from "../../rules/keys.ts";
 import { letterPrefix } from "../../rules/letters.ts";
 import { isSameTimer, type LiveTimer, type TimerName } from "../../rules/named-timers.ts";
+import { replacing } from "../../rules/series.ts";
 import { type Timer, timerId } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { lettersIn } from "./letters.ts";
@@ -71,6 +72,15 @@ export function writeTimerNames(
     cursors.update({ hasNamedTimers: true });
     store.putAtEnd(key, { timers });
   } else if (before.length > 0) store.delete(key);
+}
+
+/** Gives a new timer the skipped ticks of the series that it replaces, if there are any. */
+export function withSkippedTicks({ store }: Cursors, timer: Timer, before: readonly TimerName[]): Timer {
+  const { handler, log, at, repeat } = timer;
+  const id = before.find(({ name }) => name === timer.name)?.timerId;
+  if (!repeat || !id) return timer;
+  const old = store.get(handlerKeys.timers(handler).at(timerId({ log, id })))?.repeat;
+  return old ? { ...timer, ...replacing(old, { at, repeat }, store.deps.host.now()) } : timer;
 }
 
 /** A deletion of the handler's data in this log may have stopped between the timers and their names. */

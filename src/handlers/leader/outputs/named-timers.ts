@@ -7,7 +7,7 @@ import { sourceKeys } from "../../rules/keys.ts";
 import { type TimerName, tickOutput } from "../../rules/named-timers.ts";
 import { appendOf, type Verdict, verdictOn } from "../../rules/outputs.ts";
 import { type HandlerSource, isReadable } from "../../rules/position.ts";
-import { type Ticks, ticksAt } from "../../rules/schedule.ts";
+import { type Series, type SeriesStep, stepAt } from "../../rules/series.ts";
 import type { Output, Repeat, Timer } from "../../rules/state.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 import { readTimerNames } from "../metadata/timer-names.ts";
@@ -55,24 +55,24 @@ function append({ store, source }: Firing, output: Output): Fired {
 function fireTick(firing: Firing, repeat: Repeat): Fired {
   const { store, source, timer, listed } = firing;
   const cursors = store.cursorsOf(timer.handler);
-  const ticks = ticksOrError(repeat, store.deps.host.now());
-  if (typeof ticks === "string") return { verdict: { kind: "refused", why: ticks } };
+  const step = stepOrError({ at: timer.at, repeat }, store.deps.host.now());
+  if (typeof step === "string") return { verdict: { kind: "refused", why: step } };
 
   // Suppose that the handler is paused for a day. The tick that waits in the log stands for all later ones.
   const isWaiting = listed.firedSeq !== null && cursors.peek(source).position <= listed.firedSeq;
-  const fired = isWaiting ? { verdict: DROPPED } : append(firing, tickOutput(timer.output, ticks.tick));
+  const fired = isWaiting ? { verdict: DROPPED } : append(firing, tickOutput(timer.output, step));
   if (fired.verdict.kind !== "stored") return fired;
   if (!isWaiting) store.deps.quotas.charge(timer.log, 1);
 
-  const id = newTimerId(cursors, ticks.next);
-  writeTimer(cursors, { ...timer, id, at: ticks.next, repeat: { ...repeat, tick: ticks.next } });
+  const id = newTimerId(cursors, step.next.at);
+  writeTimer(cursors, { ...timer, id, ...step.next });
   return { ...fired, timerId: id };
 }
 
 /** The runner has checked the schedule. But if a newer library rejects it, that must not stop the shard. */
-function ticksOrError({ schedule, tick }: Repeat, now: number): Ticks | string {
+function stepOrError(series: Series, now: number): SeriesStep | string {
   try {
-    return ticksAt(schedule, tick, now);
+    return stepAt(series, now);
   } catch (error) {
     return `the timer's schedule has no next time (${error})`;
   }

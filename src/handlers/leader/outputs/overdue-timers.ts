@@ -6,13 +6,13 @@
  * remembers the oldest of those. A new leader learns of it with that attempt.
  */
 
-import { LAYER_LOG } from "../../../log/limits.ts";
 import { dueKey, queues } from "../../rules/due.ts";
 import { handlerKeys, parseLogKey } from "../../rules/keys.ts";
 import { firstTick, isFarAhead } from "../../rules/schedule.ts";
 import { type Timer, timerId } from "../../rules/state.ts";
 import type { OverdueTimerStatus } from "../../wire/requests.ts";
 import type { HandlerStore } from "../metadata/store.ts";
+import { latestTime } from "./clock-watch.ts";
 
 /** An election or a burst can make a timer a few seconds late. */
 const LATE_MS_MIN = 20_000;
@@ -61,14 +61,12 @@ export class OverdueTimers {
   }
 
   /**
-   * Suppose that a clock leaps a day ahead, and comes back. An hourly series has then had tomorrow's tick,
-   * and waits a day for the next. Timestamps never go back, so the layer's log still shows how far that clock
-   * got. Such series come right after that time in the index.
+   * Suppose that an hourly series is set while the clock is a day ahead. It has skipped no tick to go back
+   * to, so it waits for a day. In the index, such series come right after the time that this clock reached.
    */
   #leftAhead(handler: string): OverdueTimerStatus | null {
-    const { logs, host } = this.#store.deps;
-    const layerLog = logs.incarnation(LAYER_LOG);
-    const reached = layerLog === null ? 0 : logs.tail(layerLog.id).timestamp;
+    const { host } = this.#store.deps;
+    const reached = latestTime(this.#store);
     if (!isFarAhead(reached, host.now())) return null;
     for (const timer of this.#sample(handler, dueKey("timers", reached), AHEAD_SAMPLE_MAX)) {
       const expected = expectedAt(timer, host.now());

@@ -21,6 +21,7 @@ import { removeTimer, rescheduleTimer } from "../metadata/timers.ts";
 import { Pacer } from "../pacer.ts";
 import type { TermContext } from "../term-context.ts";
 import { FairQueue } from "../turns/fair-queue.ts";
+import { ClockWatch } from "./clock-watch.ts";
 import { type DueTimer, DueTimers, START } from "./due-timers.ts";
 import { fireNamed } from "./named-timers.ts";
 import type { OverdueTimers } from "./overdue-timers.ts";
@@ -52,6 +53,7 @@ export class Timers {
   readonly #term: TermContext;
   readonly #due: DueTimers;
   readonly #overdue: OverdueTimers;
+  readonly #clock: ClockWatch;
   readonly #pacer: Pacer;
   /** The timers that wait for the relay, by range, and those that another shard has answered. */
   readonly #unsent = new Map<number, FairQueue<DueTimer>>();
@@ -68,11 +70,13 @@ export class Timers {
     this.#overdue = overdue;
     this.#term = term;
     this.#pacer = new Pacer(term);
+    this.#clock = new ClockWatch(term.store);
     this.#due = new DueTimers(term.store);
   }
 
   /** When the next timer is due, in ms since the epoch. */
   get dueAt(): number {
+    if (this.#clock.isScanning) return 0;
     return Math.min(this.#retryAt, this.#due.dueAt);
   }
 
@@ -100,7 +104,7 @@ export class Timers {
     if (next.length > 0 && this.#due.hasReady) this.#pacer.proposed();
     for (const [range, unsent] of this.#unsent) this.#send(range, unsent);
     this.#hasMore = hasRead || next.length > 0;
-    return this.#hasMore;
+    return this.#clock.run() || this.#hasMore;
   }
 
   #unblock(): void {

@@ -18,7 +18,13 @@ import { carriedBytes, type LoadedCursor } from "../cursors/loaded-cursor.ts";
 import { writeAppState } from "../metadata/app-state.ts";
 import { changeLetters } from "../metadata/letters.ts";
 import type { HandlerStore } from "../metadata/store.ts";
-import { type NamesChange, readTimerNames, removedCount, writeTimerNames } from "../metadata/timer-names.ts";
+import {
+  type NamesChange,
+  readTimerNames,
+  removedCount,
+  withSkippedTicks,
+  writeTimerNames,
+} from "../metadata/timer-names.ts";
 import { newTimerId, uniqueName, writeTimer } from "../metadata/timers.ts";
 import { appendHere } from "../outputs/relay.ts";
 
@@ -161,7 +167,8 @@ function writeTimers(cursors: Cursors, { incarnation, effects, names }: Decided)
     const { due: _, id: oldId, ...rest } = timer;
     const at = Math.max(now, timeOf(timer));
     const id = oldId ?? newTimerId(cursors, at);
-    const stored = { handler, log, createdAt: state.changedAt.incarnation, id, at, ...rest };
+    const given = { handler, log, createdAt: state.changedAt.incarnation, id, at, ...rest };
+    const stored = withSkippedTicks(cursors, given, names?.before ?? []);
     writeTimer(cursors, stored);
     added.push(stored);
   }
