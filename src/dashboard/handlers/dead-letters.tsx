@@ -4,7 +4,7 @@ import type { HandlerSummary } from "../../client/handler-status.ts";
 import { letterRange } from "../../wording/handlers.ts";
 import { count } from "../../wording/text.ts";
 import { useQuery } from "../hooks.ts";
-import { Caller } from "../logs/caller.tsx";
+import { CallerName } from "../logs/caller.tsx";
 import { LogLink } from "../logs/names.tsx";
 import { valueText } from "../logs/record-item.tsx";
 import { recordHref, useSession } from "../session.ts";
@@ -69,7 +69,7 @@ export function DeadLetters({ of: { name, status, deadLetters }, onDone }: DeadL
               {buttonsFor(letter)}
             </div>
             <ErrorText of={letter.error} />
-            {letter.record && <Caller of={letter.record} label="A call by" />}
+            {letter.record && <CallerName of={letter.record} label="A call by" />}
             {letter.record && <pre>{valueText(letter.record)}</pre>}
             {letter.output && <OutputRecords of={letter.output} />}
           </li>

@@ -5,14 +5,14 @@ import { visible } from "../../wording/text.ts";
 type WithHeaders = Pick<LogRecord, "headers">;
 
 /** Null if the record is not a call. */
-export const callOf = ({ headers }: WithHeaders): CallParties | null => callIn(Object.entries(headers));
+export const partiesOf = ({ headers }: WithHeaders): CallParties | null => callIn(Object.entries(headers));
 
 /**
  * Who made a call, in one line. Users may choose their own names, so a name must not turn around or cover
  * the text beside it.
  */
-export function Caller({ of, label }: { readonly of: WithHeaders; readonly label: string }) {
-  const caller = callOf(of)?.caller;
+export function CallerName({ of, label }: { readonly of: WithHeaders; readonly label: string }) {
+  const caller = partiesOf(of)?.caller;
   if (!caller) return null;
   return (
     <span class="caller" title={visible(caller)}>

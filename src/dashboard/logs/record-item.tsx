@@ -5,7 +5,7 @@ import { CALL_HEADER } from "../../log/limits.ts";
 import { size, visible, visibleLines } from "../../wording/text.ts";
 import { clockOf, Fact, Time } from "../widgets.tsx";
 import { ActivityBadge, ActivityDetail } from "./activity.tsx";
-import { Caller, callOf } from "./caller.tsx";
+import { CallerName, partiesOf } from "./caller.tsx";
 import { formatJson } from "./format-json.ts";
 
 /** How many characters of a value a collapsed record shows. */
@@ -38,7 +38,7 @@ export function RecordItem({ record, isOpen: isOpenAtFirst, href, activity }: Re
               <span class="minor">.{String(record.timestamp % 1_000).padStart(3, "0")}</span>
             </Time>
             <code>{record.text.slice(0, LINE_MAX)}</code>
-            <Caller of={record} label="by" />
+            <CallerName of={record} label="by" />
             {activity && <ActivityBadge {...activity} />}
           </summary>
           {isOpen && <Whole record={record} href={href} activity={activity} comesIntoView={!isOpenAtFirst} />}
@@ -57,7 +57,7 @@ function Whole({ record, href, activity, comesIntoView }: WholeProps) {
   const container = useRef<HTMLDivElement>(null);
   const [isAll, setAll] = useState(false);
   const headers = Object.entries(record.headers).filter(([name]) => name !== CALL_HEADER);
-  const call = callOf(record);
+  const call = partiesOf(record);
   const { jsonText, text: line } = record;
   const text = useMemo(
     () => (jsonText === undefined ? line : visibleLines(formatJson(jsonText, "  "))),
