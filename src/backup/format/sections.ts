@@ -34,7 +34,7 @@ import { type Changes, type CopyPosition, copyStart, isCopyStart } from "./chang
 import { BackupError, frame, framesOf } from "./frames.ts";
 
 /** The version of the file format. It includes the keys and values of `schema.ts`. */
-export const BACKUP_VERSION = 5;
+export const BACKUP_VERSION = 6;
 const MAGIC = "timberline-backup";
 
 /** The payload of one frame. Raft indexes, and therefore log ids, are only unique within a shard. */

@@ -41,6 +41,7 @@ export async function goldenShard() {
       if (json === "waits") emit(here("later-"), { json }, { delay: DAY_MS });
       if (json === "waits") setTimer("yearly", { json: 1 }, { cron: "0 0 1 7 *" });
       if (json === "waits") setTimer("monthly", { json: 2 }, { every: "30d" });
+      if (json === "waits") setTimer("hourly", { json: 3 }, { every: "1h" });
       if (json === "leaves") emit(nameIn("main~8", "far-"), { json });
     },
     here("out-"),
@@ -105,6 +106,10 @@ async function runHandler(app: HandlerApp): Promise<void> {
   app.ask({ ...doing(appending(name, ["fails", "waits"])), version: 7, views: [8, 9] });
   app.ask({ kind: "state", handler: "bill", name, version: 6, views: [8] });
   app.cluster.send(1, calling(name, 5, "call"));
+  await app.pass(60_000);
+  // The hourly timer skips two ticks.
+  app.cluster.jumpClocks(DAY_MS / 8);
+  app.append(name, 1);
   await app.pass(60_000);
   const position = { pass: "logs", after: "", nonce: null } as const;
   const fences = [{ slot: 0x8000, index: toIndex(3) }];
