@@ -205,19 +205,21 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
 
   /**
    * Replaces a log's whole state with up to 128 KiB of JSON, in the shape of the deployed code. The position,
-   * the results of calls and the timers stay. Throws `state-changed` unless `revision` is still current, and
-   * a `TypeError` for a value that JSON would lose. After an `OutcomeUnknownError`, send the same request
-   * again: at most one of the two takes effect.
+   * the results of calls and the timers stay. Throws `state-changed` unless `revision` is still current,
+   * `shape-mismatch` for a changed type or an unknown field, and a `TypeError` for a value that JSON would
+   * lose. After an `OutcomeUnknownError`, send the same request again: at most one of the two takes effect.
    * @example
    * const ledger = client.handler("ledger");
    * for await (const { log, revision } of ledger.states({ log: "accounts/anna" }))
    *   await ledger.setState(log, { balance: 25 }, { revision });
    */
   async setState(log: string | LogDefinition, state: State, options: SetStateOptions): Promise<StateSet> {
-    const { revision, signal } = checkedOptions(options, { revision: aString, signal: aSignal });
+    const rules = { revision: aString, force: aBoolean, signal: aSignal };
+    const { revision, force, signal } = checkedOptions(options, rules);
     checkedValue("revision", revision, aString);
     checkedJson("state", state);
-    return this.#connection().ask("PUT", this.#logPath(log, "state"), { json: { state, revision }, signal });
+    const json = { state, revision, force };
+    return this.#connection().ask("PUT", this.#logPath(log, "state"), { json, signal });
   }
 
   /**

@@ -38,8 +38,10 @@ export interface UnmigratedState {
   readonly error: string;
 }
 
-/** The condition of `setState`. */
+/** The conditions of `setState`. */
 export interface SetStateOptions extends Signalled {
   /** The `revision` of the listed state that the new one replaces. */
   readonly revision: string;
+  /** Allows a field or a type that neither the current state nor the initial one has. @default false */
+  readonly force?: boolean | undefined;
 }

@@ -198,7 +198,7 @@ const methods: [string, Call, Record<string, Allowed>][] = [
   [
     "Handler.setState",
     (o) => handler.setState("a", {}, Object(o) === o ? Object.assign({ revision: "1" }, o) : o),
-    signalled,
+    { ...signalled, force: flag },
   ],
   ["Handler.timers", (o) => handler.timers(o).next(), ofLog],
   ["Handler.fireTimers", (o) => handler.fireTimers(o), { ...ofLog, within: amount }],

@@ -10,7 +10,7 @@ import { logName, naturalParameter } from "../../protocol/http/parameters.ts";
 import { ProblemError, shortened } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { stateFields } from "../../protocol/sessions/state-fields.ts";
-import { execute, inEachShard } from "../../routing/context.ts";
+import { execute, inEachShard, type RequestContext } from "../../routing/context.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { authenticate } from "../../worker/auth/auth.ts";
 import { credentialInHeader, credentialOfReader } from "../../worker/auth/credential.ts";
@@ -21,7 +21,7 @@ import type { AppEnv } from "../../worker/http/request-context.ts";
 import { declarations, type StateShape, type WorkerDeclaration } from "../isolate/declarations.ts";
 import { STATE_BYTES_MAX, type StoredState } from "../rules/app-state.ts";
 import { seesHandlers, visibleFields, visibleState } from "../wire/exposure.ts";
-import type { StateOfLog } from "../wire/requests.ts";
+import type { SetStateRequest, StateOfLog } from "../wire/requests.ts";
 import { findDeclaration, handlerLogParams } from "./calls.ts";
 import {
   askLeader,
@@ -32,6 +32,7 @@ import {
   withoutDoubt,
 } from "./operations.ts";
 import { limitParameter, limitPerShard, mergedPage } from "./pages.ts";
+import { shapeMismatch } from "./shape-mismatch.ts";
 import { followState } from "./state-events.ts";
 
 const stateOutput = z
@@ -216,6 +217,7 @@ const settingInput = z
     // `z.record` would drop a field that is named `__proto__`.
     state: z.unknown().meta({ type: "object", description: "The whole new state, in the current shape." }),
     revision: revision.describe("The `revision` from the list of states."),
+    force: z.boolean().optional().describe("Set it even if it has a changed type or an unknown field."),
   })
   .meta({ ...z.named("NewState"), example: { state: { balance: 25 }, revision: example.revision } });
 
@@ -237,6 +239,7 @@ export const setHandlerState = route({
     "log-incomplete",
     "handler-blocked",
     "state-changed",
+    "shape-mismatch",
     "storage-full",
   ],
   params: handlerLogParams,
@@ -255,6 +258,8 @@ export const setHandlerState = route({
     if (!body.revision.endsWith(suffix)) throw stateChanged(name);
     const revision = body.revision.slice(0, -suffix.length);
     const ctx = await context();
+    const request = { kind: "set-state", handler, name, state, revision } as const;
+    if (!body.force) await assertKnownShape(ctx, request, shape);
     // The first line comes before the change, because this isolate may not live to see the answer. Neither
     // has the state, because an erasure could not remove it there.
     const line = {
@@ -265,7 +270,6 @@ export const setHandlerState = route({
       ray: c.req.header("cf-ray"),
     };
     console.log(JSON.stringify({ ...line, outcome: "requested" }));
-    const request = { kind: "set-state", handler, name, state, revision } as const;
     const answer = await askLeader(ctx, request);
     console.log(JSON.stringify({ ...line, outcome: answer.kind }));
     if (answer.kind === "state-refused") throw refusalProblem(answer.refusal, name);
@@ -273,6 +277,16 @@ export const setHandlerState = route({
     return c.json({ position: answer.position, revision: answer.revision + suffix });
   },
 });
+
+/** Throws `shape-mismatch`. If the state changes after this read, the leader refuses the revision. */
+async function assertKnownShape(ctx: RequestContext, request: SetStateRequest, shape: StateShape) {
+  const { handler, name, state } = request;
+  const answer = await withoutDoubt(ctx, askLeader(ctx, { kind: "state", handler, name } as const));
+  const current = answer.kind === "state" ? migrated(answer.state, shape).state : null;
+  const mismatch = shapeMismatch(JSON.parse(state.json), [JSON.parse(shape.initial.json), current ?? {}]);
+  if (mismatch !== null)
+    throw new ProblemError("shape-mismatch", `${shortened(mismatch)}. If you mean that, force the change.`);
+}
 
 /**
  * The part of a revision that stands for the code. Suppose that an operator lists a state in euros, and a

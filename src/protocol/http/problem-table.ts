@@ -49,7 +49,8 @@ export const logProblems = {
     title: "The deployed code does not fit the handler's data",
     description:
       "The handler looks like a renamed one, has lost its `state` option, can't migrate this state, or " +
-      "was rolled back to a lower `version` than this log needs. Nothing was written. " +
+      "was rolled back to a lower `version` than this log needs. Or the log was imported, and its state " +
+      "has not started. Nothing was written. " +
       "`detail` or `timberline handlers get` says what to do. See " +
       "docs/guides/maintaining-state.md.",
   },
@@ -73,6 +74,13 @@ export const logProblems = {
     description:
       "A record, another operator or a deployment has changed the state, so `revision` is no longer " +
       "current. Nothing was written. List the state again, and base your change on that.",
+  },
+  "shape-mismatch": {
+    status: 409,
+    title: "The new state has another shape",
+    description:
+      "It has a field or a type that neither the current state nor the initial one has there. Nothing was " +
+      "written. Correct it, or set `force` if the handler can work with it.",
   },
   "call-failed": {
     status: 422,

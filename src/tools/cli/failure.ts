@@ -45,6 +45,7 @@ const advice: Partial<Readonly<Record<Problem["kind"], string>>> = {
   "content-type-mismatch":
     "A log of application/json only accepts JSON values: append them with --format json.",
   "log-exists": "Choose another name.",
+  "shape-mismatch": "`--force` does that.",
   "unhandled-records": "`timberline logs trim --force` does that.",
   "cluster-incomplete": "Run the same command again.",
   "outcome-unknown":
@@ -63,6 +64,7 @@ const refusals: readonly Problem["kind"][] = [
   "lease-held",
   "stale-configuration",
   "state-changed",
+  "shape-mismatch",
   "unhandled-records",
 ];
 

@@ -142,6 +142,36 @@ describe("setting a state", () => {
     );
   });
 
+  test("needs force for a changed type or an unknown field, at any depth", async () => {
+    const initial = { sum: 0, owner: { name: "" }, bids: [{ amount: 1 }], notes: [], winner: null };
+    const { api, bill, revision } = await withFive({ state: initial });
+    for (const [change, text] of [
+      [{ sum: "450" }, "state.sum changes from number to string"],
+      [{ sum: null }, "state.sum changes from number to null"],
+      [{ winner: "ann" }, "state.winner changes from null to string"],
+      [{ owner: [] }, "state.owner changes from object to array"],
+      [{ bids: [{ amount: 2 }, { amount: "3" }] }, "state.bids[1].amount changes"],
+      [{ summ: 450 }, "state.summ is an unknown field"],
+      [{ owner: { constructor: "" } }, "state.owner.constructor is an unknown field"],
+    ] as const) {
+      const answer = await api.sendJson("PUT", `${path}/state`, {
+        state: { ...initial, ...change },
+        revision,
+      });
+      expect(answer).toMatchObject(problem(409, "shape-mismatch", { detail: expect.stringContaining(text) }));
+    }
+
+    const forced = await bill.setState(
+      "in/a",
+      { sum: "450", winner: "ann", tip: 1 },
+      { revision, force: true },
+    );
+    // Each of these fields fits either the initial state or the current one.
+    const repaired = { sum: 450, winner: "ben", tip: 2, notes: ["checked"] };
+    await bill.setState("in/a", repaired, { revision: forced.revision });
+    expect((await listed(bill)).state).toEqual(repaired);
+  });
+
   test("is not overwritten by a job in flight", async () => {
     const { app, bill, revision } = await withFive();
     app.ioMs = 1_000;

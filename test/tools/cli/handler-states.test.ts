@@ -78,6 +78,7 @@ test("bad input says what is wrong, and changes nothing", async () => {
     [["{balance:1}"], 2, "is not JSON"],
     [['{"balance":1e999}'], 2, "but is Infinity"],
     [["{}", "--revision", ""], 3, "revision"],
+    [['{"balance":"450"}'], 3, "--force"],
     [["--file", "nowhere"], 1, "There is no file"],
     [file("latin", '{"name":"Zoë"}'), 2, "not UTF-8"],
     [file("large", `{"note":"${"x".repeat(140_000)}"}`), 1, "The limit is"],
@@ -89,7 +90,7 @@ test("bad input says what is wrong, and changes nothing", async () => {
 
 test("a large state comes from a pipe, and its text can't control the terminal", async () => {
   const state = { balance: 30, "\u009b2J": `\u001b[2J\u202e${"x".repeat(100_000)}` };
-  const { stderr } = await bank.program.pipe(JSON.stringify(state), ...set, "-", "--yes");
+  const { stderr } = await bank.program.pipe(JSON.stringify(state), ...set, "-", "--yes", "--force");
   const table = (await run("handlers", "states", "ledger")).stdout;
   const line = (await run("handlers", "states", "ledger", "--log", anna, "--json")).stdout;
   expect(JSON.parse(line).state).toEqual(state);

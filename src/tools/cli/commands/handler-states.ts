@@ -58,9 +58,10 @@ export const replaceState = command({
     value: argument("[value]", "the whole new state as a JSON object, or `-` to read standard input"),
     file: option("--file <FILE>", "read the new state from this file"),
     revision: option("--revision <REVISION>", "set the state only if it still has this revision"),
+    force: option("--force", "allow a changed type or an unknown field, which --yes does not"),
     yes,
   },
-  async run({ name, log, value, file, revision: expected, yes }) {
+  async run({ name, log, value, file, revision: expected, force, yes }) {
     const wanted = parseState(await inputOf(value, file));
     const handler = connect().timberline.handler(name);
     // The list has exactly one state, or throws. Unlike a read, it also gives one that can't be migrated.
@@ -76,7 +77,7 @@ export const replaceState = command({
         `This replaces the state of ${name} in ${log} (revision ${visible(revision)}).`,
         yes,
       );
-      const set = await handler.setState(log, wanted, { revision });
+      const set = await handler.setState(log, wanted, { revision, force });
       await printOutput({ log, ...set }, () => `Set the state of ${name} in ${log}.`);
     }
   },
