@@ -21,6 +21,7 @@ import {
   type Subject,
   trimmed,
 } from "./decision.ts";
+import { importedEpochs } from "./epochs.ts";
 import { decodeNames, endOfName, forgottenEnd, nameWrites, slotOfDigest } from "./forgotten.ts";
 import { FORGOTTEN_LOG } from "./limits.ts";
 import { APP_SNAPSHOT_KEY, consumerKey, encodeAppSnapshot, encodeConsumer } from "./metadata.ts";
@@ -118,7 +119,7 @@ function begin(
     contentType,
     archive,
     restored: { from, denseFrom: start, trimmedTo: step.trimmedTo ?? toSeq(0) },
-    epochs: step.epochs ?? [{ id: now, start: toSeq(0) }],
+    epochs: step.epochs ?? importedEpochs(now),
     changedAt: { incarnation: now, fencingToken: now, settings: now },
   };
   const state =

@@ -6,7 +6,7 @@
  * Kafka's leader epochs (KIP-320) and Raft's terms work in that way. But these ids have no order, because a
  * restored cluster can't know which ones the lost cluster has used.
  */
-import type { Epoch, LogState, Seq } from "./types.ts";
+import { type Epoch, type LogState, type Seq, toSeq } from "./types.ts";
 
 export type History = Pick<LogState, "epochs" | "start" | "createdAt">;
 
@@ -25,6 +25,19 @@ export const epochBefore = (history: History, position: number): number | undefi
 export function branchedAt(history: History, start: Seq, id: number): readonly Epoch[] {
   return [...epochsOf(history).filter((epoch) => epoch.start < start), { id, start }];
 }
+
+/** An import begins with an empty epoch, which stands for the history that its file lacks. */
+export const importedEpochs = (id: number): readonly Epoch[] => [
+  { id: 0, start: toSeq(0) },
+  { id, start: toSeq(0) },
+];
+
+/** No other log has an empty first epoch. Unlike `LogState.restored`, epochs outlast a later restore. */
+export const isImported = ({ epochs, fork }: LogState): boolean => fork === null && epochs?.[1]?.start === 0;
+
+/** Like `branchedAt`, for a restore. An imported log stays one, even if it shares no records. */
+export const restoredEpochs = (state: LogState, shared: Seq, id: number): readonly Epoch[] =>
+  shared === 0 && isImported(state) ? importedEpochs(id) : branchedAt(state, shared, id);
 
 /** Whether the record before `position` is not the one from `epoch`. Without an epoch, nobody can tell. */
 export function hasOtherEpoch(history: History, position: number, epoch: number | undefined): boolean {

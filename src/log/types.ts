@@ -366,7 +366,7 @@ export interface BeginStep extends Pick<LogState, "start" | "beyond" | "createdA
   readonly fork: Omit<Fork, "source" | "lineage" | "slot"> | null;
   /** Lets old records be archived while the restore is still running. Defaults to the cluster's rule. */
   readonly archive?: ArchiveRule | undefined;
-  /** The last one is new, and begins where the backup ends. By default, all records get a new epoch. */
+  /** The last one is new, and begins where the backup ends. An import has none: see `importedEpochs`. */
   readonly epochs?: readonly Epoch[] | undefined;
   /**
    * Where the last step will trim the log, if anywhere. Readers get no earlier record meanwhile. Those are

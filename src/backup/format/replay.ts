@@ -8,7 +8,7 @@
  * - Logs are finished last, because finishing a source may trim records that its forks need.
  */
 
-import { branchedAt } from "../../log/epochs.ts";
+import { restoredEpochs } from "../../log/epochs.ts";
 import { FORGOTTEN_LOG, PRODUCER_MEMORY_MS } from "../../log/limits.ts";
 import { decodeAppSnapshot } from "../../log/metadata.ts";
 import { sliceBatch } from "../../log/records.ts";
@@ -265,7 +265,7 @@ class Replay {
       fork: forked,
       contentType,
       archive,
-      epochs: branchedAt(target.log.state, shared, this.#options.epoch),
+      epochs: restoredEpochs(target.log.state, shared, this.#options.epoch),
       trimmedTo: target.log.deleted ? target.log.tail : target.state.earliest,
     });
   }

@@ -96,7 +96,7 @@ export const replayHandler = route({
   description:
     "The records keep their ids. A paused handler stays paused. Each request starts a replay, so " +
     "check the handler's status before you send one again. A handler with state can only skip the " +
-    "record at which a log fails, or apply an old call at which it has stopped.",
+    "record at which a log fails, apply an old call at which it has stopped, or start in an imported log.",
   allows: "admin",
   problems: ["not-found", "log-not-found", "conflict", "overtaken"],
   params: handlerParams,

@@ -1,5 +1,6 @@
 /** Where a handler is in one log: at its cursor, at its first record, or where a replay has moved it. */
 
+import { isImported } from "../../log/epochs.ts";
 import { isIncomplete } from "../../log/state.ts";
 import type { Incarnation } from "../../log/view.ts";
 import { handles } from "./plan.ts";
@@ -46,6 +47,7 @@ export function joinCursor(log: number, stored: LogCursor | null, pending: Pendi
 function firstPosition(source: HandlerSource, { scans }: Passes): Pick<Cursor, "position" | "notBefore"> {
   const { name, state } = source.incarnation;
   const { from, createdAt, hasState } = source.control;
+  if (hasState && isImported(state)) return { position: state.start, notBefore: 0 };
   // A pass gives a cursor to each log that it finds. So this one is newer, whatever a slow clock says.
   const isNew = state.restored === null && scans.some((one) => handles(one, name) && hasScanned(one, name));
   const isOwedWhole = isNew || state.createdAt >= (from || (hasState ? 0 : createdAt));
@@ -74,6 +76,7 @@ export function currentCursor(stored: Cursor, source: HandlerSource, passes: Pas
   if (!isReadable(source.incarnation)) return stored;
   const cursor =
     stored.log === id ? stored : { ...withoutLog(stored), log: id, ...firstPosition(source, passes) };
+  if (awaitsStart(cursor, source)) return withoutReplay(cursor);
   if (source.control.hasState) return withStateStart(withoutReplay(cursor));
   const { replay } = passes;
   if (replay === null || cursor.replayedAt >= replay.at || !awaitsReplay(passes, name)) return cursor;
@@ -81,6 +84,26 @@ export function currentCursor(stored: Cursor, source: HandlerSource, passes: Pas
   const movesBack = repeatedBy(replay.from, cursor, source) > 0;
   return movesBack ? replayed(cursor, replay, source) : { ...cursor, replayedAt: replay.at };
 }
+
+/**
+ * Whether a state waits for an operator to say where it starts. Suppose that ten deposits are trimmed to the
+ * last, exported and imported. The balance would be that of one. Even a whole log would count a named timer
+ * twice: once as an imported record, and once when the handler sets it again.
+ */
+export const awaitsStart = ({ stateStart }: Cursor, { control, incarnation }: HandlerSource): boolean =>
+  stateStart === null && control.hasState && isImported(incarnation.state);
+
+const firstStart = ({ position }: Cursor, { incarnation }: HandlerSource): number =>
+  Math.max(position, incarnation.state.earliest);
+
+/** Whether a replay gives a state that `awaitsStart` a position that it can start at. */
+export const isValidStart = (from: Replay["from"], cursor: Cursor, source: HandlerSource): boolean =>
+  "seq" in from && firstStart(cursor, source) <= from.seq && from.seq <= source.tail;
+
+export const importError = (cursor: Cursor, source: HandlerSource): string =>
+  "This log was imported without its state. Set the state, and replay the log from the first record that " +
+  `the state lacks. Or replay it from ${firstStart(cursor, source)} to compute a new state, which misses ` +
+  "any earlier records, and repeats outputs and timers.";
 
 const withStateStart = (cursor: Cursor): Cursor =>
   cursor.stateStart === null ? { ...cursor, stateStart: cursor.position } : cursor;
@@ -102,12 +125,14 @@ export const repeatedBy = (from: Replay["from"], { position }: Cursor, source: H
  * The position just after what a log fails at: one record, or a gap. Null if neither fails. If a log waits
  * for a migration or a runner, a skip would lose a good record, and repair nothing.
  */
-export function afterFailure({ position, retry }: Cursor, source: HandlerSource): number | null {
+export function afterFailure(cursor: Cursor, source: HandlerSource): number | null {
+  if (awaitsStart(cursor, source)) return null;
+  const { position, retry } = cursor;
   const isAtFault = retry !== null && (retry.attempts > 0 || retry.backoff === null);
   return isAtFault ? Math.max(position + 1, source.incarnation.state.earliest) : null;
 }
 
-/** Whether a move passes just what a log fails at. A state allows only this and `appliesOldCall`. */
+/** Whether a move passes just what a log fails at. A running state allows this and `appliesOldCall`. */
 export const skipsFailure = (from: Replay["from"], cursor: Cursor, source: HandlerSource): boolean =>
   "seq" in from && from.seq === afterFailure(cursor, source);
 
@@ -120,5 +145,6 @@ export function replayed(cursor: Cursor, { at, from, emits }: Replay, source: Ha
   const start = startOf(from, source);
   const until = cursor.position;
   const replay = start.position < until ? { at, until, emits } : cursor.replay;
-  return { ...cursor, ...start, suspects: null, lostCalls: 0, retry: null, replay, replayedAt: at };
+  const moved = { ...cursor, ...start, suspects: null, lostCalls: 0, retry: null, replay, replayedAt: at };
+  return awaitsStart(cursor, source) ? withStateStart(moved) : moved;
 }

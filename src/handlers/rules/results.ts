@@ -171,6 +171,10 @@ export function skipGap(before: Cursor, incarnation: Incarnation, until: number,
   return { ...onlyCursor(movedTo(before, until)), letters: [opening(letter)] };
 }
 
+/** Makes a log wait for an operator. */
+export const stopped = (before: Cursor, error: string, context: ResultContext): JobEffects =>
+  onlyCursor({ ...before, retry: { ...failedAgain(before.retry, error, context), backoff: null } });
+
 /**
  * Handles records that were trimmed. A state would lack them, so it only goes on if someone has said so. An
  * explicit `from` does that for the start of a log. A forced trim moves the cursor itself, and leaves no gap.
@@ -178,10 +182,8 @@ export function skipGap(before: Cursor, incarnation: Incarnation, until: number,
 export function afterGap(before: Cursor, context: ResultContext): JobEffects {
   const { handler, incarnation, control, now } = context;
   const { start, earliest, createdAt } = incarnation.state;
-  const stop = (advice: string): JobEffects => {
-    const error = `${gapError(before.position, earliest, "were trimmed")} ${advice}`;
-    return onlyCursor({ ...before, retry: { ...failedAgain(before.retry, error, context), backoff: null } });
-  };
+  const stop = (advice: string): JobEffects =>
+    stopped(before, `${gapError(before.position, earliest, "were trimmed")} ${advice}`, context);
   const howToSkip = `To go on without them, replay this log from ${earliest}.`;
   const begun = { ...before, stateStart: null };
   if (control.hasState) {

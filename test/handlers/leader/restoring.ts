@@ -4,7 +4,13 @@ import { pack } from "../../../src/base/packed.ts";
 import { checkStep } from "../../../src/handlers/api/restore.ts";
 import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
 import { controlAt } from "../../../src/handlers/rules/restore.ts";
-import type { RestoreCommand } from "../../../src/log/types.ts";
+import {
+  type RestoreCommand,
+  type RestoreStep,
+  type Seq,
+  type StoredBatch,
+  toSeq,
+} from "../../../src/log/types.ts";
 import { backUp, inPieces, stepsFrom } from "../../backup/format/rounds.ts";
 import { HandlerApp, minuteMs } from "./handler-app.ts";
 
@@ -25,6 +31,19 @@ export async function fileOf(app: HandlerApp, shards = ["main"]): Promise<File> 
     return backUp(node, { shard: { name, shards: shards.length }, bytesMax: 5_000 });
   });
   return (await Promise.all(parts)).flat();
+}
+
+/** Sends the steps that `timberline import` makes of an export. */
+export function importLog(app: HandlerApp, name: string, start: Seq, batches: readonly StoredBatch[]): void {
+  const createdAt = batches[0]?.timestamp ?? app.now;
+  const tail = toSeq(start + batches.reduce((sum, { count }) => sum + count, 0));
+  const state = { earliest: start, closed: false, closedBy: null, fencingToken: null, writerSeq: null };
+  const steps: readonly RestoreStep[] = [
+    { kind: "begin", start, beyond: toSeq(0), createdAt, contentType: null, fork: null },
+    ...batches.map((batch) => ({ ...batch, kind: "batch", producer: null }) as const),
+    { kind: "finish", state, tail, timestamp: app.now, producer: null, deleted: false },
+  ];
+  for (const step of steps) app.do({ kind: "restore", name, from: "import", step });
 }
 
 /** Sends each step twice, and restarts the nodes before any log is complete. */

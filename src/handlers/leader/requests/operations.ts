@@ -9,8 +9,10 @@ import { literalPrefix } from "../../rules/pattern.ts";
 import { handles } from "../../rules/plan.ts";
 import {
   appliesOldCall,
+  awaitsStart,
   type HandlerSource,
   isReadable,
+  isValidStart,
   repeatedBy,
   replayed,
   skipsFailure,
@@ -136,6 +138,7 @@ function isReplaying(cursors: Cursors): boolean {
 /** Why a log can't be moved, if it can't. A failing record can always be skipped. */
 function whyNot(cursors: Cursors, source: HandlerSource, from: Replay["from"]): HandlerRefusal | null {
   const cursor = cursors.peek(source);
+  if (awaitsStart(cursor, source)) return isValidStart(from, cursor, source) ? null : "replay-with-state";
   if (appliesOldCall(from, cursor)) return null;
   if (source.control.hasState) return skipsFailure(from, cursor, source) ? null : "replay-with-state";
   const { replay: running, retry } = cursor;

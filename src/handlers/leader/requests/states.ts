@@ -11,7 +11,7 @@ import { isIncomplete, isOver, isRenewalDue } from "../../../log/state.ts";
 import { mayHaveData, storedPatterns } from "../../rules/admission.ts";
 import { stateBytes } from "../../rules/app-state.ts";
 import { commonPrefix } from "../../rules/pattern.ts";
-import type { HandlerSource } from "../../rules/position.ts";
+import { awaitsStart, type HandlerSource, importError } from "../../rules/position.ts";
 import type {
   HandlerOperation,
   HandlerResults,
@@ -49,11 +49,18 @@ export function readState(store: HandlerStore, { handler, name }: StateRequest):
   if (source === null) return unusedName;
   const cursors = store.cursorsOf(handler);
   const { state, position } = stateOf(cursors, source);
+  const cursor = cursors.peek(source);
+  // With the initial state, an imported account would read as empty.
+  if (state === null && awaitsStart(cursor, source))
+    return {
+      kind: "state-refused",
+      refusal: { reason: "handler-blocked", why: importError(cursor, source) },
+    };
   if (!savePositions(cursors, [name])) return null;
 
   const { logs, host } = store.deps;
   const { id, state: settings } = source.incarnation;
-  const start = cursors.peek(source).stateStart ?? position;
+  const start = cursor.stateStart ?? position;
   return {
     kind: "state",
     state,

@@ -15,7 +15,7 @@ import { detached, type Job } from "../../rules/invocation.ts";
 import { emissionOf, type Letter, letterId, letterPrefix, timerIdIn } from "../../rules/letters.ts";
 import { forRetry, type LiveTimer } from "../../rules/named-timers.ts";
 import { nextStep, type PlannedStep, secretOf, unlessResumed } from "../../rules/plan.ts";
-import { type HandlerSource, isReadable } from "../../rules/position.ts";
+import { awaitsStart, type HandlerSource, importError, isReadable } from "../../rules/position.ts";
 import {
   afterGap,
   afterJob,
@@ -28,6 +28,7 @@ import {
   LOST_CALLS_MAX,
   onlyCursor,
   type RedriveResult,
+  stopped,
   unreachedAgain,
 } from "../../rules/results.ts";
 import { isFarAhead } from "../../rules/schedule.ts";
@@ -106,6 +107,10 @@ function* fetchBlocks(turn: TurnContext, missing: BlocksMissing): Coroutine<bool
 function* work(turn: TurnContext, source: HandlerSource, step: PlannedStep): Coroutine<Delay | null> {
   const { item } = turn;
   const { outbox, notBefore: timestamp } = item.cursor;
+  if ((step.kind === "invoke" || step.kind === "gap") && awaitsStart(item.cursor, source)) {
+    yield* turn.finish((latest) => stopped(latest, importError(latest, source), turn.resultContext(source)));
+    return null;
+  }
   switch (step.kind) {
     case "idle":
       return null;

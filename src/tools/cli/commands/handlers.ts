@@ -93,7 +93,9 @@ export const handlers = commandSet("Show and control the functions that your Wor
 
   replay: command({
     about: "Run a handler again on past records. With --log, you can also skip ahead.",
-    notes: "A handler with state can only skip a failing record: pass --log, and the next record as --from.",
+    notes:
+      "A handler with state can only skip a failing record, or start in an imported log.\n" +
+      "Pass --log, and the next record that it should get as --from.",
     example: "invoicing --log orders/eu --from 1000",
     takes: {
       name,
@@ -226,7 +228,8 @@ async function skip(handler: Handler, log: string, from: number, yes: true | und
   await handler.replay({ log, from, dryRun: true });
   let effect = `skip to record ${from} of ${log}. ${SKIP_WARNING}`;
   for await (const { position } of handler.states({ log }))
-    if (position === from) effect = `apply the old calls of ${log} from record ${from} on, even failed ones.`;
+    if (position === from)
+      effect = `apply ${log} from record ${from} on, with outputs and timers. Old calls may have failed.`;
   await askToConfirm(`${name} will ${effect}`, yes);
   const size = await handler.replay({ log, from });
   await printOutput({ name, ...size }, () => `${name} continues at record ${from} of ${log}.`);
