@@ -223,8 +223,11 @@ export interface AppendCommand extends Batch {
    * before the producer started over (see `predatesProducer`). Clients can't set this.
    */
   readonly followsFirstBatch?: true;
-  /** If the layer sends this from another shard: that shard's commit index. The layer may refuse old ones. */
-  readonly sender?: ShardIndex;
+  /**
+   * If the layer sends this from another shard: that shard's commit index, and how far behind the source is.
+   * The layer may refuse the append for either.
+   */
+  readonly sender?: ShardIndex & { readonly backlog?: number };
   /** A leader sets this from `RequestHeader.schemas`. An output of the layer brings its own. */
   readonly schemas?: readonly SchemaVersion[];
 }

@@ -146,7 +146,7 @@ export class Handlers implements LayerTerm {
     // If the old name came back, it would apply a stored call, and the caller could never get its result.
     const why = callee && (store.whyBlocked(callee) ?? whyRolledBack(store, callee, command));
     if (why) return { reason: "handler-blocked", why };
-    return store.retention.refusalOfAppend(command.name, command.sender ? "handler" : "client");
+    return store.retention.refusalOfAppend(command.name, command.sender?.backlog);
   }
 
   permittedTrim(log: Incarnation, before: number): number {

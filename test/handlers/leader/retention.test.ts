@@ -142,9 +142,9 @@ describe("a log that keeps too much for a handler", () => {
   }
 
   it.each([
-    ["takes outputs, so that their source goes on", () => new HandlerApp({ options }), 11],
-    ["makes outputs wait if storage is short, and loses none", crowded, 10],
-  ])("%s", async (_, create, length) => {
+    ["makes outputs wait, and loses none", () => new HandlerApp({ options })],
+    ["makes outputs wait if storage is short, and loses none", crowded],
+  ])("%s", async (_, create) => {
     const app = create();
     await app.deploy({ allowLoops: true, timeout: "10m" }, async ({ json }, { emit }) => {
       if (json === "slow") await app.io(20_000);
@@ -155,7 +155,7 @@ describe("a log that keeps too much for a handler", () => {
     await app.pass(2_000);
     app.append("in/b", "send");
     await app.pass(10_000);
-    expect(app.read("in/a")).toHaveLength(length);
+    expect(app.read("in/a")).toHaveLength(10);
     await app.untilIdle();
     expect([app.read().at(-1), app.letters()]).toEqual(["sent", []]);
   });

@@ -9,7 +9,7 @@ import { trimmed } from "../../../log/decision.ts";
 import type { Refusal } from "../../../log/outcome.ts";
 import { firstRetained } from "../../../log/sweep.ts";
 import type { LogId, TrimCommand } from "../../../log/types.ts";
-import { type Incarnation, presentIncarnation } from "../../../log/view.ts";
+import { type Incarnation, presentIncarnation, type Tail } from "../../../log/view.ts";
 import { mayHaveData } from "../../rules/admission.ts";
 import { handles } from "../../rules/plan.ts";
 import { isReadable } from "../../rules/position.ts";
@@ -19,7 +19,7 @@ import type { Cursors } from "./cursors.ts";
 
 type Store = HandlerMetadata & { cursorsOf(handler: string): Cursors };
 
-/** For how long a log that has room takes appends without another check. */
+/** For how long a log that has room takes appends without another check, unless it grows by `SHORT_SHARE`. */
 const CHECK_MS = 1_000;
 
 /** The share of `heldBackMax` that applies when storage is short. */
@@ -36,13 +36,23 @@ interface Need {
   readonly handler: string;
   readonly hasState: boolean;
   readonly position: number;
-  readonly hasOutbox: boolean;
+  /** Whether it may be waiting for another log to take an output or a timer. */
+  readonly isWaiting: boolean;
 }
+
+/** The handler that has emitted an output, and the log that it was handling. */
+export interface OutputSource {
+  readonly handler: string;
+  readonly log: string;
+}
+
+/** A source in this shard, or the backlog of one in another. */
+type Emitter = OutputSource | number;
 
 export class RetentionGuard {
   readonly #store: Store;
   #samples = new Map<string, readonly LogId[]>();
-  #checked = { at: 0, logs: new Set<LogId>() };
+  #checked = { at: 0, tails: new Map<LogId, Tail>() };
 
   constructor(store: Store) {
     this.#store = store;
@@ -70,25 +80,51 @@ export class RetentionGuard {
   }
 
   /**
-   * A refused output waits in an outbox, and its source gets no job meanwhile. One tenant's stuck log would
-   * stop a source that serves all tenants. So outputs are only refused once storage is short.
+   * Refuses outputs like any other append, so their source waits, and may come to refuse appends in turn.
    *
-   * Suppose that two logs then emit to each other, and both keep too much. They would wait for ever. So a
-   * handler that has an outbox in this log holds up no outputs to it.
+   * Suppose that two logs emit to each other, and both keep too much. They would wait for ever. So a handler
+   * that is itself waiting lets in the outputs of a source that is at least as far behind. In any cycle, the
+   * log with the largest backlog then goes on. In a chain, no backlog outgrows the one before it.
    */
-  refusalOfAppend(name: string, by: "client" | "handler"): Refusal | null {
-    const { logs, now, storageLimit } = this.#store.deps;
-    if (by === "handler" && !storageLimit.isShort) return null;
-    const incarnation = logs.incarnation(name);
+  refusalOfAppend(name: string, emitter?: Emitter): Refusal | null {
+    const incarnation = this.#store.deps.logs.incarnation(name);
     if (incarnation === null || !hasRetention(incarnation)) return null;
-    if (now() - this.#checked.at >= CHECK_MS) this.#checked = { at: now(), logs: new Set() };
-    if (this.#checked.logs.has(incarnation.id)) return null;
-    const excesses = this.#heldIn(incarnation).filter(({ refusesAppends }) => refusesAppends);
-    if (excesses.length === 0) this.#checked.logs.add(incarnation.id);
-    const handler = excesses.find(({ hasOutbox }) => by === "client" || !hasOutbox)?.handler;
+    const excesses = this.#excessesIn(incarnation);
+    if (excesses.length === 0) return null;
+
+    const backlog = typeof emitter === "object" ? this.backlogOf(emitter) : (emitter ?? 0);
+    // A handler never waits for itself. Otherwise a late bid could overtake the timer that ends its auction.
+    const itself = typeof emitter === "object" && emitter.log === name ? emitter.handler : null;
+    const handler = excesses
+      .filter((one) => one.handler !== itself)
+      .find((one) => !one.isWaiting || backlog < one.backlog)?.handler;
     if (handler === undefined) return null;
     this.#remember(handler, incarnation.id);
     return { reason: "handler-behind", handler };
+  }
+
+  /** What a handler keeps in a log beyond its retention, as a multiple of `heldBackMax`. */
+  backlogOf({ handler, log }: OutputSource): number {
+    const incarnation = this.#store.deps.logs.incarnation(log);
+    if (incarnation === null || !hasRetention(incarnation)) return 0;
+    return this.#heldIn(incarnation).find((one) => one.handler === handler)?.backlog ?? 0;
+  }
+
+  /** The handlers that keep too much in a log. A check takes reads, so a good result lasts for a while. */
+  #excessesIn(incarnation: Incarnation) {
+    const { logs, now } = this.#store.deps;
+    if (now() - this.#checked.at >= CHECK_MS) this.#checked = { at: now(), tails: new Map() };
+    const tail = logs.tail(incarnation.id);
+    const known = this.#checked.tails.get(incarnation.id);
+    if (known && this.#shareOf(tail.seq - known.seq, tail.bytes - known.bytes) < SHORT_SHARE) return [];
+    const excesses = this.#heldIn(incarnation).filter(({ refusesAppends }) => refusesAppends);
+    if (excesses.length === 0) this.#checked.tails.set(incarnation.id, tail);
+    return excesses;
+  }
+
+  #shareOf(records: number, bytes: number): number {
+    const { heldBackMax } = this.#store.deps.options;
+    return Math.max(records / heldBackMax.records, bytes / heldBackMax.bytes);
   }
 
   /** Whether a handler keeps records in a log beyond its retention. */
@@ -114,7 +150,7 @@ export class RetentionGuard {
 
   /** What each handler keeps in a log beyond its retention. */
   #heldIn(incarnation: Incarnation) {
-    const { logs: view, host, options, storageLimit } = this.#store.deps;
+    const { logs: view, host, storageLimit } = this.#store.deps;
     if (this.#handlersOf(incarnation).length === 0) return [];
     const subject = { incarnation, tail: view.tail(incarnation.id), view, now: host.now() };
     const wanted = firstRetained(subject);
@@ -122,8 +158,13 @@ export class RetentionGuard {
     return this.#needsBefore(incarnation, wanted).map((need) => {
       const records = wanted - need.position;
       const bytes = bytesBefore(wanted) - bytesBefore(need.position);
-      const share = Math.max(records / options.heldBackMax.records, bytes / options.heldBackMax.bytes);
-      return { ...need, records, refusesAppends: share > (storageLimit.isShort ? SHORT_SHARE : 1) };
+      const backlog = this.#shareOf(records, bytes);
+      return {
+        ...need,
+        records,
+        backlog,
+        refusesAppends: backlog > (storageLimit.isShort ? SHORT_SHARE : 1),
+      };
     });
   }
 
@@ -146,7 +187,8 @@ export class RetentionGuard {
       const cursor = source && store.cursorsOf(handler).peek(source);
       const hasState = Boolean(source?.control.hasState || store.declaration(handler)?.hasState);
       const position = Math.max(cursor?.position ?? start, earliest);
-      return { handler, hasState, position, hasOutbox: Boolean(cursor?.outbox) };
+      const isWaiting = !source?.control.isPaused && Boolean(cursor?.outbox ?? cursor?.retry?.backoff);
+      return { handler, hasState, position, isWaiting };
     });
     return needs.filter(({ position }) => position < before);
   }

@@ -66,16 +66,18 @@ function* sendFirsts(turn: TurnContext, outbox: Outbox): Coroutine<Map<Numbered,
   const firsts = [...new Map(outputs.toReversed().map((output) => [output.log, output])).values()].reverse();
   const verdicts = new Map<Numbered, Verdict>();
   const giveUpAt = deps.now() + ROOM_WAIT_MS;
+  const source = { handler: turn.handler.name, log: turn.item.log };
   let localIndex = 0;
   if (isStale()) return verdicts;
   for (const output of firsts) {
     const command = appendOf(output, { id, epoch: output.epoch });
     const range = rangeOf(output.log);
-    const verdict = appendHere(store, command);
+    const verdict = appendHere(store, command, source);
     if (verdict?.kind === "stored") localIndex = deps.indexes.last;
     while (verdict === null && !relay.hasRoom(range) && deps.now() < giveUpAt) yield;
     if (isStale()) return verdicts;
-    if (verdict === null && relay.hasRoom(range)) relay.send(command, (one) => verdicts.set(output, one));
+    if (verdict === null && relay.hasRoom(range))
+      relay.send(command, source, (one) => verdicts.set(output, one));
     else verdicts.set(output, verdict ?? verdictOn("too many outputs are in flight"));
   }
   yield* turn.until(() => verdicts.size === firsts.length, DELIVERY_MS);

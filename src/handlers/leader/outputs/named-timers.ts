@@ -45,9 +45,9 @@ export function fireNamed(store: HandlerStore, timer: Timer): Verdict {
   return verdict;
 }
 
-function append({ store, source }: Firing, output: Output): Fired {
+function append({ store, source, timer }: Firing, output: Output): Fired {
   const firedSeq = source.tail;
-  const verdict = appendHere(store, appendOf(output, null)) ?? verdictOn("moved");
+  const verdict = appendHere(store, appendOf(output, null), timer) ?? verdictOn("moved");
   return verdict.kind === "stored" ? { verdict, firedSeq } : { verdict };
 }
 

@@ -5,11 +5,16 @@ import type { Outcome } from "../../../log/outcome.ts";
 import { hasSlot, SHARDS_MAX, SLOTS, slotOf } from "../../../log/slot.ts";
 import type { AppendCommand } from "../../../log/types.ts";
 import { type Verdict, verdictOn } from "../../rules/outputs.ts";
+import type { OutputSource } from "../cursors/retention.ts";
 import { DELIVERY_MS, type HandlerDeps } from "../host.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 
 /** Appends an output to a log of this shard. Returns null if the log belongs to another one. */
-export function appendHere(store: HandlerStore, command: AppendCommand): Verdict | null {
+export function appendHere(
+  store: HandlerStore,
+  command: AppendCommand,
+  source?: OutputSource,
+): Verdict | null {
   const { logs, host, storageLimit } = store.deps;
   const { slots } = store;
   // A fork is in its source's shard, whatever the slot of its own name.
@@ -20,7 +25,7 @@ export function appendHere(store: HandlerStore, command: AppendCommand): Verdict
     const verdict = verdictOn(decision.outcome);
     return verdict.kind === "delayed" && verdict.why === "moved" ? null : verdict;
   }
-  const refusal = store.retention.refusalOfAppend(command.name, "handler");
+  const refusal = store.retention.refusalOfAppend(command.name, source);
   if (refusal !== null) return verdictOn({ kind: "refused", refusal });
   if (!storageLimit.takes(decision.entry, command.records.length, logs)) return verdictOn("storage-full");
   return store.propose(command.name, decision.entry, command.schemas)
@@ -58,7 +63,7 @@ export class Relay {
   }
 
   /** The output must still be stored. `done` is called outside of a cycle, within `DELIVERY_MS`. */
-  send(command: AppendCommand, done: (verdict: Verdict) => void): void {
+  send(command: AppendCommand, source: OutputSource, done: (verdict: Verdict) => void): void {
     const term = this.#term;
     const range = rangeOf(command.name);
     const inFlight = this.#inFlight.get(range) ?? { count: 0, bytes: 0 };
@@ -67,7 +72,8 @@ export class Relay {
     inFlight.bytes += command.records.length;
     term.subrequestsLeft -= 1;
     const { version } = term.store.versions.newest;
-    const sender = { slot: term.store.slots.from, index: term.deps.indexes.committed };
+    const backlog = term.store.retention.backlogOf(source);
+    const sender = { slot: term.store.slots.from, index: term.deps.indexes.committed, backlog };
     let isOver = false;
     const end = (answer: Outcome | string): void => {
       if (isOver) return;

@@ -13,7 +13,9 @@ import { handlerKeys, parseLogKey } from "../../rules/keys.ts";
 import { opening, outputLetter, timerOrigin } from "../../rules/letters.ts";
 import { TIMER_NAME_BYTES, TIMER_NAMES_MAX } from "../../rules/named-timers.ts";
 import { appendOf, mayBeForgotten, type Verdict, verdictOn } from "../../rules/outputs.ts";
-import { outageDelayMs } from "../../rules/results.ts";
+import { unlessResumed } from "../../rules/plan.ts";
+import { isReadable } from "../../rules/position.ts";
+import { failedAgain, outageDelayMs } from "../../rules/results.ts";
 import { type Timer, timerId } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { changeLetters } from "../metadata/letters.ts";
@@ -33,6 +35,9 @@ const FIRED_BYTES_MAX = 1_048_576;
 
 /** The most transactions in flight. */
 const TRANSACTIONS_MAX = 4;
+
+/** How long a source goes on waiting after its timer's next attempt, so that a refusal can arrive first. */
+const ANSWER_MS = 2_000;
 
 const TOO_OLD = "the timer is six days late. It may be stored, and its log may no longer recognize a repeat";
 
@@ -188,7 +193,7 @@ export class Timers {
     if (own && isOver(own, deps.logs, now)) return verdictOn("the log has expired");
     if (own && this.#isBlocked(timer.log)) return verdictOn("an earlier timer is waiting");
     if (timer.name !== undefined) return fireNamed(store, timer);
-    const verdict = appendHere(store, commandOf(timer));
+    const verdict = appendHere(store, commandOf(timer), timer);
     return verdict ?? (mayBeForgotten(timer.at, now) ? { kind: "refused", why: TOO_OLD } : null);
   }
 
@@ -213,7 +218,9 @@ export class Timers {
     const { log, output } = timer;
     if (verdict.kind === "delayed") {
       this.#overdue.postponed(timer);
-      rescheduleTimer(cursors, timer, this.#nextAttemptAt(timer));
+      const attemptAt = this.#nextAttemptAt(timer);
+      rescheduleTimer(cursors, timer, attemptAt);
+      if (verdict.why === "handler-behind") delaySource(cursors, timer, attemptAt);
       return;
     }
     removeTimer(cursors, timerId(timer));
@@ -231,7 +238,30 @@ export class Timers {
       if (timer !== null && timer.version > deps.indexes.committed) return;
       unsent.remove(tenant, due);
       if (timer === null) this.#due.release(due);
-      else relay.send(commandOf(timer.value), (answer) => this.#answered.push({ ...due, answer }));
+      else
+        relay.send(commandOf(timer.value), timer.value, (answer) => this.#answered.push({ ...due, answer }));
     }
   }
+}
+
+/**
+ * Gives a log no job until its refused timer has had another attempt. Otherwise it would set ever more
+ * timers, and those would fill the shard instead of their records.
+ */
+function delaySource(cursors: Cursors, { log, output }: Timer, attemptAt: number): void {
+  const { store } = cursors;
+  const handler = store.livingControl(cursors.handler) && store.declaration(cursors.handler);
+  const source = handler && store.source(handler.name, log);
+  if (!handler || !source || !isReadable(source.incarnation)) return;
+  const { control, incarnation } = source;
+  const until = attemptAt + ANSWER_MS;
+  const before = unlessResumed(cursors.peek(source).retry, control);
+  if (before !== null && (before.backoff?.until ?? Infinity) >= until) return;
+
+  const { host } = store.deps;
+  const context = { handler, control, incarnation, now: host.now(), random: () => host.random() };
+  const failed = failedAgain(before, `Timers are waiting for ${output.log}: handler-behind`, context);
+  const item = cursors.load(log, source);
+  // A busy log always has a job in flight, whose result would end the wait. The move drops that result.
+  cursors.move(item, { ...item.cursor, retry: { ...failed, backoff: { until, ms: until - context.now } } });
 }
