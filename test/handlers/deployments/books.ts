@@ -6,6 +6,7 @@ import { range } from "../rules/records.ts";
 import {
   type Account,
   keeperOf,
+  layouts,
   type OnRun,
   type Order,
   type Release,
@@ -30,7 +31,15 @@ export interface Book {
   readonly forcedGaps: Map<string, readonly Letter[]>;
   /** The handler that has data for the log, if any. */
   keeper: string | null;
+  /** Whether `handlers rm` has left this log without a state. Retention may have trimmed anything then. */
+  wasUnguarded: boolean;
+  isImported: boolean;
+  /** Where an operator has told each handler to start in an imported log. */
+  readonly chosenStarts: Map<string, number>;
 }
+
+export const awaitsOperator = (book: Book, handler: string): boolean =>
+  book.isImported && !book.chosenStarts.has(handler);
 
 /** The model: which balance each log must have, and which runs must never happen. */
 export class Books {
@@ -39,8 +48,8 @@ export class Books {
   readonly failed = new Map<number, string>();
   /** The id of the order for which the function throws now. */
   failing: number | null = null;
-  /** Whether an operator has deleted a handler's data. Retention may have trimmed anything since. */
-  mayHaveGaps = false;
+  /** Whether an operator has deleted a handler's data. */
+  hasDeletedData = false;
   /** The first wrong run. A runner would catch it if it were thrown. */
   finding: Finding | null = null;
 
@@ -54,6 +63,9 @@ export class Books {
       skipped: new Set<number>(),
       forcedGaps: new Map(),
       keeper: null,
+      wasUnguarded: false,
+      isImported: false,
+      chosenStarts: new Map(),
     };
     this.all.set(log, book);
     return book;
@@ -61,8 +73,10 @@ export class Books {
 
   /** A release accepts or emits an order. It can only give it a version for the handlers that it has. */
   accept(release: Release, log: string, id: number): void {
-    const versioned = this.all.get(log)?.versioned;
-    for (const handler of [keeperOf(release, log), release.hasMailer && "mailer"])
+    const { versioned, keeper } = this.all.get(log) ?? {};
+    // A stored state is protected even if the release's pattern misses its log.
+    const stored = keeper && keeper in layouts[release.layout] && keeper;
+    for (const handler of [keeperOf(release, log), stored, release.hasMailer && "mailer"])
       if (handler) versioned?.set(handler, new Set(versioned.get(handler)).add(id));
   }
 
@@ -80,6 +94,7 @@ export class Books {
     book.keeper ??= handler;
     book.asHandled.set(seq, json);
     if (json.refundTo !== undefined) this.accept(release, json.refundTo, refundIdOf(json, release));
+    check(!awaitsOperator(book, handler), "a state waits in an imported log");
     check(book.keeper === handler, "no handler takes over another's log");
     check(!this.hasFailed(json, handler), "a failed call is never applied");
     if (json.id === this.failing) throw new TypeError("The function has a bug.");
@@ -103,11 +118,13 @@ export class Books {
 
   /** An operator has deleted a handler's data in the logs that `isAffected`. */
   forget(handler: string, isAffected: (log: string) => boolean): void {
-    this.mayHaveGaps ||= handler !== "mailer";
+    this.hasDeletedData ||= handler !== "mailer";
     for (const book of this.all.values()) {
       if (!isAffected(book.log)) continue;
       book.versioned.delete(handler);
       book.forcedGaps.delete(handler);
+      book.chosenStarts.delete(handler);
+      book.wasUnguarded ||= handler !== "mailer" && (book.keeper ?? handler) === handler;
       if (book.keeper !== handler) continue;
       book.keeper = null;
       book.skipped.clear();

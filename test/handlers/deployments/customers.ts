@@ -30,7 +30,7 @@ export async function append(shop: Shop, book = shop.anyBook()): Promise<void> {
 export function prospectOf(shop: Shop, book: Book, caller: Release): "runs" | "is refused" | "may wait" {
   const { running } = shop;
   const handler = keeperOf(caller, book.log);
-  const isAgreed = running.every(({ layout }) => layout === caller.layout);
+  const isAgreed = running.every((release) => keeperOf(release, book.log) === handler);
   const stored = handler && isAgreed && shop.stored(handler, book);
   if (!stored) return "may wait";
 
@@ -74,16 +74,20 @@ export async function checkBalance(shop: Shop, book: Book): Promise<number | nul
   const { current, books } = shop;
   const handler = keeperOf(current, book.log);
   if (handler === undefined) return null;
+  const mustAnswer = prospectOf(shop, book, current) === "runs";
   const { json, problem } = await shop.send(current, "GET", `handlers/${handler}/${logPath(book.log)}/state`);
+  require(problem === null || !mustAnswer, "a state that fits the code can be read", () => `${problem}`);
   if (problem !== null) return null;
   const { state, position, start = 0 } = json;
   const detail = () => `${book.log} has ${JSON.stringify(json)} in ${handler}`;
   require((book.keeper ?? handler) === handler, "no handler takes over another's log", detail);
 
   const { earliest } = shop.read(book);
-  const mayBeginLater = books.mayHaveGaps && current.from !== null && start <= earliest;
-  const isRightStart = start === book.start || (start > book.start && mayBeginLater);
-  require(isRightStart || position === 0, "a read says where its state began", detail);
+  const mayBeginLater = book.wasUnguarded && current.from !== null && start <= earliest;
+  const isRightStart = book.isImported
+    ? start === book.chosenStarts.get(handler)
+    : start === book.start || (start > book.start && mayBeginLater);
+  require(isRightStart, "a read says where its state began", detail);
 
   const actual = accountIn(state, current.version);
   const expected = books.expected(book, handler, start, position);
@@ -98,13 +102,14 @@ export async function audit(shop: Shop, book = shop.anyBook()): Promise<void> {
   const { tail } = shop.read(book);
   await shop.app.pass(1_000);
   await checkBalance(shop, book);
-  const stored = book.keeper === null ? null : shop.stored(book.keeper, book);
-  if (stored === null) return;
+  const keeper = book.keeper ?? keeperOf(shop.current, book.log);
+  if (keeper === undefined) return;
+  const position = shop.stored(keeper, book)?.position ?? book.start;
   const isRefusing = prospectOf(shop, book, shop.current) === "is refused";
-  if (stored.position >= tail && !isRefusing) return;
+  if (position >= tail && !isRefusing) return;
 
   const handlers = await shop.status();
-  const verdicts = handlers.filter(({ name }) => name === book.keeper).flatMap(handlerVerdicts);
+  const verdicts = handlers.filter(({ name }) => name === keeper).flatMap(handlerVerdicts);
   const reasons = verdicts.filter(({ kind }) => kind !== "dead-letters");
   const isExplained = reasons.some(({ advice }) => !isRefusing || /deploy forward/i.test(advice));
   require(isExplained, "the status says why a log waits", () => `${book.log} ${JSON.stringify(handlers)}`);

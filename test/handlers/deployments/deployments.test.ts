@@ -61,7 +61,8 @@ async function run(shop: Shop): Promise<void> {
 async function recover(shop: Shop): Promise<void> {
   shop.note("recovery");
   await shop.deploy(shop.upload({ layout: "whole", version: VERSION_MAX, lacksSteps: false }));
-  if (shop.books.mayHaveGaps) await operators.deleteUncovered(shop);
+  if (shop.books.hasDeletedData) await operators.deleteUncovered(shop);
+  for (const book of shop.books.all.values()) await operators.startImported(shop, book);
   // This covers the timers, and the backoff of a log that has waited from the start.
   do await shop.app.pass(200_000);
   while (await operators.repairStopped(shop));
@@ -104,7 +105,7 @@ test.runIf(seeds >= USUAL_SEEDS)("the load was accepted and ran, and the seeds r
     ...["blocked", "failing", "stopped"].map((status) => `verdict: handler-${status}`),
     ...["skip a gap", "skip an old call", "apply an old call"].map((repair) => `repair: ${repair}`),
     ...["new field", "new incarnation", "renewed log", "retention", "fork", "import", "restore"],
-    ...["trim: done", "rm", "rm --uncovered"],
+    ...["start of an import: done", "trim: done", "rm", "rm --uncovered"],
   ];
   expect(cases.filter((kind) => !counts.has(kind))).toEqual([]);
 });

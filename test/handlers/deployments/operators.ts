@@ -1,8 +1,10 @@
 /** What developers and operators do: deployments, all that gives a log a gap or a past, and repairs. */
 import type { HandlerError } from "../../../src/client/handler-status.ts";
-import { type RestoreStep, toSeq } from "../../../src/log/types.ts";
 import { require } from "../../simulation/checks/finding.ts";
+import { covering } from "../../simulation/cluster/handlers/journal.ts";
+import { importLog } from "../leader/restoring.ts";
 import { range } from "../rules/records.ts";
+import { awaitsOperator, type Book } from "./books.ts";
 import { append, prospectOf } from "./customers.ts";
 import { keeperOf, layouts, type Release, VERSION_MAX } from "./releases.ts";
 import { logPath, type Shop } from "./shop.ts";
@@ -38,7 +40,7 @@ export function changeLayout(shop: Shop): Promise<void> {
 /** A new field comes without a new version. Runners can only get its code after half a minute. */
 export async function addField(shop: Shop): Promise<void> {
   const { current: old, books } = shop;
-  const book = books.open(`shop/rooms/tipped-${shop.events.length}`);
+  const book = shop.open(`shop/rooms/tipped-${shop.events.length}`);
   shop.note("new field", book.log);
   await shop.send(old, "PUT", logPath(book.log));
   await shop.deploy(old);
@@ -63,7 +65,7 @@ export async function startAgain(shop: Shop, { log } = shop.anyBook()): Promise<
   await shop.send(shop.current, "DELETE", logPath(log));
   await shop.app.pass(10);
   const { json } = await shop.send(shop.current, "PUT", logPath(log));
-  shop.books.open(log, json.tail);
+  shop.open(log, json.tail);
 }
 
 export async function limitRetention(shop: Shop): Promise<void> {
@@ -83,7 +85,11 @@ export async function trim(shop: Shop): Promise<void> {
   const { problem } = await shop.send(shop.current, "POST", `${logPath(book.log)}/trim`, { before, force });
   shop.note(`trim: ${problem ?? "done"}`, book.log, before, force);
   if (!force || earliest >= before) return;
-  for (const seq of range(stored.position, before)) book.skipped.add(seq);
+  const letters = shop.gapLetters(book.keeper ?? "", book);
+  for (const seq of range(Math.max(stored.position, earliest), before)) {
+    require(covering(letters, book.log, seq).length > 0, "a forced trim leaves a letter", () => `${seq}`);
+    book.skipped.add(seq);
+  }
   // Suppose that `seats` is blocked until the data of `booking` is deleted. The trim passes it too, and
   // leaves it a dead letter. When it takes the log over, its balance lacks these records.
   for (const handler of new Set(Object.values(layouts).flatMap(Object.keys)))
@@ -95,36 +101,36 @@ export async function fork(shop: Shop): Promise<void> {
   const log = `shop/seats/fork-${shop.events.length}`;
   shop.note("fork", source.log, log);
   const { json } = await shop.send(shop.current, "PUT", logPath(log), { fork: { source: source.log } });
-  shop.books.open(log, json.tail);
+  shop.open(log, json.tail);
 }
 
-/** Sends the steps that `timberline import` makes of an export. The file says nothing about versions. */
 export async function exportAndImport(shop: Shop): Promise<void> {
-  if (shop.releases.some(({ version }) => version > 0)) return;
   const source = shop.anyBook();
-  const { earliest, tail, batches } = shop.read(source);
-  const { log: name } = shop.books.open(`shop/seats/copy-${shop.events.length}`, earliest);
-  shop.note("import", source.log, name);
-  const { now } = shop.app;
-  const createdAt = batches[0]?.timestamp ?? now;
-  const state = { earliest, closed: false, closedBy: null, fencingToken: null, writerSeq: null };
-  const steps: readonly RestoreStep[] = [
-    { kind: "begin", start: earliest, beyond: toSeq(0), createdAt, contentType: null, fork: null },
-    ...batches.map((batch) => ({ ...batch, kind: "batch", producer: null }) as const),
-    { kind: "finish", state, tail, timestamp: now, producer: null, deleted: false },
-  ];
-  for (const step of steps) shop.app.do({ kind: "restore", name, from: "import", step });
+  const { earliest, batches } = shop.read(source);
+  const book = shop.open(`shop/seats/copy-${shop.events.length}`, earliest);
+  book.isImported = true;
+  shop.note("import", source.log, book.log);
+  importLog(shop.app, book.log, earliest, batches);
   await shop.app.pass(100);
+  if (shop.random.chance(0.5)) await startImported(shop, book);
+}
+
+/** Says where the state of an imported log starts, if the deployment allows that. */
+export async function startImported(shop: Shop, book: Book): Promise<void> {
+  const { log } = book;
+  const handler = keeperOf(shop.current, log);
+  if (handler === undefined || !awaitsOperator(book, handler)) return;
+  const { earliest, tail } = shop.read(book);
+  const seq = shop.random.pick([earliest, earliest, tail]);
+  book.chosenStarts.set(handler, seq);
+  const { problem } = await shop.send(shop.current, "POST", `handlers/${handler}/replay`, { log, seq });
+  shop.note(`start of an import: ${problem ?? "done"}`, log, seq);
+  if (problem !== null) book.chosenStarts.delete(handler);
 }
 
 export async function restoreBackup(shop: Shop): Promise<void> {
   shop.note("restore");
   await shop.app.pass(1_000);
-  // A backup has nothing of a handler that no leader has seen yet.
-  const known = shop.app.keys("control ");
-  for (const { versioned } of shop.books.all.values())
-    for (const handler of versioned.keys())
-      if (!known.includes(`control ${handler}`)) versioned.delete(handler);
   await shop.moveToNewCluster();
 }
 
@@ -170,9 +176,8 @@ async function repair(shop: Shop, handler: string, { log, seq, skipTo, message }
   const book = books.all.get(log);
   if (book === undefined || skipTo === null) throw new Error(`${log} has stopped: ${message}`);
   const isGap = message.includes("trimmed");
-  const isCopy = log.includes("copy");
   const rule = isGap ? "retention waits for each state" : "only a call without an outcome stops its log";
-  require(books.mayHaveGaps || (isCopy && !isGap), rule, () => `${log}: ${message}`);
+  require(book.wasUnguarded || (book.isImported && !isGap), rule, () => `${log}: ${message}`);
 
   shop.read(book);
   const mustSkip =

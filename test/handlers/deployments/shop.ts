@@ -13,7 +13,7 @@ import { HandlerApp } from "../leader/handler-app.ts";
 import { fileOf, restore } from "../leader/restoring.ts";
 import { valuesIn } from "../rules/records.ts";
 import { type Book, Books } from "./books.ts";
-import { codeOf, type Order, type Release } from "./releases.ts";
+import { codeOf, keeperOf, type Order, type Release } from "./releases.ts";
 
 /** The real Worker, one real node and its real runners, each of which may have another release. */
 export class Shop {
@@ -40,6 +40,13 @@ export class Shop {
   note(kind: string, ...details: readonly unknown[]): void {
     const seconds = Math.floor(this.app.cluster.world.scheduler.now / 1_000);
     this.events.push({ kind, detail: `${JSON.stringify(details)} at ${seconds} s` });
+  }
+
+  /** Begins the book of a new log. After `handlers rm`, no handler may be left to hold its retention back. */
+  open(log: string, start = 0): Book {
+    const book = this.books.open(log, start);
+    book.wasUnguarded = this.books.hasDeletedData && this.running.some((one) => !keeperOf(one, log));
+    return book;
   }
 
   anyBook(): Book {

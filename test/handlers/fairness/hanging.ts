@@ -22,8 +22,8 @@ export async function checkHanging(random: Random, culprit: Culprit, isHeavy: bo
 
   if (!plan.isDeployedLate) {
     await app.open();
-    // This stores the neighbors' states, and teaches the leader what kind of handlers it has.
-    await app.probe(plan.handlers, 0);
+    // Without this, the neighbors have no states, and the leader knows nothing about its handlers.
+    if (random.chance(0.5)) await app.probe(plan.handlers, 0);
   }
   for (const load of plan.loads) await app.hang(load);
   await app.probe(promised, plan.probeBytes, plan.isDeployedLate ? () => app.open() : undefined);
@@ -46,12 +46,12 @@ class HangingApp extends HandlerApp {
   readonly #plan: Plan;
   readonly #random: Random;
   readonly #tails = new Map<string, number>();
-  /** The accepted records, as `LOG SEQ`, until they have succeeded or have had their only attempt. */
+  /** The accepted records, as `LOG SEQ`, until they have succeeded. */
   readonly #open = new Set<string>();
   readonly #failed = new Set<string>();
   readonly #timedOut = new Set<string>();
-  /** How many runs hang that began before their tenant's first timeout. */
-  #firstRuns = 0;
+  /** The records that have had their only attempt, and so need a dead letter. */
+  readonly #givenUp = new Set<string>();
   #isDown = true;
 
   constructor(plan: Plan, random: Random) {
@@ -62,7 +62,7 @@ class HangingApp extends HandlerApp {
   }
 
   get hasEachTimedOut(): boolean {
-    return this.#timedOut.size === this.#plan.loads[0]?.tenants && this.#firstRuns === 0;
+    return this.#timedOut.size === this.#plan.loads[0]?.tenants;
   }
 
   /** The handlers that get records which hang. */
@@ -112,10 +112,18 @@ class HangingApp extends HandlerApp {
     expect(waiting(), `delayed in ${JSON.stringify(this.#plan)}`).toEqual([]);
   }
 
-  /** The receivers come back, and every accepted record must run. */
+  /** The receivers come back, and every accepted record must run or have a dead letter. */
   async recover(): Promise<void> {
     this.#isDown = false;
-    await this.until(() => this.#open.size === 0);
+    await this.until(() => [...this.#open].every((record) => this.#givenUp.has(record)));
+    await this.untilIdle();
+    const operation = { kind: "letters", log: null, seq: null, after: null, limit: 10_000 } as const;
+    for (const handler of this.loaded) {
+      const answer = this.ask({ kind: "handler", handler, operation });
+      if (answer.kind === "handler" && answer.result && "letters" in answer.result)
+        for (const { log, seq } of answer.result.letters) this.#open.delete(`${log} ${seq}`);
+    }
+    expect([...this.#open], "neither handled nor a dead letter").toEqual([]);
   }
 
   #append(logs: readonly string[], count: number, bytes: number): readonly string[] {
@@ -138,7 +146,7 @@ class HangingApp extends HandlerApp {
     const { log, state } = context;
     const first = `${log} ${records[0]?.seq}`;
     if (log.includes("hangs") && this.#isDown) {
-      if (handler.options.maxRetries === 0 && records.length === 1) this.#open.delete(first);
+      if (handler.options.maxRetries === 0 && records.length === 1) this.#givenUp.add(first);
       return this.#neverAnswer(handler, context);
     }
     if (log.endsWith("waits")) await this.io(100);
@@ -152,13 +160,10 @@ class HangingApp extends HandlerApp {
 
   #neverAnswer({ name, heedsSignal }: HandlerPlan, { log, signal }: HandlerContext): Promise<void> {
     const [tenant = ""] = log.split("/");
-    const isFirst = !this.#timedOut.has(tenant);
     this.hungIn.add(name);
-    if (isFirst) this.#firstRuns += 1;
     return new Promise((_, reject) =>
       signal.addEventListener("abort", () => {
         this.#timedOut.add(tenant);
-        if (isFirst) this.#firstRuns -= 1;
         if (heedsSignal) reject(signal.reason);
       }),
     );
