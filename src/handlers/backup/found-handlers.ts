@@ -9,6 +9,8 @@ import { decodeWith } from "../../base/packed.ts";
 import { LAYER_LOG, LAYER_PREFIX } from "../../log/limits.ts";
 import type { Incarnation, MetadataEntry } from "../../log/view.ts";
 import { mapKeys } from "../map/map-keys.ts";
+import type { Accepted } from "../rules/accepted.ts";
+import * as codecs from "../rules/codecs.ts";
 import { type KindName, type RestoredKind, restoredKinds, rowOf } from "../rules/key-table.ts";
 import { handlerKeys, keyFor, kindOfKey, sourceKeys } from "../rules/keys.ts";
 import { handles } from "../rules/plan.ts";
@@ -42,7 +44,7 @@ export function controlsIn(shard: FoundShard): Controls {
   return new Map([...controls].filter(([, { isDeleted }]) => !isDeleted));
 }
 
-/** The handlers that have anything to do with a log, and two facts for `LayerPart`. Throws `BackupError`. */
+/** The handlers that have anything to do with a log, and more facts for `LayerPart`. Throws `BackupError`. */
 export function foundIn(log: Incarnation, shard: FoundShard, controls: Controls) {
   const handlers = [...controls].flatMap(([name, control]) => handlerOf(log, shard, name, control) ?? []);
 
@@ -54,7 +56,22 @@ export function foundIn(log: Incarnation, shard: FoundShard, controls: Controls)
 
   const positions = Array.from(mapKeys.cursors(log.id).values(shard.view.map), ({ position }) => position);
   const reached = [...positions, ...own.map(reachedBy)].reduce((a, b) => Math.max(a, b), 0);
-  return { handlers, hasState, reached };
+  return { handlers, unseen: log.deleted ? [] : unseenIn(own, handlers), hasState, reached };
+}
+
+/** What a log has accepted for a handler that has not begun there, as early in a deployment. */
+export interface UnseenHandler {
+  readonly name: string;
+  readonly versions: Accepted["versions"];
+}
+
+function unseenIn(own: readonly KnownEntry[], found: readonly FoundHandler[]): readonly UnseenHandler[] {
+  return own.flatMap(({ kind, key, value }) => {
+    const name = key.slice(LAYER_PREFIX.length, key.indexOf(" "));
+    if (kind !== "accepted" || found.some((one) => one.name === name)) return [];
+    const { versions } = decodeWith(codecs.accepted, value);
+    return versions.length > 0 ? { name, versions } : [];
+  });
 }
 
 interface KnownEntry extends MetadataEntry {

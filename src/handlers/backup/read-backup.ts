@@ -7,8 +7,14 @@ import type { Section } from "../../backup/format/sections.ts";
 import type { Slots } from "../../log/slot.ts";
 import { uncoveredPatterns } from "../rules/admission.ts";
 import type { Control } from "../rules/state.ts";
-import { type Controls, controlsIn, type FoundHandler, foundIn } from "./found-handlers.ts";
-import { handlerSteps, soughtTimesOf } from "./steps.ts";
+import {
+  type Controls,
+  controlsIn,
+  type FoundHandler,
+  foundIn,
+  type UnseenHandler,
+} from "./found-handlers.ts";
+import { handlerSteps, soughtTimesOf, versionsStep } from "./steps.ts";
 
 export interface Backup extends Contents {
   /** The newest control of each handler. */
@@ -41,11 +47,13 @@ class HandlersPart implements LayerPart {
   readonly handlers: readonly FoundHandler[];
   readonly hasState: boolean;
   readonly reached: number;
+  readonly #unseen: readonly UnseenHandler[];
 
-  constructor({ handlers, hasState, reached }: ReturnType<typeof foundIn>) {
+  constructor({ handlers, unseen, hasState, reached }: ReturnType<typeof foundIn>) {
     this.handlers = handlers;
     this.hasState = hasState;
     this.reached = reached;
+    this.#unseen = unseen;
   }
 
   get soughtTimes(): readonly number[] {
@@ -54,6 +62,7 @@ class HandlersPart implements LayerPart {
 
   *steps(records: RestoredRecords): Generator<Uint8Array> {
     for (const found of this.handlers) yield* handlerSteps(found, records);
+    yield* this.#unseen.map(versionsStep);
   }
 }
 

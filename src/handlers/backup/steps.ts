@@ -7,7 +7,7 @@ import { restoreRulesOf, rowOf } from "../rules/key-table.ts";
 import { currentCursor, withoutLog } from "../rules/position.ts";
 import { handlerStepCodec, STEP_VALUES_MAX, type StepValue } from "../rules/restore.ts";
 import type { Cursor } from "../rules/state.ts";
-import type { FoundHandler } from "./found-handlers.ts";
+import type { FoundHandler, UnseenHandler } from "./found-handlers.ts";
 
 /** The times at which a cursor may have to start, if no pass or replay has reached its log yet. */
 export function soughtTimesOf({ control, passes }: FoundHandler): readonly number[] {
@@ -31,6 +31,12 @@ export function* handlerSteps(found: FoundHandler, records: RestoredRecords): Ge
   const newest = currentCursor(found.cursor, { control, incarnation, tail, seek }, passes);
   const cursor = cursorAtEnd(newest, records, incarnation.deleted);
   yield step(taken.get("with-cursor") ?? [], encodeWith(codecs.cursor, cursor));
+}
+
+/** Keeps newer records from older code. No outcomes come with it, so all calls count as old ones. */
+export function versionsStep({ name: handler, versions }: UnseenHandler): Uint8Array {
+  const accepted: StepValue = ["accepted", encodeWith(codecs.accepted, { versions, firstCall: null })];
+  return encodeWith(handlerStepCodec, { handler, hasTargets: false, values: [accepted], cursor: null });
 }
 
 /** What one step takes. A larger value goes alone. */

@@ -10,8 +10,9 @@ import { appendCommand } from "../../../src/log/state.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
 import { inPieces, stepsFrom } from "../../backup/format/rounds.ts";
 import { storedMap } from "../../node/database/stored.ts";
+import { doing } from "../../node/splitting.ts";
 import { range } from "../rules/records.ts";
-import { HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
+import { appending, HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
 import { Ledger } from "./ledger.ts";
 import { fileOf, laterApp, restore } from "./restoring.ts";
 
@@ -238,4 +239,20 @@ describe("a log that is restored into its own cluster", () => {
     await app.untilIdle();
     expect([app.state(), app.letters()]).toEqual([[301, 151], []]);
   });
+});
+
+test("a restore keeps the version of a record whose handler no leader has seen yet", async () => {
+  const old = new HandlerApp({ nodes: 1 });
+  old.ask({ ...doing(appending("in/a", [1])), schemas: [{ reader: "bill", version: 1, pattern: "in/*" }] });
+  const file = await fileOf(old);
+  for (const isDeployed of [false, true]) {
+    const app = new HandlerApp({ nodes: 1 });
+    if (isDeployed) await app.deploy();
+    await restore(app, file);
+    await app.deploy();
+    await app.pass(1_000);
+    expect(app.seqs).toEqual([]);
+    await app.deploy({ version: 1 });
+    await app.until(() => app.seqs.length === 1);
+  }
 });

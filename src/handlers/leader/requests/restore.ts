@@ -11,7 +11,7 @@ import { takesOver } from "../../rules/admission.ts";
 import * as codecs from "../../rules/codecs.ts";
 import type { RestoredLog } from "../../rules/key-kind.ts";
 import { restoreRulesOf, rowOf } from "../../rules/key-table.ts";
-import { familyFor, keyFor } from "../../rules/keys.ts";
+import { familyFor, keyFor, sourceKeys } from "../../rules/keys.ts";
 import { type LetterChange, letterId, letterPrefix } from "../../rules/letters.ts";
 import { reachedBy } from "../../rules/position.ts";
 import {
@@ -84,7 +84,7 @@ function takeStep(store: HandlerStore, log: Incarnation, step: DecodedStep): boo
   const declared = store.declaration(step.handler);
   if (declared !== undefined && !store.register(declared)) return false;
   // A single log may be restored into a cluster that does not have this handler.
-  if (store.livingControl(step.handler) === null) return true;
+  if (store.livingControl(step.handler) === null) return keepVersions(store, log, step);
   const cursors = store.cursorsOf(step.handler);
   // An earlier run already wrote the cursor, which comes last. Writing the dead letters again could reopen
   // some that an operator has closed since.
@@ -100,6 +100,14 @@ function takeStep(store: HandlerStore, log: Incarnation, step: DecodedStep): boo
     for (const write of writes) writeKey(cursors, write);
     if (cursor !== null) restoreCursor(cursors, cursor, target);
   });
+}
+
+/** If the handler is deployed later, in a lower version, it must still not get the newer records. */
+function keepVersions(store: HandlerStore, log: Incarnation, { handler, values }: DecodedStep): boolean {
+  const [, bytes] = values.find(([kind]) => kind === "accepted") ?? [];
+  const key = sourceKeys.accepted(handler, log.name);
+  const versions = bytes ? key.decode(bytes).versions : [];
+  return versions.length === 0 || store.put(key, { versions, firstCall: null });
 }
 
 /**
