@@ -23,11 +23,11 @@ class Pipeline extends HandlerApp {
   }
 
   /** The handler `audit` also reads the last log. */
-  async open(by: string): Promise<this> {
+  async open(by: string, delay = 50): Promise<this> {
     const run = ({ json, id }: HandlerRecord, { emit }: HandlerContext): void => {
       const [next, ...rest] = json as string[];
       if (next === undefined) this.arrived.add(id);
-      else emit(next, { json: rest }, by === "timers" ? { delay: 50 } : undefined);
+      else emit(next, { json: rest }, by === "timers" ? { delay } : undefined);
     };
     await this.deployAll([
       define("bill", { logs: "in/*", allowLoops: true, maxBatchSize: 1 }, { form: "record", run }),
@@ -61,13 +61,13 @@ it.each(ways)("a paused handler stops a chain of $by in $shards shards, and none
   const app = await new Pipeline(way.shards).open(way.by);
   app.switchAudit("pause");
   const accepted: number[] = [];
-  for (const second of range(0, 50)) {
+  for (const second of range(0, 70)) {
     if (app.offer([app.middle, app.last])) accepted.push(second);
     await app.pass(1_000);
-    if (second === 35) app.restart();
+    if (second === 50) app.restart();
   }
-  // Each log has its retention, its limit, the record that passed that, and a few outputs that wait.
-  expect(accepted.at(-1)).toBeLessThan(3 * (LIMIT + 5));
+  // A log fills with `LIMIT + 2` records. Each of the two sources can also turn that many into timers.
+  expect(accepted.at(-1)).toBeLessThan(5 * (LIMIT + 2));
   expect(app.read(app.last)).toHaveLength(LIMIT + 2);
   expect(app.status()?.logs.find(({ name }) => name === app.first)?.failure?.error).toContain(app.middle);
 
@@ -99,11 +99,11 @@ it.each(kinds)("%s to a handler's own log wait for another handler, even in a bu
 });
 
 it("a timer to its own log fires on time, however far its own handler is behind", async () => {
-  const app = await new Pipeline(1).open("timers");
+  const app = await new Pipeline(1).open("timers", 5_000);
   app.append(app.first, [app.first, "deadline"]);
   await app.until(() => app.status()?.timers === 1);
   app.operate({ kind: "pause", at: app.now });
   app.append(app.first, ...Array(20).fill([]));
-  await app.pass(500);
+  await app.pass(5_500);
   expect(app.read(app.first).at(-1)).toEqual(["deadline"]);
 });

@@ -102,7 +102,7 @@ describe("a log that keeps too much for a handler", () => {
       app.do(keeping({ records: 1 }));
       pause(app);
       app.ask(calling("in/a", 1, "stored", 0));
-      for (const one of ones(9)) app.append("in/a", one);
+      app.append("in/a", ...ones(9));
       await app.untilIdle();
       app.restart();
       expect(app.ask(doing(appending("in/a", [100])))).toMatchObject(behind);

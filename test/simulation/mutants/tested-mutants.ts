@@ -25,6 +25,7 @@ import { stateClientMutants } from "./state-client-mutants.ts";
 import { stateReaderMutants } from "./state-reader-mutants.ts";
 import { stopMutants } from "./stop-mutants.ts";
 import { storeMutants } from "./store-mutants.ts";
+import { waitingMutants } from "./waiting-mutants.ts";
 
 export const testedMutants: readonly TestedMutant[] = [
   ...cursorMutants,
@@ -35,6 +36,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...platformMutants,
   ...comparisonMutants,
   ...gapMutants,
+  ...waitingMutants,
   ...mixedCodeMutants,
   ...layerMutants,
   ...stopMutants,
