@@ -31,7 +31,7 @@ export const tooLong = [
   "test/handlers/fairness/{generated,rare-cases}.test.ts",
   "test/handlers/leader/{commit,erasure,failures,fairness,forgetting,hidden-fields,hold,many-logs}.test.ts",
   "test/handlers/leader/{mixed-code,named-timers,operations,outputs,renames,restore,retention}.test.ts",
-  "test/handlers/leader/{shared-cycles,sleep,sources,state,timers,transaction-size}.test.ts",
+  "test/handlers/leader/{backpressure,shared-cycles,sleep,sources,state,timers,transaction-size}.test.ts",
   "test/log/state-machine/bookkeeping.test.ts",
   "test/node/comparison/comparison.test.ts",
   "test/node/database/rollback.test.ts",

@@ -71,7 +71,8 @@ export class BankOperator {
     const { scale, padding } = JSON.parse(code.stateShape?.initial.json ?? "");
     const statement = [...before.statement, [command.kind, command.id, Date.now()]];
     const state = { balance: balance * scale, statement, scale, padding };
-    const answer = this.#handler.setState(account, state, { revision: listed.revision });
+    // Without `force`, the Worker would read the state first, and the job would be over by then.
+    const answer = this.#handler.setState(account, state, { revision: listed.revision, force: true });
     const receipt = answer.then(() => ({ isAccepted: true, balance, nonce: 0 }));
     await this.#teller.note(
       listed.unmigrated ? "set of an unusable state" : "set",
