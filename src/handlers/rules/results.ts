@@ -172,7 +172,7 @@ export function skipGap(before: Cursor, incarnation: Incarnation, until: number,
 }
 
 /** Makes a log wait for an operator. */
-export const stopped = (before: Cursor, error: string, context: ResultContext): JobEffects =>
+export const stopLog = (before: Cursor, error: string, context: ResultContext): JobEffects =>
   onlyCursor({ ...before, retry: { ...failedAgain(before.retry, error, context), backoff: null } });
 
 /**
@@ -183,7 +183,7 @@ export function afterGap(before: Cursor, context: ResultContext): JobEffects {
   const { handler, incarnation, control, now } = context;
   const { start, earliest, createdAt } = incarnation.state;
   const stop = (advice: string): JobEffects =>
-    stopped(before, `${gapError(before.position, earliest, "were trimmed")} ${advice}`, context);
+    stopLog(before, `${gapError(before.position, earliest, "were trimmed")} ${advice}`, context);
   const howToSkip = `To go on without them, replay this log from ${earliest}.`;
   const begun = { ...before, stateStart: null };
   if (control.hasState) {

@@ -113,7 +113,7 @@ export interface LogCursor {
   readonly replay: RunningReplay | null;
   /** The stamp of the last replay that was applied. */
   readonly replayedAt: number;
-  /** Where the state began. If it is null, `currentCursor` begins it at `position`, unless it `awaitsStart`. */
+  /** Where the state began. If null, `currentCursor` begins it at `position`, unless it `awaitsStart`. */
   readonly stateStart: number | null;
 }
 

@@ -28,7 +28,7 @@ import {
   LOST_CALLS_MAX,
   onlyCursor,
   type RedriveResult,
-  stopped,
+  stopLog,
   unreachedAgain,
 } from "../../rules/results.ts";
 import { isFarAhead } from "../../rules/schedule.ts";
@@ -108,7 +108,7 @@ function* work(turn: TurnContext, source: HandlerSource, step: PlannedStep): Cor
   const { item } = turn;
   const { outbox, notBefore: timestamp } = item.cursor;
   if ((step.kind === "invoke" || step.kind === "gap") && awaitsStart(item.cursor, source)) {
-    yield* turn.finish((latest) => stopped(latest, importError(latest, source), turn.resultContext(source)));
+    yield* turn.finish((latest) => stopLog(latest, importError(latest, source), turn.resultContext(source)));
     return null;
   }
   switch (step.kind) {
