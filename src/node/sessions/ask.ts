@@ -33,7 +33,8 @@ export interface ShardNode extends AskableNode {
 }
 
 /**
- * Wraps a node so that each request carries the session's tenant and limits. A request must be about one log.
+ * Wraps a node so that each request carries the session's tenant, subject and limits. A request must be about
+ * one log.
  *
  * The session does not check which slots its shard has, because a split can happen at any time and the leader
  * knows first. If the shard answers `moved`, the log may still be here: a fork lives with its source,
@@ -42,10 +43,11 @@ export interface ShardNode extends AskableNode {
  */
 export function askedFor(
   node: ShardNode,
-  { tenant, limits, version, schemas, alias }: SocketContext,
+  { tenant, subject, limits, version, schemas, alias }: SocketContext,
 ): AskableNode {
   const header = {
     ...(tenant && { tenant }),
+    ...(subject && { subject }),
     ...(limits && { limits }),
     ...(version && { version }),
     ...(schemas && { schemas }),

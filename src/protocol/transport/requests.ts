@@ -86,6 +86,8 @@ export interface RequestHeader {
    * the whole cluster.
    */
   readonly tenant?: string;
+  /** The user within that tenant: the token's subject, in at most 255 characters. See `subjectIn`. */
+  readonly subject?: string;
   /** The limits in the request's token. */
   readonly limits?: TenantLimits;
   /**

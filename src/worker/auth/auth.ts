@@ -4,6 +4,7 @@
 
 import type { Context } from "hono";
 import { timingSafeEqual } from "hono/utils/buffer";
+import { fingerprintOf } from "../../log/fingerprint.ts";
 import { asksForToken } from "../../protocol/auth/asks-for-token.ts";
 import { claims } from "../../protocol/auth/claims.ts";
 import {
@@ -44,10 +45,23 @@ export async function authorize(
  */
 export async function authenticate(c: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
   const grant = await grantIn(c, credential);
+  c.set("subject", subjectIn(grant));
   if (c.get("tenant") === undefined) await c.get("admit")?.(c, grant.prefix);
   c.set("tenant", grant.prefix);
   c.set("limits", grant.limits);
   return grant;
+}
+
+const SUBJECT_LENGTH_MAX = 255;
+
+/**
+ * The name under which a user's share is counted. It must fit into a socket's attachment, and nothing has
+ * checked a token's `sub` yet. So an invalid subject is replaced with its digest.
+ */
+function subjectIn({ subject }: Grant): string | undefined {
+  if (!subject) return undefined;
+  const fits = typeof subject === "string" && subject.length <= SUBJECT_LENGTH_MAX && subject.isWellFormed();
+  return fits ? subject : fingerprintOf(new TextEncoder().encode(JSON.stringify(subject)));
 }
 
 async function grantIn({ env, req }: Context<AppEnv>, credential: Credential | null): Promise<Grant> {

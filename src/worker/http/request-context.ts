@@ -18,6 +18,8 @@ export interface AppEnv {
     traceparent?: string;
     /** The prefix of the caller's token, once the token is checked. */
     tenant?: string;
+    /** The user of that token: see `subjectIn`. */
+    subject?: string | undefined;
     /** The limits in that token. */
     limits?: TenantLimits | undefined;
     /**
@@ -65,6 +67,7 @@ export function executionOf(c: Pick<RequestSource, "executionCtx">): ExecutionCo
 export function callOf(c: RequestSource, world: World, timeoutMs: number, views?: readonly number[]): Call {
   const traceparent = c.get("traceparent");
   const tenant = c.get("tenant");
+  const subject = c.get("subject");
   const limits = c.get("limits");
   const schemas = world.schemas?.() ?? [];
   const version = codeVersionOf(c.env);
@@ -81,6 +84,7 @@ export function callOf(c: RequestSource, world: World, timeoutMs: number, views?
     header: {
       ...(traceparent !== undefined && { traceparent }),
       ...(tenant && { tenant }),
+      ...(subject && { subject }),
       ...(limits && { limits }),
       ...(version > 0 && { version }),
       ...(version > 0 && views && { views }),
