@@ -11,6 +11,7 @@ export { TimberlineService } from "./entry/service.ts";
 export { type ServerOptions, timberline } from "./entry/timberline.ts";
 export { TimberlineNode } from "./entry/timberline-node.ts";
 export * from "./handlers/index.ts";
+export type { CallRate } from "./log/call-rate.ts";
 export type { Permissions } from "./protocol/auth/grant.ts";
 export type { Region } from "./protocol/platform/regions.ts";
 export { default } from "./worker.ts";

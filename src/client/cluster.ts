@@ -254,6 +254,17 @@ export interface Tenant {
     /** The number of open WebSockets and event streams. */
     readonly sockets: number;
   } | null;
+  /**
+   * Up to 100 users who exceeded their own rate or share in the last five minutes, the most refused first.
+   * Empty if the token is not for all logs.
+   */
+  readonly refusedSubjects: readonly {
+    readonly subject: string;
+    /** How many refusals the nodes have counted since the user came onto this list. */
+    readonly refusals: number;
+    /** In milliseconds since the epoch. */
+    readonly lastRefusedAt: number;
+  }[];
 }
 
 /** Limits as the API and tokens name them. */

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import type { Cluster, Limits, Tenant } from "../client/cluster.ts";
-import { tenantColumns, tenantName } from "../wording/settings.ts";
+import { refusedUsersOf, tenantColumns, tenantName } from "../wording/settings.ts";
 import { useQuery } from "./hooks.ts";
 import { useSession } from "./session.ts";
 import {
@@ -51,8 +51,30 @@ export function Tenants() {
             Counted at {clockOf(at)}. {value.length === SHOWN_MAX && `These are the first ${SHOWN_MAX}. `}
             “Work” is estimated processor time since the nodes last started.
           </p>
+          <RefusedUsers tenants={value} />
         </>
       )}
+    </>
+  );
+}
+
+function RefusedUsers({ tenants }: { readonly tenants: readonly Tenant[] }) {
+  const rows = refusedUsersOf(tenants).map((user) => ({ ...user, key: user.tenant + user.subject }));
+  if (rows.length === 0) return null;
+  const userColumns: readonly Column<(typeof rows)[number]>[] = [
+    { title: "Subject", class: "head", cell: ({ subject }) => subject },
+    { title: "Tenant", cell: ({ tenant }) => tenant },
+    { title: "Refusals", class: "number", cell: ({ refusals }) => refusals },
+    { title: "Last refused", class: "number", cell: ({ lastRefused }) => lastRefused },
+  ];
+  return (
+    <>
+      <h2>Refused users</h2>
+      <p class="soft">
+        These users exceeded their own rate or share in the last five minutes. To lock one out, refuse them in
+        your login.
+      </p>
+      <Table columns={userColumns} rows={rows} by="key" />
     </>
   );
 }

@@ -19,6 +19,7 @@ import { NodeCounters } from "./measures.ts";
 import { PeerCalls } from "./peer-calls.ts";
 import { type NewEntry, type ProposeResult, proposeEntry } from "./propose.ts";
 import { Replica } from "./reading/replica.ts";
+import { CallRates } from "./requests/call-rates.ts";
 import { Load } from "./requests/load.ts";
 import { RequestQueue } from "./requests/overload.ts";
 import { Quotas } from "./requests/quotas.ts";
@@ -122,6 +123,7 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop
     seesAll: () => raft.state.role.name === "leader",
   });
   const quotas = new Quotas(node, logs, limiter, hints);
+  const callRates = new CallRates(node, hints);
   const peerCalls = new PeerCalls(node);
   const sickness = new SicknessMonitor({ ...node, limiter, peerCalls });
   const splitter = new Splitter(node);
@@ -136,7 +138,7 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop
   );
   const roundTrips = new RoundTrips(node);
   const comparison = new Comparison(node);
-  const tasks: readonly BackgroundTask[] = [comparison, layer, ...background.tasks, roundTrips];
+  const tasks: readonly BackgroundTask[] = [comparison, layer, ...background.tasks, roundTrips, callRates];
   const contact = new LeaderContact(node);
   const serving = { ...node, contact, load: new Load(options), waiting: new Waiting(node) };
   const readers = new WaitingReaders(serving);
@@ -149,6 +151,7 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop
     logs,
     limiter,
     quotas,
+    callRates,
     splitter,
     alarm: new AlarmScheduler(serving, clock, [...tasks, readers]),
     replica,

@@ -45,16 +45,20 @@ export function withLimit(problem: ProblemError, limit: AccountLimitName | undef
 export const limitReached = (limit: AccountLimitName | undefined): ProblemError =>
   failureProblem("account-limit", "", limit);
 
+/** What a node adds to some of its failures. */
+type FailureDetails = Pick<Failure, "holder" | "retryAfterMs">;
+
 export function failureProblem(
   reason: FailureReason,
   cluster: string,
   limit?: AccountLimitName,
-  holder?: SpaceHolder,
+  { holder, retryAfterMs }: FailureDetails = {},
 ): ProblemError {
   const { problem, detail } = failureRules[reason];
   const text = typeof detail === "string" ? detail : detail(cluster);
   const advice = reason === "storage-full" ? ` ${howToMakeRoom(holder)}` : "";
-  return withLimit(new ProblemError(problem, text + advice), limit);
+  const options = retryAfterMs ? { headers: { "Retry-After": `${Math.ceil(retryAfterMs / 1_000)}` } } : {};
+  return withLimit(new ProblemError(problem, text + advice, options), limit);
 }
 
 /** It names no log, because that may belong to another tenant. */
@@ -86,7 +90,7 @@ export class Attempts {
   #last: FailureReason = "not-leader";
   #mayHaveHappened: boolean;
   #limit: AccountLimitName | undefined;
-  #holder: SpaceHolder | undefined;
+  #details: FailureDetails | undefined;
   #hasMetEmpty = false;
   #hasBootstrapped = false;
   #hasChecked = false;
@@ -129,7 +133,7 @@ export class Attempts {
   note(
     reason: FailureReason,
     limit: AccountLimitName | undefined,
-    holder?: SpaceHolder,
+    details?: FailureDetails,
     isAtLeader = false,
   ): void {
     const { shrinksLimit } = failureRules[reason];
@@ -139,7 +143,7 @@ export class Attempts {
     const hasMetLeader = isAtLeader || this.#overloads >= this.#members;
     this.#isShed = shrinksLimit === "yes" || (shrinksLimit === "at-leader" && hasMetLeader);
     this.#limit ??= limit;
-    this.#holder = holder;
+    this.#details = details;
     this.#last = reason;
     this.#throttle.failed(reason, this.#isShed);
     if (reason === "no-such-cluster") this.#hasMetEmpty = true;
@@ -196,7 +200,7 @@ export class Attempts {
   problem(known?: ProblemError): ProblemError {
     if (this.#mayHaveHappened) return failureProblem("outcome-unknown", this.#cluster, this.#limit);
     if (this.#limit !== undefined) return limitReached(this.#limit);
-    return known ?? failureProblem(this.#last, this.#cluster, undefined, this.#holder);
+    return known ?? failureProblem(this.#last, this.#cluster, undefined, this.#details);
   }
 
   /** Milliseconds until the deadline; negative after it. */

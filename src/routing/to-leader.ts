@@ -146,7 +146,7 @@ export class LeaderCall<R extends RoutedRequest> {
     const isAtLeader = !wasShortcut && this.#isOverloadedLeader(target, failure);
     // A node reports `timeout` only for a command that it never accepted. That reason's message is about
     // reads, so report the lack of a leader instead.
-    attempts.note(reason === "timeout" ? "not-leader" : reason, limit, failure.holder, isAtLeader);
+    attempts.note(reason === "timeout" ? "not-leader" : reason, limit, failure, isAtLeader);
     // If an earlier attempt may have run before the split, this throws `outcome-unknown` instead of `moved`.
     if (reason === "moved") throw attempts.problem();
     if (reason === "unknown-window") {

@@ -5,6 +5,7 @@ import type { Limits, Tenant } from "../client/cluster.ts";
 import type { Region } from "../client/cluster-status.ts";
 import type { ConsumerState } from "../client/consumer.ts";
 import { camelCased } from "../client/errors.ts";
+import { type CallRate, defaultCallRate } from "../log/call-rate.ts";
 import type { ArchiveRule, Retention } from "../log/settings.ts";
 import { type Setting, type Settings, settingKeys, settingsTable } from "../log/settings.ts";
 import { count, exactSpan, formatTime, size, span } from "./text.ts";
@@ -64,6 +65,7 @@ export interface TokenClaims {
   /** In milliseconds since the epoch, or null if the token never expires. */
   readonly expiresAt: number | null;
   readonly limits?: Partial<Limits>;
+  readonly callRate?: Partial<CallRate>;
 }
 
 /**
@@ -71,7 +73,7 @@ export interface TokenClaims {
  * if the token has no such claims, as with an admin token.
  */
 export function signedPermissions(token: string): TokenClaims | null {
-  const { exp, sub, actions, prefix, limits } = claimsOf(token);
+  const { exp, sub, actions, prefix, limits, call_rate: callRate } = claimsOf(token);
   if (!Array.isArray(actions) || typeof prefix !== "string") return null;
   return {
     actions,
@@ -79,17 +81,24 @@ export function signedPermissions(token: string): TokenClaims | null {
     ...(typeof sub === "string" && { subject: sub }),
     expiresAt: exp === undefined ? null : exp * 1_000,
     ...(limits !== undefined && { limits: camelCased<object>(Object(limits)) }),
+    ...(callRate !== undefined && { callRate: camelCased<object>(Object(callRate)) }),
   };
 }
 
-export function permissionsText({ actions, prefix, subject, expiresAt, limits = {} }: TokenClaims): string {
+export function permissionsText(claims: TokenClaims): string {
+  const { actions, prefix, subject, expiresAt, limits = {}, callRate } = claims;
   const logs = prefix === "" ? "all logs" : `logs whose names begin with "${prefix}"`;
   const end = expiresAt === null ? "It never expires." : expiryText(expiresAt);
   const limited = limitsText(limits);
   const user = subject === undefined ? "" : `, as ${JSON.stringify(subject)}`;
   const allowed = actions.join(", ") || "nothing";
-  return `Allows ${allowed}, on ${logs}${user}. ${limited && `Limits: ${limited}. `}${end}`;
+  const rate = callRate === undefined ? "" : `Rate: ${callRateText({ ...defaultCallRate, ...callRate })}. `;
+  return `Allows ${allowed}, on ${logs}${user}. ${limited && `Limits: ${limited}. `}${rate}${end}`;
 }
+
+const callRateText = ({ burstCalls, callsPerSecond, burstBytes, bytesPerSecond }: CallRate): string =>
+  `${count(callsPerSecond, "call")} and ${size(bytesPerSecond)} per second, ` +
+  `in bursts of ${count(burstCalls, "call")} and ${size(burstBytes)}`;
 
 function expiryText(at: number): string {
   return `It ${at > Date.now() ? "expires" : "expired"} ${formatTime(at)}.`;
@@ -119,6 +128,17 @@ export const tenantColumns: readonly (readonly [title: string, text: (tenant: Te
   ["Sockets", ({ activity }) => (activity === null ? "" : number(activity.sockets))],
   ["Throttled", ({ activity }) => (activity === null ? "" : number(activity.waiting))],
 ];
+
+/** A user may have chosen their subject. It is quoted, so that it can't pass for another row or name. */
+export const refusedUsersOf = (tenants: readonly Tenant[]) =>
+  tenants.flatMap((tenant) =>
+    tenant.refusedSubjects.map(({ subject, refusals, lastRefusedAt }) => ({
+      subject: JSON.stringify(subject),
+      tenant: tenantName(tenant),
+      refusals: number(refusals),
+      lastRefused: formatTime(lastRefusedAt),
+    })),
+  );
 
 function used(
   value: number | null,

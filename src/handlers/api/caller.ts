@@ -2,6 +2,7 @@
 
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 import { encodeId } from "../../client/log-definition.ts";
+import { type CallRate, defaultCallRate } from "../../log/call-rate.ts";
 import { fingerprintOf } from "../../log/fingerprint.ts";
 import { allows, type Grant } from "../../protocol/auth/grant.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
@@ -45,6 +46,16 @@ export function callerOf(grant: Grant, log: string, named: string | undefined): 
   const name = named ?? grant.subject ?? null;
   if (name === null || isCallerName(name)) return { name, isUser };
   throw new ProblemError("forbidden", `To make a call, the token's subject ${CALLER_RULE}.`);
+}
+
+/**
+ * The rate of a caller, with a burst of at least `largestBytes`. Returns null for a grant that names no user,
+ * or that could fill the log with appends anyway.
+ */
+export function rateOf(grant: Grant, largestBytes: number): CallRate | null {
+  if (!grant.subject || grant.actions.includes("append")) return null;
+  const { callRate = defaultCallRate } = grant;
+  return { ...callRate, burstBytes: Math.max(callRate.burstBytes, largestBytes) };
 }
 
 /**

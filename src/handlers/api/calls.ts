@@ -26,7 +26,7 @@ import { whyNotCall } from "../isolate/running-handler.ts";
 import { handles } from "../rules/plan.ts";
 import { seesHandlers } from "../wire/exposure.ts";
 import { callBatch, fittedTo } from "./call-record.ts";
-import { CALLER_RULE, callerOf, isCallerName, producerIdOf } from "./caller.ts";
+import { CALLER_RULE, callerOf, isCallerName, producerIdOf, rateOf } from "./caller.ts";
 import { handlerNotFound, handlerParams } from "./operations.ts";
 import { fittedForUser, readUserCall } from "./user-call.ts";
 
@@ -173,7 +173,9 @@ export async function performCall({
     producer: { id: producerIdOf(caller, id), epoch: 0, seq: 0, fingerprint: batch.fingerprint },
   });
   const { api, call, shard } = await context(query.wait + query.timeout_ms);
-  const terms = isHandled && { call: { handler, waitMs: query.wait } };
+  // The caller's name is stored too, so a record can be larger than `maxCallBytes`.
+  const rate = isHandled && rateOf(grant, Math.max(declaration.expose.maxCallBytes, batch.records.length));
+  const terms = isHandled && { call: { handler, waitMs: query.wait, ...(rate && { rate }) } };
   const request = { kind: "command", command, ...terms } as const;
   const answer = await api.shards.toLeader(call, shard, log, request).catch((error) => withId(error, id));
 

@@ -11,6 +11,7 @@ import { type Index, type NodeId, type Term, toIndex } from "../../raft/types.ts
 import type { NodeDeps } from "../host.ts";
 import type { LeaderContact } from "../leader-contact.ts";
 import { changedIn, type WatchKey } from "../reading/changes.ts";
+import type { RatedCall } from "./call-rates.ts";
 import type { Load } from "./load.ts";
 
 type Deps = Pick<NodeDeps, "raft" | "storage" | "splits" | "now">;
@@ -222,6 +223,8 @@ export interface Caller {
   readonly slot: number | undefined;
   /** The quotas of the request's tenant. */
   readonly quotas: readonly Quota[];
+  /** Set for a call that counts towards its user's rate. */
+  readonly rated: RatedCall | null;
   readonly pending: PendingRequest;
 }
 

@@ -25,6 +25,7 @@ import type {
   OutcomeAnswer,
   RequestHeader,
 } from "../../protocol/transport/requests.ts";
+import { ratedCallIn } from "../requests/call-rates.ts";
 import { type Caller, type Expected, PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 import { awaitEntry, confirmLeadership, failure } from "./context.ts";
@@ -37,6 +38,7 @@ export type CommandDeps = Pick<
   | "logs"
   | "coalescing"
   | "quotas"
+  | "callRates"
   | "limiter"
   | "storageLimit"
   | "sickness"
@@ -61,12 +63,13 @@ interface Recipient {
 export function serveCommand(
   deps: CommandDeps,
   given: Command,
-  { near, beganAt, slot, schemas, tenant = "" }: RequestHeader & Pick<CommandRequest, "near" | "beganAt">,
+  request: RequestHeader & Pick<CommandRequest, "near" | "beganAt" | "call">,
   quotas: readonly Quota[],
   pending: PendingRequest,
 ): Answer | null {
+  const { near, beganAt, slot, schemas, tenant = "" } = request;
   const command = schemas && mayAddRecords(given) ? { ...given, schemas } : given;
-  const caller = { near: near ?? null, slot, quotas, pending };
+  const caller = { near: near ?? null, slot, quotas, rated: ratedCallIn(request, command), pending };
   const now = deps.host.now();
   const began = beganAt ?? now;
   // Quotas are checked per append, so an append that is subject to one gets its own entry. So does an append
@@ -175,7 +178,11 @@ function serveProposal(
   { entry, outcome }: Proposal,
   recipients: readonly Recipient[],
 ): Failure | null {
-  const quotas = recipients[0]?.caller.quotas ?? [];
+  const { quotas = [], rated } = recipients[0]?.caller ?? {};
+  // The user's rate comes first, or their refused calls would use up the rate of the whole tenant. The repeat
+  // of a stored call has no entry, so it never gets here.
+  const retryAfterMs = rated ? deps.callRates.waitMs(rated) : 0;
+  if (retryAfterMs > 0) return failAll(deps, "calls-limit", recipients, { retryAfterMs });
   const limit = quotas.length === 0 ? null : deps.quotas.admit(quotas, entry);
   if (limit !== null) return failAll(deps, limit, recipients);
   const schemas = mayAddRecords(command) ? (command.schemas ?? []) : undefined;
@@ -183,6 +190,7 @@ function serveProposal(
     ? deps.propose({ by: "request", name: command.name, entry, writes: recipients.length, schemas })
     : deps.storageLimit.lack;
   if (typeof proposal === "string") return failAll(deps, proposal, recipients);
+  if (rated) deps.callRates.charge(rated);
   const { index, term } = proposal;
   const isAppend = entry.kind !== "create" && batchOf(entry) !== null;
   const whole = outcome(index, term);
@@ -193,9 +201,14 @@ function serveProposal(
   return null;
 }
 
-function failAll(deps: CommandDeps, reason: FailureReason, recipients: readonly Recipient[]): Failure {
+function failAll(
+  deps: CommandDeps,
+  reason: FailureReason,
+  recipients: readonly Recipient[],
+  details?: Pick<Failure, "retryAfterMs">,
+): Failure {
   const holder = reason === "storage-full" ? deps.storageLimit.holder : null;
-  const failed = { ...failure(deps, reason), ...(holder && { holder }) };
+  const failed = { ...failure(deps, reason), ...details, ...(holder && { holder }) };
   for (const { caller } of recipients) caller.pending.answer(failed);
   return failed;
 }

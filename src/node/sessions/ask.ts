@@ -162,6 +162,6 @@ async function renewAt(node: AskableNode, name: string, cluster: string): Promis
 
 /** Returns a successful answer, and throws a failure as a `ProblemError`. */
 export function answered<A extends Answer>(answer: A | Failure, cluster: string): A {
-  if (isFailure(answer)) throw failureProblem(answer.reason, cluster, answer.limit, answer.holder);
+  if (isFailure(answer)) throw failureProblem(answer.reason, cluster, answer.limit, answer);
   return answer;
 }

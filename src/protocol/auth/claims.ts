@@ -1,3 +1,4 @@
+import { CALLS_PER_SECOND_MIN, type CallRate, defaultCallRate } from "../../log/call-rate.ts";
 import type { TenantLimits } from "../../log/metadata.ts";
 import { prepare } from "../http/prepare.ts";
 import * as z from "../http/zod.ts";
@@ -34,10 +35,29 @@ export const limitsIn = ({
   ...rest
 }: z.output<typeof limitsSchema>): TenantLimits => ({ appendsPerSecond, ...rest });
 
+/** A `CallRate` with the names of a token. Unknown fields are refused here too. */
+export const callRateSchema = z
+  .strictObject({
+    burst_calls: z.int().min(1).default(defaultCallRate.burstCalls),
+    calls_per_second: z.number().min(CALLS_PER_SECOND_MIN).default(defaultCallRate.callsPerSecond),
+    burst_bytes: z.int().min(1).default(defaultCallRate.burstBytes),
+    bytes_per_second: z.int().min(1).default(defaultCallRate.bytesPerSecond),
+  })
+  .transform(
+    (rate): CallRate => ({
+      burstCalls: rate.burst_calls,
+      callsPerSecond: rate.calls_per_second,
+      burstBytes: rate.burst_bytes,
+      bytesPerSecond: rate.bytes_per_second,
+    }),
+  );
+prepare(callRateSchema);
+
 /** The permissions in a signed token. */
 export const claims = z.object({
   actions: z.array(z.enum(everything.actions)),
   prefix: z.string(),
   limits: limitsSchema.transform(limitsIn).exactOptional(),
+  call_rate: callRateSchema.exactOptional(),
 });
 prepare(claims);

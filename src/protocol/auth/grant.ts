@@ -1,6 +1,7 @@
 // What a caller may do. Every kind of credential is reduced to a `Grant`. The Worker checks it for each HTTP
 // request, and a node checks it for each request in a session.
 
+import type { CallRate } from "../../log/call-rate.ts";
 import type { TenantLimits } from "../../log/metadata.ts";
 import { ProblemError } from "../http/problem.ts";
 
@@ -23,6 +24,12 @@ export interface Permissions {
   readonly expiresAt?: number | null;
   /** Limits that all logs with this prefix share, such as `{ bytes: 1e9 }`: see docs/guides/tenants.md. */
   readonly limits?: Partial<TenantLimits>;
+  /**
+   * How fast the `subject` may call handlers. It does not apply without a subject, or with `append`. Fields
+   * that you omit keep their defaults. An invalid one fails the request with `misconfigured`.
+   * @example { callsPerSecond: 30, bytesPerSecond: 8_192 }
+   */
+  readonly callRate?: Partial<CallRate>;
 }
 
 export type Action = Permissions["actions"][number];
@@ -31,6 +38,7 @@ export type Action = Permissions["actions"][number];
 export interface Grant extends Permissions {
   readonly expiresAt: number | null;
   readonly limits?: TenantLimits;
+  readonly callRate?: CallRate;
 }
 
 /** The permissions of an administrator. */

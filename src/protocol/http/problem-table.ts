@@ -495,7 +495,8 @@ export const problemTable = {
       "The shard gets more requests than it can serve, or holds writes back for a copy or a checkpoint. " +
       "Or the tenant has reached one of its quotas on a " +
       "node or in the Worker: requests, uncommitted bytes, waiting reads, sockets, live readers, memory, " +
-      "time, or appends per second. `detail` says which. Nothing was written. Try again.",
+      "time, or appends per second. Or the user has reached their rate of calls. `detail` says which. " +
+      "Nothing was written. Try again after the time in `Retry-After`.",
     retryAfterS: 1,
   },
   overtaken: {

@@ -75,7 +75,8 @@ export function problemParts(
   const headers = new Headers(problem.options.headers);
   headers.set("Content-Type", "application/problem+json");
   headers.set("Cache-Control", "no-store");
-  if (retryAfterS !== undefined) headers.set("Retry-After", String(retryAfterS));
+  if (retryAfterS !== undefined && !headers.has("Retry-After"))
+    headers.set("Retry-After", String(retryAfterS));
   return { status, headers, text: JSON.stringify(problemBody(problem, prefix)) };
 }
 

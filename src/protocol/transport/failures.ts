@@ -118,6 +118,12 @@ const table = {
     problem: "quota-exceeded",
     detail: "This tenant has reached its limit of logs. Delete some.",
   },
+  /** The user has exceeded their `CallRate`. The shard is healthy, so only `tenants` shows it. */
+  "calls-limit": {
+    ...atLimit,
+    detail: "This user has reached their rate of calls, or of bytes in calls.",
+    isInStatus: false,
+  },
   /** The platform refuses, because the account has reached a limit. */
   "account-limit": {
     ...elsewhere,

@@ -1,6 +1,7 @@
 // What the log carries for its layer (decision 60). It routes, admits and confirms a request by its envelope,
 // and never looks into the body.
 
+import type { CallRate } from "../../log/call-rate.ts";
 import type { Refusal } from "../../log/outcome.ts";
 
 /** A request to the layer at a shard's leader. */
@@ -32,6 +33,8 @@ export interface CallTerms {
   readonly handler: string;
   /** The longest wait after the record's commit. */
   readonly waitMs: number;
+  /** The rate of the request's subject, if one applies. Its burst fits this call. */
+  readonly rate?: CallRate;
 }
 
 export type CallOutcome =

@@ -613,6 +613,8 @@ export interface Failure {
   readonly limit?: AccountLimitName;
   /** With `storage-full`: what takes most of the space, unless it is records. */
   readonly holder?: SpaceHolder;
+  /** With `calls-limit`: the ms until the user's rate allows this call. */
+  readonly retryAfterMs?: number;
   /** The leader, as far as this node knows. */
   readonly leader: NodeId | null;
 }

@@ -1,3 +1,4 @@
+import type { RefusedSubject } from "../../isolate/refused-subjects.ts";
 import type { SplitPoint } from "../../log/splits.ts";
 import type { Configuration, Identity, Phase, Suffrage } from "../../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../raft/types.ts";
@@ -170,6 +171,8 @@ export interface RecentStatus {
     readonly log: string;
     readonly forMs: number;
   }[];
+  /** Absent if there are none. */
+  readonly refusedSubjects?: readonly RefusedSubject[];
 }
 
 /** The failures and refusals that can meet a valid write at the right node. */

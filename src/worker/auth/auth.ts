@@ -4,9 +4,11 @@
 
 import type { Context } from "hono";
 import { timingSafeEqual } from "hono/utils/buffer";
+import { snakeCase, snakeCased } from "../../client/errors.ts";
+import { CALLS_PER_SECOND_MIN, type CallRate } from "../../log/call-rate.ts";
 import { fingerprintOf } from "../../log/fingerprint.ts";
 import { asksForToken } from "../../protocol/auth/asks-for-token.ts";
-import { claims } from "../../protocol/auth/claims.ts";
+import { callRateSchema, claims } from "../../protocol/auth/claims.ts";
 import {
   type Action,
   assertAllowed,
@@ -86,10 +88,22 @@ function grantBySite(permissions: Permissions | null): Grant {
       "The site's `authorize` does not know the caller. The only other way to authenticate here is " +
         "the secret TIMBERLINE_ADMIN_TOKEN.",
     );
-  const { actions, prefix, subject, expiresAt = null, limits } = permissions;
-  if (limits === undefined) return { actions, prefix, subject, expiresAt };
+  const { actions, prefix, subject, expiresAt = null, limits, callRate } = permissions;
+  const grant = { actions, prefix, subject, expiresAt, ...(callRate && { callRate: rateBySite(callRate) }) };
+  if (limits === undefined) return grant;
   const { appendsPerSecond = null, bytes = null, logs = null } = limits;
-  return { actions, prefix, subject, expiresAt, limits: { appendsPerSecond, bytes, logs } };
+  return { ...grant, limits: { appendsPerSecond, bytes, logs } };
+}
+
+const CALL_RATE_RULE =
+  "accepts only the positive whole numbers burstCalls, burstBytes and bytesPerSecond, " +
+  `and a callsPerSecond of at least ${CALLS_PER_SECOND_MIN}.`;
+
+/** Suppose that the site takes a rate from a variable that is not set. With `NaN`, no limit would apply. */
+function rateBySite(rate: Partial<CallRate>): CallRate {
+  const { data } = callRateSchema.safeParse(snakeCased(rate));
+  if (data) return data;
+  throw new ProblemError("misconfigured", `The \`callRate\` of \`authorize\` ${CALL_RATE_RULE}`);
 }
 
 /** If no tokens are configured, only a local cluster serves requests. Throws `misconfigured`. */
@@ -117,12 +131,16 @@ async function grantOf(token: string, env: Env, keysUrl: string | null): Promise
     throw unauthorized(
       "The claim `limits` accepts only the whole numbers appends_per_second, bytes and logs.",
     );
+  if (parsed.error?.issues.some(({ path }) => path[0] === "call_rate"))
+    throw unauthorized(`The claim \`call_rate\` ${snakeCase(CALL_RATE_RULE)}`);
   if (!parsed.success) {
     const known = everything.actions.join(", ");
     const where = claim === null ? "" : ` in "${claim}"`;
     throw unauthorized(`The token lacks the claims \`actions\` (a list of ${known}) and \`prefix\`${where}.`);
   }
-  return { ...parsed.data, subject, expiresAt: exp === undefined ? null : (exp + CLOCK_TOLERANCE_S) * 1_000 };
+  const { call_rate: callRate, ...granted } = parsed.data;
+  const expiresAt = exp === undefined ? null : (exp + CLOCK_TOLERANCE_S) * 1_000;
+  return { ...granted, subject, expiresAt, ...(callRate && { callRate }) };
 }
 
 /** A token in a URL must expire soon, because others may find the URL later. */

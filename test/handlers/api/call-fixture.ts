@@ -3,6 +3,7 @@ import { onTestFinished } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
 import { declarations } from "../../../src/handlers/isolate/declarations.ts";
 import { type Definition, define, type HandlerOptions } from "../../../src/handlers/runner/definition.ts";
+import type { CallRate } from "../../../src/log/call-rate.ts";
 import type { Action } from "../../../src/protocol/auth/grant.ts";
 import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
 import { Harness } from "../../worker/api/harness.ts";
@@ -20,8 +21,8 @@ export async function setUp(options: Partial<HandlerOptions> = {}, ...others: re
   });
   await app.deployAll(definitions);
   const api = new Harness({ TIMBERLINE_ADMIN_TOKEN: "secret" }, new ScriptedNodes(app.cluster));
-  const as = (actions: readonly Action[], prefix: string, subject?: string) =>
-    api.within("", { authorize: () => ({ actions, prefix, subject }) });
+  const as = (actions: readonly Action[], prefix: string, subject?: string, callRate?: Partial<CallRate>) =>
+    api.within("", { authorize: () => ({ actions, prefix, subject, ...(callRate && { callRate }) }) });
   const admin = as(["read", "append", "call", "admin"], "");
   const client = new Timberline({
     url,

@@ -266,6 +266,17 @@ describe("tokens", () => {
     expect(stdout).toMatch(/^Allows call, state, on all logs, as "anna"\./);
   });
 
+  test("can change their user's rate of calls, unless it would have no effect", async () => {
+    const rate = ["--calls-per-second", "0.5", "--burst-calls", "7", "--secret-stdin"];
+    const create = (...args: string[]) =>
+      program.pipe(secrets.TIMBERLINE_JWT_SECRET, "token", "create", "call", ...args, ...rate);
+    const user = withToken((await create("read", "--subject", "anna")).stdout.trim());
+    const { stdout } = await user.run("token", "inspect");
+    expect(stdout).toMatch(/"anna"\. Rate: 0.5 calls and 2.* per second, in bursts of 7 calls and 64/);
+    expect(await user.run("logs", "ls")).toMatchObject({ code: 0 });
+    expect((await create()).stderr).toContain("only applies to a token with --subject");
+  });
+
   test("that are missing or wrong are explained", async () => {
     const missing = await withToken("").run("logs", "ls");
     expect(missing).toMatchObject({

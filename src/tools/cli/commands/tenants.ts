@@ -1,9 +1,13 @@
+import { InvalidArgumentError } from "commander";
 import { SignJWT } from "jose/jwt/sign";
 import { type Limits, limitsJson, type Tenant } from "../../../client/cluster.ts";
+import { snakeCased } from "../../../client/errors.ts";
+import { CALLS_PER_SECOND_MIN, type CallRate, defaultCallRate } from "../../../log/call-rate.ts";
 import { everything } from "../../../protocol/auth/grant.ts";
 import {
   limitsText,
   permissionsText,
+  refusedUsersOf,
   signedPermissions,
   tenantColumns,
   tenantName,
@@ -44,7 +48,9 @@ const limitOptions = {
 
 /** The limits that these options set, or null if they set none. */
 function limitsOf(options: Readonly<Record<string, number | "none">>): Partial<Limits> | null {
-  const named = Object.entries(options).map(([key, value]) => [key, value === "none" ? null : value]);
+  const named = Object.entries(options)
+    .filter(([key]) => key in limitOptions)
+    .map(([key, value]) => [key, value === "none" ? null : value]);
   return named.length === 0 ? null : Object.fromEntries(named);
 }
 
@@ -52,7 +58,7 @@ export const tenants = commandSet(
   "Show usage and set limits per tenant. Tokens with the same prefix belong to one tenant.",
   {
     ls: command({
-      about: "List the tenants that have limits, and the busiest ones.",
+      about: "List the tenants that have limits or refused users, and the busiest ones.",
       async run() {
         const all: Tenant[] = [];
         for await (const tenant of connect().timberline.cluster().tenants()) all.push(tenant);
@@ -61,7 +67,7 @@ export const tenants = commandSet(
     }),
 
     get: command({
-      about: "Show a tenant's usage and limits.",
+      about: "Show a tenant's usage, limits and refused users.",
       example: "acme/",
       takes: { prefix },
       run: async ({ prefix }) =>
@@ -84,11 +90,55 @@ export const tenants = commandSet(
   },
 );
 
-const tableOf = (tenants: readonly Tenant[]): string =>
-  table(
+function tableOf(tenants: readonly Tenant[]): string {
+  const usage = table(
     ["tenant", ...tenantColumns.map(([title]) => title.toLowerCase())],
     tenants.map((tenant) => [tenantName(tenant), ...tenantColumns.map(([, text]) => text(tenant))]),
   );
+  const refused = refusedUsersOf(tenants).map((one) => [
+    one.subject,
+    one.tenant,
+    one.refusals,
+    one.lastRefused,
+  ]);
+  if (refused.length === 0) return usage;
+  return `${usage}\n\n${table(["refused user", "tenant", "refusals", "last refused"], refused)}`;
+}
+
+const rateOptions = {
+  burstCalls: option(
+    "--burst-calls <N>",
+    `how many calls the subject may make at once, in place of ${defaultCallRate.burstCalls}`,
+    whole(1),
+  ),
+  callsPerSecond: option(
+    "--calls-per-second <N>",
+    `how fast that burst refills, in place of ${defaultCallRate.callsPerSecond}`,
+    callsPerSecond,
+  ),
+  burstBytes: option(
+    "--burst-bytes <N>",
+    `how many bytes the subject's calls may store at once, in place of ${defaultCallRate.burstBytes}`,
+    whole(1),
+  ),
+  bytesPerSecond: option(
+    "--bytes-per-second <N>",
+    `how fast that burst refills, in place of ${defaultCallRate.bytesPerSecond}`,
+    whole(1),
+  ),
+};
+
+function callsPerSecond(text: string): number {
+  const rate = Number(text);
+  if (Number.isFinite(rate) && rate >= CALLS_PER_SECOND_MIN) return rate;
+  throw new InvalidArgumentError(`Expected a number of at least ${CALLS_PER_SECOND_MIN}.`);
+}
+
+/** The rate that these options set, or null if they set none. */
+function callRateOf(options: object): Partial<CallRate> | null {
+  const named = Object.entries(options).filter(([key]) => key in rateOptions);
+  return named.length === 0 ? null : Object.fromEntries(named);
+}
 
 /** The minimum key length for HS256 (RFC 7518 §3.2). */
 const SECRET_BYTES_MIN = 32;
@@ -111,19 +161,35 @@ export const token = commandSet("Create and inspect signed tokens.", {
       audience: option("--audience <NAME>", "the deployment's TIMBERLINE_JWT_AUDIENCE, if it has one"),
       stdin: option("--secret-stdin", "read the secret from standard input instead of TIMBERLINE_JWT_SECRET"),
       ...limitOptions,
+      ...rateOptions,
     },
     async run({ actions, prefix = "", subject, expires, issuer, audience, stdin, ...options }) {
+      const callRate = callRateOf(options);
+      if (callRate && (subject === undefined || actions.includes("append")))
+        throw misuse("A rate of calls only applies to a token with --subject, and without `append`.");
       const key = await keyFrom(stdin);
       const expiresAt = Number.isFinite(expires) ? Date.now() + expires : null;
       const limits = limitsOf(options);
-      const claims = { actions, prefix, ...(limits && { limits: limitsJson(limits) }) };
+      const claims = {
+        actions,
+        prefix,
+        ...(limits && { limits: limitsJson(limits) }),
+        ...(callRate && { call_rate: snakeCased(callRate) }),
+      };
       const token = new SignJWT(claims).setProtectedHeader({ alg: "HS256" }).setIssuedAt();
       if (expiresAt !== null) token.setExpirationTime(new Date(expiresAt));
       if (subject !== undefined) token.setSubject(subject);
       if (issuer !== undefined) token.setIssuer(issuer);
       if (audience !== undefined) token.setAudience(audience);
       const signed = await token.sign(key);
-      const permissions = { actions, prefix, subject, expiresAt, ...(limits && { limits }) };
+      const permissions = {
+        actions,
+        prefix,
+        subject,
+        expiresAt,
+        ...(limits && { limits }),
+        ...(callRate && { callRate }),
+      };
       // Standard output has only the token, so a shell can capture it.
       if (!globalOptions.json) say(permissionsText(permissions));
       await printOutput({ token: signed, ...permissions }, () => signed);

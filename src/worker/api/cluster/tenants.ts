@@ -1,6 +1,7 @@
 // The routes for tenants' usage and limits. A tenant is a prefix of log names. Its limits are a metadata
 // entry of a system log, and every shard keeps its own copy. Usage is counted on demand.
 
+import { LISTED_MAX, type RefusedSubject } from "../../../isolate/refused-subjects.ts";
 import { TENANTS_LOG } from "../../../log/limits.ts";
 import { decodeLimits, encodeLimits, hasLimits, noLimits } from "../../../log/metadata.ts";
 import { firstSlotOf, shardIdOf } from "../../../log/slot.ts";
@@ -50,6 +51,7 @@ const example = {
   bytes: 52_480,
   complete: true,
   activity: { work_ms: 412, requests: 2, waiting: 0, sockets: 5 },
+  refused_subjects: [{ subject: "mallory", refusals: 731, last_refused_at: 1_800_000_000_000 }],
 };
 
 const tenantOutput = z
@@ -73,6 +75,18 @@ const tenantOutput = z
         "The sum over all nodes. Null if the tenant is not among the 20 busiest tenants of any node, " +
           "or if the token is not for all logs.",
       ),
+    refused_subjects: z
+      .array(
+        z.object({
+          subject: z.string().describe("The subject of the user's token."),
+          refusals: count("How many refusals the nodes have counted since the user came onto this list."),
+          last_refused_at: count("The time of the last one, in ms since the epoch."),
+        }),
+      )
+      .describe(
+        `Up to ${LISTED_MAX} users who exceeded their own rate or share in the last five minutes, the most ` +
+          "refused first. Empty if the token is not for all logs.",
+      ),
   })
   .meta({ ...z.named("Tenant"), example });
 
@@ -85,7 +99,7 @@ const tenantsOutput = z
 /** `GET /v1/cluster/tenants`. */
 export const listTenants = route({
   summary: "List tenants and their usage",
-  description: "The tenants that have stored limits, and the busiest ones of each node.",
+  description: "The tenants that have stored limits or refused users, and the busiest ones of each node.",
   allows: "read",
   query: queryWith({ cursor: listQuery("tenants", logPrefix.min(1)).cursor }),
   responses: { 200: json("Tenants, in the order of their prefixes.", tenantsOutput) },
@@ -96,7 +110,7 @@ export const listTenants = route({
     const { result } = await ask(ctx, stored, newest);
     const entries = result.kind === "metadata-list" ? result.entries : [];
     const reported = await activityOf(ctx);
-    const active = reported.map(({ tenant }) => tenant);
+    const active = [...reported.measures, ...reported.refused].map(({ tenant }) => tenant);
     const all = [...new Set([...active, ...entries.map(({ key }) => key)])]
       .filter((prefix) => (after === null || prefix > after) && logPrefix.safeParse(prefix).success)
       .sort();
@@ -120,7 +134,7 @@ export const getTenant = route({
   async handle({ c, params, grant, context }) {
     const ctx = await context();
     const usages = await fetchUsage(ctx, [params.prefix], newest);
-    const reported = grant.prefix === "" ? await activityOf(ctx) : [];
+    const reported = grant.prefix === "" ? await activityOf(ctx) : { measures: [], refused: [] };
     return c.json(usages.map((usage) => tenantOf(usage, reported))[0]);
   },
 });
@@ -194,15 +208,23 @@ async function storedIn(there: RequestContext, prefix: string, fresh: Freshness)
   return { stored: entry?.key === prefix ? entry.value : null, index };
 }
 
+interface Activity {
+  readonly measures: readonly TenantMeasures[];
+  readonly refused: readonly RefusedSubject[];
+}
+
 /** What the members report about tenants. Only the cluster's owner may ask: no tenant pays for this work. */
-async function activityOf({ api, call, shard }: RequestContext): Promise<readonly TenantMeasures[]> {
+async function activityOf({ api, call, shard }: RequestContext): Promise<Activity> {
   const deadline = api.world.now() + ACTIVITY_MS;
   const reports = await statusOfCluster({ api, call: { ...call, deadline }, shard });
   const statuses = reports.flatMap(({ status }) => status.statuses);
-  return statuses.flatMap(({ measures }) => measures?.tenants ?? []);
+  return {
+    measures: statuses.flatMap(({ measures }) => measures?.tenants ?? []),
+    refused: statuses.flatMap(({ recent }) => recent?.refusedSubjects ?? []),
+  };
 }
 
-function tenantOf(usage: TenantUsage, measures: readonly TenantMeasures[]): TenantOutput {
+function tenantOf(usage: TenantUsage, { measures, refused }: Activity): TenantOutput {
   const own = measures.filter(({ tenant }) => tenant === usage.prefix);
   const sum = (name: Exclude<keyof TenantMeasures, "tenant">): number =>
     Math.round(own.reduce((total, one) => total + (one[name] ?? 0), 0));
@@ -212,11 +234,22 @@ function tenantOf(usage: TenantUsage, measures: readonly TenantMeasures[]): Tena
     waiting: sum("waiting"),
     sockets: sum("sockets"),
   };
-  return { ...usage, activity: own.length === 0 ? null : activity };
+  const subjects = sumBySubject(refused.filter(({ tenant }) => tenant === usage.prefix));
+  return { ...usage, activity: own.length === 0 ? null : activity, refused_subjects: subjects };
+}
+
+function sumBySubject(refused: readonly RefusedSubject[]): TenantOutput["refused_subjects"] {
+  const bySubject = Map.groupBy(refused, ({ subject }) => subject);
+  const sums = Array.from(bySubject, ([subject, reports]) => ({
+    subject,
+    refusals: reports.reduce((sum, { refusals }) => sum + refusals, 0),
+    last_refused_at: Math.round(Math.max(...reports.map(({ lastAt }) => lastAt))),
+  }));
+  return sums.sort((a, b) => b.refusals - a.refusals).slice(0, LISTED_MAX);
 }
 
 /** The usage of a prefix across the cluster, and the limits that are stored for exactly this prefix. */
-export type TenantUsage = Omit<TenantOutput, "activity">;
+export type TenantUsage = Omit<TenantOutput, "activity" | "refused_subjects">;
 
 /**
  * The budget of calls for counting logs in one request. A Worker may make only 1,000 calls on the free plan.
