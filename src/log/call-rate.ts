@@ -4,7 +4,7 @@ export interface CallRate {
   readonly burstCalls: number;
   /** The default is 5, and the minimum is 0.001. */
   readonly callsPerSecond: number;
-  /** How many bytes of records may come at once. The default is 64 KiB. One largest call always fits. */
+  /** How many bytes of records and ids may come at once. The default is 64 KiB. One call always fits. */
   readonly burstBytes: number;
   /** The default is 2 KiB. */
   readonly bytesPerSecond: number;

@@ -173,8 +173,7 @@ export async function performCall({
     producer: { id: producerIdOf(caller, id), epoch: 0, seq: 0, fingerprint: batch.fingerprint },
   });
   const { api, call, shard } = await context(query.wait + query.timeout_ms);
-  // The caller's name is stored too, so a record can be larger than `maxCallBytes`.
-  const rate = isHandled && rateOf(grant, Math.max(declaration.expose.maxCallBytes, batch.records.length));
+  const rate = isHandled && rateOf(grant, declaration.expose.maxCallBytes);
   const terms = isHandled && { call: { handler, waitMs: query.wait, ...(rate && { rate }) } };
   const request = { kind: "command", command, ...terms } as const;
   const answer = await api.shards.toLeader(call, shard, log, request).catch((error) => withId(error, id));

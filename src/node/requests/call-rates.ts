@@ -6,13 +6,15 @@ import type { CallRate } from "../../log/call-rate.ts";
 import { fingerprintOf } from "../../log/fingerprint.ts";
 import type { CommandRequest, RequestHeader } from "../../protocol/transport/requests.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
-import { payloadBytes } from "./load.ts";
 
 /** At this many users, the half whose buckets will be full soonest is forgotten. */
 export const USERS_MAX = 10_000;
 
 /** How many users are kept across a sleep. */
 const HINTED_MAX = 100;
+
+/** How often a call's id is stored. The user chooses it, and a long one takes more than a small record. */
+const ID_COPIES = 3;
 
 export interface RatedCall {
   /** A digest of the tenant and the subject. Hints are stored, and no erasure would find a name in them. */
@@ -45,9 +47,11 @@ export function ratedCallIn(
   { tenant = "", subject, call }: RequestHeader & Pick<CommandRequest, "call">,
   command: CommandRequest["command"],
 ): RatedCall | null {
-  if (call?.rate === undefined) return null;
+  if (call?.rate === undefined || command.kind !== "append") return null;
   const user = fingerprintOf(utf8ToBytes(JSON.stringify([tenant, subject])));
-  return { user, rate: call.rate, bytes: payloadBytes(command) };
+  const bytes = command.records.length + ID_COPIES * (command.producer?.id.length ?? 0);
+  // A call that is larger than the burst would be told to wait for ever.
+  return { user, rate: { ...call.rate, burstBytes: Math.max(call.rate.burstBytes, bytes) }, bytes };
 }
 
 /** Debts belong to the user, so neither a new token, another rate nor a new term forgives them. */

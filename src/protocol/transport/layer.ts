@@ -33,7 +33,7 @@ export interface CallTerms {
   readonly handler: string;
   /** The longest wait after the record's commit. */
   readonly waitMs: number;
-  /** The rate of the request's subject, if one applies. Its burst fits this call. */
+  /** The rate of the request's subject, if one applies. */
   readonly rate?: CallRate;
 }
 
