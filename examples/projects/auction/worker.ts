@@ -15,11 +15,14 @@ function mayEnter(name: string, password: string, env: Partial<Record<string, st
 }
 const userOf = (request: Request) => auth(request)?.username ?? "";
 
+/** An open page is checked again after five minutes, so that you can lock its user out. */
+const expiry = () => Date.now() + 300_000;
+
 function bidder(request: Request): Permissions {
-  return { subject: userOf(request), actions: ["call", "state"], prefix: "lots/" };
+  return { subject: userOf(request), actions: ["call", "state"], prefix: "lots/", expiresAt: expiry() };
 }
 function owner(request: Request): Permissions {
-  return { actions: ["state"], prefix: `users/${encodeId(userOf(request))}/` };
+  return { actions: ["state"], prefix: `users/${encodeId(userOf(request))}/`, expiresAt: expiry() };
 }
 
 const app = new Hono<{ Bindings: { ASSETS: Fetcher } }>();

@@ -14,10 +14,14 @@ const app = new Hono();
 app.route("/api", login);
 
 // The Worker creates the products' logs. A user's call can't, so nobody can make up a product.
+// Refused orders are stored too, so the logs need retention. It leaves the stock as it is.
+const retention = { ageMs: 7 * 86_400_000 };
 let hasProducts = false;
 app.use("/api/products/*", limits, async (_, next) => {
   if (!hasProducts)
-    await Promise.all(Product.options.map((product) => client.log(products.of({ product })).create()));
+    await Promise.all(
+      Product.options.map((product) => client.log(products.of({ product })).create({ retention })),
+    );
   hasProducts = true;
   await next();
 });
@@ -25,7 +29,9 @@ app.use("/api/products/*", limits, async (_, next) => {
 /** A user may send what `stock` exposes. The handler gets the subject as its `caller`. */
 async function customer(request: Request): Promise<Permissions | null> {
   const user = await userOf(request);
-  return user && { subject: user.id, actions: ["call"], prefix: "products/" };
+  return (
+    user && { subject: user.id, actions: ["call"], prefix: "products/", expiresAt: Date.now() + 300_000 }
+  );
 }
 app.route("/api/products", timberline({ authorize: customer }));
 
