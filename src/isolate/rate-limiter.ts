@@ -1,8 +1,8 @@
-// Keeps one tenant from starving the others, in a node or in an isolate of the Worker. `RateLimiter` shares
-// CPU time, and `PermitPool` shares things that are held for a while, such as sockets and memory.
+// Shares the processor time of a node, or of an isolate of the Worker, between tenants and their users.
 
-import { lowered } from "../base/soft-invariant.ts";
+import type { Sender } from "./sender.ts";
 import { Clock, REQUEST_LAG_MS_MAX } from "./time.ts";
+import { Presence, TimeBalance } from "./time-balance.ts";
 import type { After } from "./timers.ts";
 
 /**
@@ -26,21 +26,16 @@ export const costMs = {
   byteOfState: 100 / 1_048_576,
 } as const;
 
-/** How far a tenant may work ahead of its quota, in ms. So a short burst does not wait. */
-const BURST_MS = 500;
-
-/** How long a tenant counts as present after its last work, in ms. */
-const PRESENT_MS = 10_000;
-
 /** Once there are this many accounts, accounts without debt and without waiting work are dropped. */
 const ACCOUNTS_MAX = 10_000;
 
-interface RateBalance {
-  /** The time at which the tenant's quota will have paid off all its work so far, in ms. */
-  paidAt: number;
+interface Account {
+  readonly balance: TimeBalance;
   workMs: number;
-  /** Work that waits, oldest first. A timer runs while there is any. */
-  readonly turns: Set<() => void>;
+  /** Work that waits, oldest first, with its subject. A timer runs while there is any. */
+  readonly turns: Map<() => void, string | undefined>;
+  /** When that timer fires, in ms. */
+  dueAt: number;
   stopTimer: () => void;
 }
 
@@ -61,7 +56,7 @@ export interface RateLimiterParts {
 /**
  * Shares the time of one object between tenants, by virtual scheduling (the generic cell rate algorithm,
  * ITU-T I.371). Work beyond a tenant's quota waits. A refusal would not help: the next attempt would come at
- * once, and cost as much.
+ * once, and cost as much. `TimeBalance` says how the users of a tenant share its time.
  *
  * The tenant `""` owns the whole cluster, and never waits.
  */
@@ -70,11 +65,8 @@ export class RateLimiter {
   workMs = 0;
   readonly #parts: RateLimiterParts;
   readonly #clock: Clock;
-  readonly #accounts = new Map<string, RateBalance>();
-  #lastTenant = "";
-  #lastAt = Number.NEGATIVE_INFINITY;
-  /** Until this time, more than one tenant is present. */
-  #sharedUntil = Number.NEGATIVE_INFINITY;
+  readonly #accounts = new Map<string, Account>();
+  readonly #presence = new Presence();
 
   constructor(parts: RateLimiterParts) {
     this.#parts = parts;
@@ -99,137 +91,101 @@ export class RateLimiter {
     return prefix;
   }
 
-  /** Charges a tenant for work that was done: see `costMs`. */
-  charge(tenant: string, ms: number): void {
+  /** Charges a sender for work that was done: see `costMs`. */
+  charge({ tenant = "", subject }: Sender, ms: number): void {
     const now = this.#clock.now();
-    if (tenant !== this.#lastTenant) this.#sharedUntil = this.#lastAt + PRESENT_MS;
-    this.#lastTenant = tenant;
-    this.#lastAt = now;
     const account = this.#accounts.get(tenant) ?? this.#open(tenant, now);
-    const isAlone = now >= this.#sharedUntil && this.#parts.seesAll();
+    const isAlone = this.#presence.worksAlone(tenant, now) && this.#parts.seesAll();
     this.workMs += ms;
     account.workMs += ms;
-    if (tenant !== "")
-      account.paidAt = Math.max(account.paidAt, now) + (isAlone ? ms : ms / this.#parts.quota);
+    const sharedMs = ms / this.#parts.quota;
+    if (tenant !== "") account.balance.charge(subject, isAlone ? ms : sharedMs, sharedMs, now);
   }
 
-  /** How long until a tenant is within its quota again, in ms, or 0 if it already is. */
-  waitMs(tenant: string): number {
-    const account = this.#accounts.get(tenant);
-    return account === undefined ? 0 : Math.max(0, Math.ceil(account.paidAt - BURST_MS - this.#clock.now()));
+  /** How long until a sender is within its quota again, in ms, or 0 if it already is. */
+  waitMs({ tenant = "", subject }: Sender): number {
+    return this.#accounts.get(tenant)?.balance.waitMs(subject, this.#clock.now()) ?? 0;
   }
 
-  /** How much work a tenant has had beyond its quota, in ms. */
-  debtMs(tenant: string): number {
-    return this.waitMs(tenant) * this.#parts.quota;
+  /** How much work a sender has had beyond its quota, in ms. */
+  debtMs(sender: Sender): number {
+    return this.waitMs(sender) * this.#parts.quota;
   }
 
-  /** Whether new work of a tenant must `wait`. */
-  mustWait(tenant: string): boolean {
-    return tenant !== "" && ((this.#accounts.get(tenant)?.turns.size ?? 0) > 0 || this.waitMs(tenant) > 0);
+  /** Whether new work of a sender must `wait`. */
+  mustWait(sender: Sender): boolean {
+    const { tenant = "" } = sender;
+    return tenant !== "" && ((this.#accounts.get(tenant)?.turns.size ?? 0) > 0 || this.waitMs(sender) > 0);
+  }
+
+  /** Whether the sender is a user who has done so much lately that others should not queue behind them. */
+  isBusyUser({ tenant = "", subject }: Sender): boolean {
+    if (subject === undefined) return false;
+    return this.#accounts.get(tenant)?.balance.isBusy(subject, this.#clock.now()) === true;
   }
 
   /**
-   * Runs `work` later, after the tenant's earlier work and within its quota. Returns a function that cancels
-   * it.
+   * Runs `work` later, within the sender's quota. It comes after the tenant's earlier work, except for that
+   * of other users who must still wait. Returns a function that cancels it.
    */
-  wait(tenant: string, work: () => void): () => void {
-    const account = this.#accounts.get(tenant) ?? this.#open(tenant, this.#clock.now());
+  wait(sender: Sender, work: () => void): () => void {
+    const { tenant = "", subject } = sender;
+    const now = this.#clock.now();
+    const account = this.#accounts.get(tenant) ?? this.#open(tenant, now);
     const { turns } = account;
     const turn = (): void => work();
-    if (turns.add(turn).size === 1) this.#arm(tenant, account);
+    const waitMs = this.waitMs(sender);
+    turns.set(turn, subject);
+    if (turns.size === 1 || now + waitMs + 1 < account.dueAt) this.#arm(account, waitMs);
     return () => {
       if (turns.delete(turn) && turns.size === 0) account.stopTimer();
     };
   }
 
-  #arm(tenant: string, account: RateBalance): void {
+  #arm(account: Account, waitMs: number): void {
     account.stopTimer();
-    account.stopTimer = this.#parts.after(Math.max(1, this.waitMs(tenant)), () => {
-      // Work that asks for another turn gets it from the next timer, so other events come in between.
-      let left = account.turns.size;
-      for (const turn of account.turns) {
-        if (left-- === 0 || this.waitMs(tenant) > 0) break;
-        account.turns.delete(turn);
-        turn();
-      }
-      if (account.turns.size > 0) this.#arm(tenant, account);
+    account.dueAt = this.#clock.now() + waitMs;
+    account.stopTimer = this.#parts.after(Math.max(1, waitMs), () => {
+      const nextMs = this.#runTurns(account);
+      if (account.turns.size > 0) this.#arm(account, nextMs);
     });
   }
 
-  #open(tenant: string, now: number): RateBalance {
+  /** Runs the work that need not wait any more. Returns how long until there may be more, in ms. */
+  #runTurns({ turns, balance }: Account): number {
+    const waitOf = (subject?: string): number => balance.waitMs(subject, this.#clock.now());
+    const passed = new Set<string | undefined>();
+    let nextMs = Number.POSITIVE_INFINITY;
+    // Work that asks for another turn gets it from the next timer, so other events come in between.
+    let left = turns.size;
+    for (const [turn, subject] of turns) {
+      if (left-- === 0) return waitOf();
+      if (passed.has(subject)) continue;
+      const waitMs = waitOf(subject);
+      if (waitMs === 0) {
+        turns.delete(turn);
+        turn();
+        continue;
+      }
+      if (waitOf() > 0) return waitOf();
+      passed.add(subject);
+      nextMs = Math.min(nextMs, waitMs);
+    }
+    return nextMs;
+  }
+
+  #open(tenant: string, now: number): Account {
     if (this.#accounts.size >= ACCOUNTS_MAX)
-      for (const [other, { paidAt, turns }] of this.#accounts)
-        if (paidAt <= now && turns.size === 0) this.#accounts.delete(other);
-    const account = { paidAt: now, workMs: 0, turns: new Set<() => void>(), stopTimer: () => {} };
+      for (const [other, { balance, turns }] of this.#accounts)
+        if (balance.isPaid(now) && turns.size === 0) this.#accounts.delete(other);
+    const account = {
+      balance: new TimeBalance(),
+      workMs: 0,
+      turns: new Map(),
+      dueAt: 0,
+      stopTimer: () => {},
+    };
     this.#accounts.set(tenant, account);
     return account;
-  }
-}
-
-/** A tenant, and optionally where it uses the permits. Each of them counts the same permits. */
-export type Holders = string | readonly [tenant: string, handler: string, ...logs: string[]];
-
-const listOf = (holders: Holders) => (typeof holders === "string" ? ([holders] as const) : holders);
-
-/**
- * Permits (for requests, sockets, timers or bytes) that are shared by one rule: nobody takes more than they
- * leave free. So a tenant that is alone gets half. However much the others hold, the next one can take half
- * of the rest. Switches share their buffers this way (Choudhury and Hahne, "Dynamic queue length
- * thresholds", 1998).
- *
- * Suppose that the calls of a thousand tenants hang in one handler. So what that handler holds must stay free
- * too, for the others. It counts only up to an eighth of the pool. Otherwise two tenants could close a
- * handler to all the rest.
- */
-export class PermitPool {
-  readonly #size: number;
-  readonly #held = new Map<string, number>();
-  #total = 0;
-
-  /** `alone` is the most that a single holder can have while the others hold nothing. */
-  constructor(alone: number) {
-    this.#size = 2 * alone;
-  }
-
-  /** All permits that are taken. */
-  get total(): number {
-    return this.#total;
-  }
-
-  get free(): number {
-    return this.#size - this.#total;
-  }
-
-  heldBy(holder: string): number {
-    return this.#held.get(holder) ?? 0;
-  }
-
-  /** Whether the holders may take this much more. */
-  hasRoom(holders: Holders, amount: number): boolean {
-    const [tenant, handler, ...logs] = listOf(holders);
-    let toLeave = this.heldBy(tenant) + amount;
-    if (handler !== undefined) toLeave += Math.min(this.heldBy(handler) + amount, this.#size / 8);
-    for (const log of logs) toLeave += this.heldBy(log) + amount;
-    return toLeave <= this.free - amount;
-  }
-
-  /** The rule for things that can't be divided. It gives the last one to a newcomer. */
-  hasRoomForOne(holder: string): boolean {
-    return this.heldBy(holder) < this.free;
-  }
-
-  take(holders: Holders, amount: number): void {
-    this.#total += amount;
-    for (const one of listOf(holders)) this.#held.set(one, this.heldBy(one) + amount);
-  }
-
-  giveBack(holders: Holders, amount: number): void {
-    this.#total -= amount;
-    for (const one of listOf(holders)) {
-      const left = lowered(this.heldBy(one), amount, "what a tenant holds");
-      if (left > 0) this.#held.set(one, left);
-      else this.#held.delete(one);
-    }
   }
 }

@@ -4,6 +4,8 @@
 // excess. The limit works like TCP's congestion window (RFC 5681): it shrinks when the leader sheds a
 // request, and grows with each success. A shard that keeps up has no limit.
 
+import type { Sender } from "../isolate/sender.ts";
+
 /** The limit with which the requests that have waited for a leader begin. */
 const SLOW_START = 16;
 const DECREASE = 0.7;
@@ -23,8 +25,7 @@ const CALM_MS = 2_000;
 const PERMIT_MS = 1_000;
 
 /** Counts one request as in flight. */
-export interface RequestPermit {
-  readonly tenant: string;
+export interface RequestPermit extends Sender {
   readonly takenAt: number;
 }
 
@@ -54,13 +55,13 @@ export class ConcurrencyLimit {
   }
 
   /** Returns a permit, or null if there is no room. */
-  take(tenant: string, now: number): RequestPermit | null {
+  take({ tenant = "", subject }: Sender, now: number): RequestPermit | null {
     this.#expire(now);
-    if (Math.abs(now - this.#pausedAt) < PAUSE_MS || !this.#hasRoom(tenant)) {
+    if (Math.abs(now - this.#pausedAt) < PAUSE_MS || !this.#hasRoom(tenant, subject)) {
       this.#congestedAt = now;
       return null;
     }
-    const permit = { tenant, takenAt: now };
+    const permit = { tenant, subject, takenAt: now };
     this.#permits.add(permit);
     return permit;
   }
@@ -94,13 +95,18 @@ export class ConcurrencyLimit {
     this.#congestedAt = now;
   }
 
-  /** The rule of `PermitPool`: a tenant never takes more than it leaves to the others. */
-  #hasRoom(tenant: string): boolean {
+  /** The rule of `PermitPool`: neither a tenant nor a user takes more than they leave to the others. */
+  #hasRoom(tenant: string, subject: string | undefined): boolean {
     const total = this.#permits.size;
-    if (total + 1 <= this.#limit) return true;
-    let held = 0;
-    for (const permit of this.#permits) if (permit.tenant === tenant) held += 1;
-    return held + 1 <= 2 * Math.floor(this.#limit) - total;
+    if ((subject === undefined ? total : 2 * total) + 1 <= this.#limit) return true;
+    let [ofTenant, ofUser] = [0, 0];
+    for (const permit of this.#permits) {
+      if (permit.tenant !== tenant) continue;
+      ofTenant += 1;
+      if (subject !== undefined && permit.subject === subject) ofUser += 1;
+    }
+    // The tenant must have room even if its other users take as many as this one has.
+    return ofTenant + ofUser + 1 <= 2 * Math.floor(this.#limit) - total - ofUser;
   }
 
   #isShedding(now: number): boolean {

@@ -162,7 +162,7 @@ export class Throttle {
   #takePermit(now: number): boolean {
     if (this.#class !== "ordinary" || this.#keepsPermit) return true;
     const { traffic, call } = this.#parts;
-    this.#permit = traffic.limit.take(call.header?.tenant ?? "", now);
+    this.#permit = traffic.limit.take(call.header ?? {}, now);
     return this.#permit !== null;
   }
 

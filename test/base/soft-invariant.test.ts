@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { advanced, lowered, softInvariants } from "../../src/base/soft-invariant.ts";
-import { PermitPool } from "../../src/isolate/rate-limiter.ts";
+import { PermitPool } from "../../src/isolate/permit-pool.ts";
 import { Leader } from "../node/leader.ts";
 
 test("a count below zero, or a position that goes back, fails a test", () => {
@@ -17,8 +17,8 @@ test("in production a broken one is counted in a node's measures, and only the f
     logged.mockRestore();
   });
   const pool = new PermitPool(10);
-  pool.giveBack("a", 1);
-  pool.giveBack("b", 1);
+  pool.giveBack({ tenant: "a" }, 1);
+  pool.giveBack({ tenant: "b" }, 1);
   expect(new Leader().node.measures?.brokenInvariants).toBe(2);
   expect(logged).toHaveBeenCalledOnce();
 });

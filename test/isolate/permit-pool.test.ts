@@ -1,42 +1,43 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Holders, PermitPool } from "../../src/isolate/rate-limiter.ts";
+import { type Holder, PermitPool } from "../../src/isolate/permit-pool.ts";
 
 /** Takes permits, one by one, until there is no room. */
-function fill(pool: PermitPool, tenant: Holders): number {
+function fill(pool: PermitPool, holder: Holder): number {
   let taken = 0;
-  for (; pool.hasRoom(tenant, 1); taken += 1) pool.take(tenant, 1);
+  for (; pool.hasRoom(holder, 1); taken += 1) pool.take(holder, 1);
   return taken;
 }
 
 test("each tenant that takes all it can leaves as much for the next", () => {
   const pool = new PermitPool(64);
-  expect(["a", "b", "c", "d"].map((tenant) => fill(pool, tenant))).toEqual([64, 32, 16, 8]);
-  expect(pool.hasRoom("a", 1)).toBe(false);
+  expect(["a", "b", "c", "d"].map((tenant) => fill(pool, { tenant }))).toEqual([64, 32, 16, 8]);
+  expect(pool.hasRoom({ tenant: "a" }, 1)).toBe(false);
 });
 
 test("a tenant in one handler leaves room for its other handlers, and for the handler's other tenants", () => {
   const pool = new PermitPool(480);
-  expect(fill(pool, ["ann", "mail"])).toBe(420);
-  expect(fill(pool, ["ann", "bill"])).toBe(40);
-  expect(fill(pool, ["bob", "mail"])).toBe(190);
-  expect(fill(pool, ["bob", "bill"])).toBe(26);
-  expect(fill(pool, ["cy", "mail"])).toBe(82);
+  expect(fill(pool, { tenant: "ann", usedIn: { handler: "mail" } })).toBe(420);
+  expect(fill(pool, { tenant: "ann", usedIn: { handler: "bill" } })).toBe(40);
+  expect(fill(pool, { tenant: "bob", usedIn: { handler: "mail" } })).toBe(190);
+  expect(fill(pool, { tenant: "bob", usedIn: { handler: "bill" } })).toBe(26);
+  expect(fill(pool, { tenant: "cy", usedIn: { handler: "mail" } })).toBe(82);
 });
 
 test("any number of tenants in one handler leave an eighth to the other handlers", () => {
   const pool = new PermitPool(480);
-  for (let tenant = 0; tenant < 100; tenant += 1) fill(pool, [`${tenant}`, "mail"]);
+  for (let tenant = 0; tenant < 100; tenant += 1)
+    fill(pool, { tenant: `${tenant}`, usedIn: { handler: "mail" } });
   expect(pool.free).toBeGreaterThanOrEqual(120);
 });
 
 test("what is given back is shared anew, until greedy tenants hold the same", () => {
   const pool = new PermitPool(60);
-  const held = { a: fill(pool, "a"), b: 0 };
+  const held = { a: fill(pool, { tenant: "a" }), b: 0 };
   for (let round = 0; round < 100; round += 1) {
-    pool.giveBack("a", 1);
-    held.b += fill(pool, "b");
-    held.a += fill(pool, "a") - 1;
+    pool.giveBack({ tenant: "a" }, 1);
+    held.b += fill(pool, { tenant: "b" });
+    held.a += fill(pool, { tenant: "a" }) - 1;
   }
   expect(held).toEqual({ a: 40, b: 40 });
 });
@@ -52,18 +53,18 @@ test("whatever is taken and given back, no tenant takes more than it leaves free
       const pool = new PermitPool(100);
       const held = { a: 0, b: 0, c: 0 };
       for (const { tenant, amount, isTaken } of steps) {
-        if (isTaken && pool.hasRoom(tenant, amount)) {
-          pool.take(tenant, amount);
+        if (isTaken && pool.hasRoom({ tenant }, amount)) {
+          pool.take({ tenant }, amount);
           held[tenant] += amount;
           expect(held[tenant]).toBeLessThanOrEqual(200 - pool.total);
         } else if (!isTaken && held[tenant] >= amount) {
-          pool.giveBack(tenant, amount);
+          pool.giveBack({ tenant }, amount);
           held[tenant] -= amount;
         }
       }
-      for (const tenant of ["a", "b", "c"] as const) pool.giveBack(tenant, held[tenant]);
+      for (const tenant of ["a", "b", "c"] as const) pool.giveBack({ tenant }, held[tenant]);
       expect(pool.total).toBe(0);
-      expect(fill(pool, "a")).toBe(100);
+      expect(fill(pool, { tenant: "a" })).toBe(100);
     }),
   );
 });

@@ -93,7 +93,7 @@ it("a reader that has paid for a block gets it at once, before other blocks can 
   fanOut.join(listener);
   fanOut.settled();
   const reads = Array.from({ length: 10 }, () => read("a"));
-  node.node.replica?.limiter.charge("a", 1_000);
+  node.node.replica?.limiter.charge({ tenant: "a" }, 1_000);
   bucket.settle();
   expect([listener.seqs, reads.flat().length]).toEqual([[0], 3]);
 });

@@ -205,13 +205,13 @@ describe("the time of a node", () => {
     const many = Array.from({ length: 200 }, () =>
       Object.assign(new Listener(node.lastIndex), { tenant: "a" }),
     );
-    node.node.replica?.limiter.charge("a", 1_000);
+    node.node.replica?.limiter.charge({ tenant: "a" }, 1_000);
     for (const listener of many) fanOut.join(listener);
     fanOut.settled();
     using asked = vi.spyOn(RateLimiter.prototype, "mustWait");
     node.command(appendTo("a"));
     fanOut.settled();
-    expect(asked.mock.calls.filter(([tenant]) => tenant === "a")).toEqual([]);
+    expect(asked.mock.calls.filter(([{ tenant }]) => tenant === "a")).toEqual([]);
     node.work(5_000);
     expect(many.map(({ seqs }) => seqs)).toEqual(many.map(() => [0]));
   });

@@ -85,7 +85,7 @@ describe("an append that the leader sheds", () => {
 describe("the concurrency limit", () => {
   /** Takes up to 100 permits, and never returns them. */
   const takeAll = (limit: ConcurrencyLimit, at: number, tenant = "") =>
-    Array.from({ length: 100 }, () => limit.take(tenant, at)).filter((permit) => permit !== null);
+    Array.from({ length: 100 }, () => limit.take({ tenant }, at)).filter((permit) => permit !== null);
 
   function afterShedding(): ConcurrencyLimit {
     const limit = new ConcurrencyLimit();

@@ -37,7 +37,7 @@ export async function followState(
   return new Response(events, { headers });
 }
 
-async function open({ ctx, log, grant: { subject: _, ...grant } }: FollowedState): Promise<WebSocket> {
+async function open({ ctx, log, grant }: FollowedState): Promise<WebSocket> {
   const { shard, alias: slot } = ctx.api.shards.locate(ctx.shard, log);
   const alias = slot === null ? {} : { alias: { log, slot } };
   const opening = { kind: "events", grant, protocol: null, position: null, ...alias } as const;

@@ -165,7 +165,7 @@ export class Handlers implements LayerTerm {
   }
 
   serve(request: RequestHeader & LayerRequest): LayerAnswer | FailureReason | null {
-    const { body, tenant = "", version, views } = request;
+    const { body, version, views } = request;
     if (!isRequestBody(body) || body.kind === "idle") return "upgrade-in-progress";
     const { storageLimit, limiter } = this.#deps;
     if (body.kind === "set-state" && storageLimit.isFull) return storageLimit.lack;
@@ -176,7 +176,7 @@ export class Handlers implements LayerTerm {
     const answer = this.#answerTo(body);
     const hasReadState = body.kind === "state" && answer?.kind === "state";
     if (hasReadState && this.#term.store.mayBeRenamed(body.handler, body.name)) return "upgrade-in-progress";
-    if (answer?.kind === "state") limiter.charge(tenant, (answer.state?.json.length ?? 0) * costMs.byteSent);
+    if (answer?.kind === "state") limiter.charge(request, (answer.state?.json.length ?? 0) * costMs.byteSent);
     return answer ? wrapAnswer(answer) : null;
   }
 

@@ -4,6 +4,7 @@
 
 import { lowered } from "../../base/soft-invariant.ts";
 import { costMs, type RateLimiter } from "../../isolate/rate-limiter.ts";
+import type { Sender } from "../../isolate/sender.ts";
 import { decodeBlock, isIntactBlock } from "../../log/entry-codec.ts";
 import type { Block, LoggedBatch } from "../../log/types.ts";
 import type { ObjectStore } from "../host.ts";
@@ -17,7 +18,7 @@ export interface BlockLocation {
 }
 
 /** A request or a live reader that waits for blocks. */
-export interface BlocksReader {
+export interface BlocksReader extends Sender {
   readonly tenant: string;
   /** Returns false once the reader has left. Its fetch is then skipped, and `done` might never be called. */
   isWaiting(): boolean;
@@ -34,6 +35,8 @@ interface Fetch {
   readonly reader: BlocksReader;
 }
 
+type UserQueues = Map<string | undefined, Fetch[]>;
+
 /** The capacity of the cache. */
 const BYTES_MAX = 16_777_216;
 
@@ -47,8 +50,8 @@ export class BlockCache {
   readonly #blocks = new Map<string, { readonly batches: readonly LoggedBatch[]; readonly length: number }>();
   #bytes = 0;
   #inFlight = 0;
-  /** The queued fetches of each tenant. Tenants are served round-robin, in the order of this map. */
-  readonly #waiting = new Map<string, Fetch[]>();
+  /** The queued fetches by tenant and subject. Both are served round-robin, in the order of these maps. */
+  readonly #waiting = new Map<string, UserQueues>();
   #isStarting = false;
 
   /**
@@ -72,9 +75,10 @@ export class BlockCache {
 
   /** Fetches blocks for a reader. Tenants take turns. */
   fetch(locations: readonly BlockLocation[], reader: BlocksReader): void {
-    const queue = this.#waiting.get(reader.tenant) ?? [];
+    const users: UserQueues = this.#waiting.get(reader.tenant) ?? new Map();
+    const queue = users.get(reader.subject) ?? [];
     queue.push({ locations, reader });
-    this.#waiting.set(reader.tenant, queue);
+    this.#waiting.set(reader.tenant, users.set(reader.subject, queue));
     this.#startQueued();
   }
 
@@ -85,11 +89,11 @@ export class BlockCache {
   #startQueued(): void {
     if (this.#isStarting) return;
     this.#isStarting = true;
-    for (const [tenant, queue] of this.#waiting) {
+    for (const [tenant, users] of this.#waiting) {
       if (this.#inFlight >= FETCHES_MAX) break;
-      const next = queue.shift();
+      const next = takeNext(users);
       this.#waiting.delete(tenant);
-      if (queue.length > 0) this.#waiting.set(tenant, queue);
+      if (users.size > 0) this.#waiting.set(tenant, users);
       if (next?.reader.isWaiting()) this.#start(next);
     }
     this.#isStarting = false;
@@ -110,13 +114,12 @@ export class BlockCache {
       );
       this.#startQueued();
     };
-    for (const location of locations)
-      this.#read(location, reader.tenant, (batches) => settle(location, batches));
+    for (const location of locations) this.#read(location, reader, (batches) => settle(location, batches));
   }
 
   #read(
     location: BlockLocation,
-    tenant: string,
+    sender: Sender,
     done: (batches: readonly LoggedBatch[] | null) => void,
   ): void {
     const there = this.batches(location);
@@ -125,7 +128,7 @@ export class BlockCache {
       return;
     }
     const { name, offset, block } = location;
-    this.#limiter?.charge(tenant, costMs.request + block.length * costMs.byteSent);
+    this.#limiter?.charge(sender, costMs.request + block.length * costMs.byteSent);
     this.#store.get(name, offset, block.length, (bytes) => {
       const isIntact = bytes !== null && isIntactBlock(bytes, block);
       if (bytes !== null && !isIntact) console.error(`segment ${name} is damaged at byte ${offset}`);
@@ -147,3 +150,11 @@ export class BlockCache {
 }
 
 const keyOf = ({ name, offset }: BlockLocation): string => `${offset}:${name}`;
+
+/** Removes the oldest fetch of the first user, who then goes last. */
+function takeNext(users: UserQueues): Fetch | undefined {
+  const [[subject, queue = []] = []] = users;
+  users.delete(subject);
+  if (queue.length > 1) users.set(subject, queue);
+  return queue.shift();
+}

@@ -17,6 +17,7 @@
 
 import { advanced } from "../../base/soft-invariant.ts";
 import { costMs, type RateLimiter } from "../../isolate/rate-limiter.ts";
+import { keyOfSender, type Sender } from "../../isolate/sender.ts";
 import { epochBefore } from "../../log/epochs.ts";
 import { type LogId, toSeq } from "../../log/types.ts";
 import type { Grant } from "../../protocol/auth/grant.ts";
@@ -70,8 +71,10 @@ export class FanOut {
   readonly #awaitingLog = new Set<LogSubscriber>();
   /** The due readers, in the order in which they are served. */
   readonly #due = new Set<LogSubscriber>();
-  /** Due readers whose tenant has used up its quota. They wait for its next turn in the rate limiter. */
+  /** Due readers that wait for a turn in the rate limiter: a queue for each tenant and each busy user. */
   readonly #throttled = new Map<string, Set<LogSubscriber>>();
+  /** The last of those queues that a reader was put into. */
+  readonly #queueOf = new WeakMap<LogSubscriber, Set<LogSubscriber>>();
   /** Readers that started at a later index than this node has reached. */
   readonly #ahead = new Set<LogSubscriber>();
   /** Readers that wait for the archive. */
@@ -105,7 +108,7 @@ export class FanOut {
   join(reader: LogSubscriber): void {
     if (followsState(reader)) this.#states.add(reader);
     else this.#watchLog(reader);
-    this.#throttled.get(reader.tenant)?.delete(reader);
+    this.#queueOf.get(reader)?.delete(reader);
     this.#due.delete(reader);
     this.#due.add(reader);
   }
@@ -124,7 +127,7 @@ export class FanOut {
     others?.delete(reader);
     if (others?.size === 0) this.#byLog.delete(log);
     this.#due.delete(reader);
-    this.#throttled.get(reader.tenant)?.delete(reader);
+    this.#queueOf.get(reader)?.delete(reader);
     this.#awaitingLog.delete(reader);
     this.#ahead.delete(reader);
     this.#fetching.delete(reader);
@@ -160,8 +163,7 @@ export class FanOut {
   #markDue(readers: Iterable<LogSubscriber>): void {
     // A throttled reader will get the news in its tenant's turn anyway. Moving it between the queues at each
     // commit would be work that no tenant is charged for.
-    for (const reader of readers)
-      if (this.#throttled.get(reader.tenant)?.has(reader) !== true) this.#due.add(reader);
+    for (const reader of readers) if (this.#queueOf.get(reader)?.has(reader) !== true) this.#due.add(reader);
   }
 
   /** Runs the next round, now or when the pause after the last one is over. */
@@ -188,14 +190,15 @@ export class FanOut {
     this.#pagesIndex = index;
     const sent: Sent = { pages: 0, bytes: 0, costMs: 0 };
     const { limiter } = replica;
-    // Any set other than `#due` has throttled readers that may go now, so the rate limiter isn't asked.
+    // Any set other than `#due` has throttled readers that may go now.
     const hasTurn = due !== this.#due;
     for (const reader of due) {
       if (sent.pages >= ROUND_PAGES || sent.bytes >= this.#options.roundBytes) break;
       if (hasTurn && sent.costMs >= TURN_MS) break;
       due.delete(reader);
-      if (hasTurn || !limiter.mustWait(reader.tenant)) this.#serve(reader, replica, index, sent);
-      else this.#throttledOf(reader.tenant, limiter).add(reader);
+      const queue = hasTurn || limiter.mustWait(reader) ? this.#queueFor(reader, due, limiter) : due;
+      if (queue === due) this.#serve(reader, replica, index, sent);
+      else this.#queueOf.set(reader, queue.add(reader));
     }
     const isDone = due.size === 0 && (hasTurn || this.#throttled.size === 0);
     if (isDone || sent.bytes > KEPT_BYTES_MAX) this.#pages.clear();
@@ -215,7 +218,7 @@ export class FanOut {
     }
     const ms = costMs.item + (sent.bytes - bytes) * costMs.byteSent;
     sent.costMs += ms;
-    replica.limiter.charge(reader.tenant, ms);
+    replica.limiter.charge(reader, ms);
   }
 
   #serveState(reader: StateSubscriber, replica: Replica, index: Index, sent: Sent): void {
@@ -247,11 +250,22 @@ export class FanOut {
   }
 
   /**
-   * The queue of a tenant's throttled readers, which is created on first use. It gets only one round in each
+   * Where a throttled reader waits. Suppose that Eve has 10,000 readers in front of Anna's. After a few pages
+   * she is busy, and the rest of hers move aside. If every user had a queue, a crowd would get thousands of
+   * turns before the tenant's next request.
+   */
+  #queueFor({ tenant, subject }: LogSubscriber, from: Set<LogSubscriber>, limiter: RateLimiter) {
+    if (limiter.isBusyUser({ tenant, subject })) return this.#throttledOf({ tenant, subject }, limiter);
+    return from === this.#due ? this.#throttledOf({ tenant }, limiter) : from;
+  }
+
+  /**
+   * The queue of a sender's throttled readers, which is created on first use. It gets only one round in each
    * turn, so the tenant's other requests are served in between.
    */
-  #throttledOf(tenant: string, limiter: RateLimiter): Set<LogSubscriber> {
-    const known = this.#throttled.get(tenant);
+  #throttledOf(sender: Sender, limiter: RateLimiter): Set<LogSubscriber> {
+    const key = keyOfSender(sender);
+    const known = this.#throttled.get(key);
     if (known !== undefined) return known;
     const throttled = new Set<LogSubscriber>();
     const turn = (): void => {
@@ -259,12 +273,12 @@ export class FanOut {
       const index = replica?.readableIndex ?? null;
       if (replica !== null && index !== null) this.#round(throttled, replica, index);
       else for (const reader of throttled) this.join(reader);
-      if (throttled.size > 0) limiter.wait(tenant, turn);
-      else this.#throttled.delete(tenant);
+      if (throttled.size > 0) limiter.wait(sender, turn);
+      else this.#throttled.delete(key);
       this.#runNextRound();
     };
-    limiter.wait(tenant, turn);
-    this.#throttled.set(tenant, throttled);
+    limiter.wait(sender, turn);
+    this.#throttled.set(key, throttled);
     return throttled;
   }
 
@@ -302,8 +316,8 @@ export class FanOut {
   }
 
   /** The next page of a reader. It is read only once for all readers at the same position. */
-  #page({ position, tenant }: LogSubscriber, replica: Replica): QueryResult | BlocksMissing | null {
-    const { name, log, next: seq, awaitsSnapshot } = position;
+  #page(reader: LogSubscriber, replica: Replica): QueryResult | BlocksMissing | null {
+    const { name, log, next: seq, awaitsSnapshot } = reader.position;
     const key = `${log} ${name} ${awaitsSnapshot ? "snapshot" : seq}`;
     const before = this.#pages.get(key);
     if (before !== undefined) return before;
@@ -312,7 +326,7 @@ export class FanOut {
     const query = { name, from, until: null, recordsMax, bytesMax };
     const page = replica.page(log === MISSING_LOG ? { ...query, allowMissing: true } : query);
     if (page instanceof BlocksMissing) return page;
-    if (page !== null) replica.limiter.charge(tenant, resultCostMs(page));
+    if (page !== null) replica.limiter.charge(reader, resultCostMs(page));
     this.#pages.set(key, page);
     return page;
   }
@@ -327,12 +341,13 @@ export class FanOut {
     this.#fetching.add(reader);
     replica.fetch(missing, {
       tenant: reader.tenant,
+      subject: reader.subject,
       isWaiting: () => this.#fetching.has(reader),
       done: (isThere, hasPaid) => {
         if (!this.#fetching.delete(reader)) return;
         const index = replica.readableIndex;
         if (!isThere) this.#end(reader, { kind: "unreadable" });
-        else if (hasPaid && index !== null && replica.limiter.mustWait(reader.tenant))
+        else if (hasPaid && index !== null && replica.limiter.mustWait(reader))
           this.#round(new Set([reader]), replica, index);
         else this.#due.add(reader);
         if (!this.#isWaiting) this.#wait(0);

@@ -129,7 +129,8 @@ export class FollowedStates {
     return bytes;
   }
 
-  #reading({ position, tenant }: StateSubscriber, replica: Replica, index: Index): Reading | ReaderEnd {
+  #reading(reader: StateSubscriber, replica: Replica, index: Index): Reading | ReaderEnd {
+    const { position } = reader;
     if (index !== this.#readingsIndex || this.#cachedBytes > CACHED_BYTES_MAX) this.#forget();
     this.#readingsIndex = index;
     const key = `${position.state.handler} ${position.name}`;
@@ -138,7 +139,7 @@ export class FollowedStates {
 
     const reading = read(replica, position.state.handler, position.name, index);
     const bytes = reading.kind === "reading" ? reading.state.bytes : 0;
-    replica.limiter.charge(tenant, costMs.row + bytes * costMs.byteSent);
+    replica.limiter.charge(reader, costMs.row + bytes * costMs.byteSent);
     this.#cachedBytes += READING_BYTES + bytes;
     this.#readings.set(key, reading);
     return reading;

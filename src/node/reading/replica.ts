@@ -5,6 +5,7 @@
  */
 
 import type { RateLimiter } from "../../isolate/rate-limiter.ts";
+import type { Sender } from "../../isolate/sender.ts";
 import { wasUsed } from "../../log/forgotten.ts";
 import { hasSlot, holds, type Slots, slotOf } from "../../log/slot.ts";
 import type { MapReads } from "../../log/state-machine/reads.ts";
@@ -142,7 +143,7 @@ export class Replica {
 }
 
 /** A reader that follows a log. */
-export interface LogSubscriber {
+export interface LogSubscriber extends Sender {
   /** The tenant that is charged for the time spent on this reader. */
   readonly tenant: string;
   readonly position: ReaderPosition;

@@ -1,7 +1,8 @@
 // Bounds the work in progress at a node, so that overload leads to quick refusals instead of exhausting its
 // memory. An admitted request holds permits from pools that the tenants share, and returns each exactly once.
 
-import { costMs, type Holders, PermitPool } from "../../isolate/rate-limiter.ts";
+import { type Holder, PermitPool } from "../../isolate/permit-pool.ts";
+import { costMs } from "../../isolate/rate-limiter.ts";
 import { stepBytes } from "../../log/decide-restore.ts";
 import { APP_SNAPSHOT_BYTES_MAX } from "../../log/limits.ts";
 import type { Command } from "../../log/types.ts";
@@ -66,60 +67,59 @@ export class Load {
     // Probes must get through too, or a busy node would look dead. Each peer and isolate sends one at a time.
     const isProbe = request.kind === "leader" && request.tenant === undefined;
     if (isProbe && unconfirmed < 2 * this.#limits.requestsMax) return null;
-    const { tenant = "" } = request;
     const { requestsMax, readersMax } = this.#limits;
     const abandoned = unconfirmed - this.requests.total;
-    if (abandoned >= requestsMax || !this.requests.hasRoom(tenant, 1)) return "too-many-requests";
-    if (isReader(request) && (abandoned >= readersMax || !this.readers.hasRoom(tenant, 1)))
+    if (abandoned >= requestsMax || !this.requests.hasRoom(request, 1)) return "too-many-requests";
+    if (isReader(request) && (abandoned >= readersMax || !this.readers.hasRoom(request, 1)))
       return "too-many-readers";
     const call = callIn(request);
-    if (call !== null && !this.#callBytes.hasRoom(call.holders, call.bytes)) return "too-many-calls";
+    if (call !== null && !this.#callBytes.hasRoom(call.holder, call.bytes)) return "too-many-calls";
     const bytes = commandBytesOf(request);
     // An empty pool admits any request. Otherwise one that is larger than the pool could never get in.
-    return bytes > 0 && this.bytes.total > 0 && !this.bytes.hasRoom(tenant, bytes) ? "busy" : null;
+    return bytes > 0 && this.bytes.total > 0 && !this.bytes.hasRoom(request, bytes) ? "busy" : null;
   }
 
   admit(request: Request): Admitted {
-    const { tenant = "" } = request;
+    const sender = { tenant: request.tenant ?? "", subject: request.subject };
     const readers = isReader(request) ? 1 : 0;
     const bytes = commandBytesOf(request);
-    this.requests.take(tenant, 1);
-    this.readers.take(tenant, readers);
-    this.bytes.take(tenant, bytes);
+    this.requests.take(sender, 1);
+    this.readers.take(sender, readers);
+    this.bytes.take(sender, bytes);
     // A request that times out stays in the queue, with its payload. So its bytes are released only after it
     // has been both served and answered.
     let isServedOrAnswered = false;
     const release = (): void => {
-      if (isServedOrAnswered) this.bytes.giveBack(tenant, bytes);
+      if (isServedOrAnswered) this.bytes.giveBack(sender, bytes);
       isServedOrAnswered = true;
     };
     let isInFlight = true;
     const leave = (): void => {
       if (!isInFlight) return;
       isInFlight = false;
-      this.requests.giveBack(tenant, 1);
-      this.readers.giveBack(tenant, readers);
+      this.requests.giveBack(sender, 1);
+      this.readers.giveBack(sender, readers);
       release();
     };
     const call = callIn(request);
-    if (call !== null) this.#callBytes.take(call.holders, call.bytes);
+    if (call !== null) this.#callBytes.take(call.holder, call.bytes);
     return {
       served: release,
       awaitsResult: leave,
       answered: () => {
         leave();
-        if (call !== null) this.#callBytes.giveBack(call.holders, call.bytes);
+        if (call !== null) this.#callBytes.giveBack(call.holder, call.bytes);
       },
     };
   }
 }
 
 /** A stuck handler must leave room for the tenant's other handlers, and a stuck log for the other logs. */
-function callIn(request: Request): { readonly holders: Holders; readonly bytes: number } | null {
+function callIn(request: Request): { readonly holder: Holder; readonly bytes: number } | null {
   if (request.kind !== "command" || request.call === undefined) return null;
-  const { tenant = "", call, command } = request;
+  const { tenant = "", subject, call, command } = request;
   return {
-    holders: [`tenant ${tenant}`, `handler ${call.handler}`, `log ${command.name}`],
+    holder: { tenant, subject, usedIn: { handler: call.handler, log: command.name } },
     bytes: Math.max(CALL_BYTES_MIN, commandBytesOf(request)),
   };
 }

@@ -168,7 +168,7 @@ export class Quotas implements BackgroundTask {
     const { raft, storage, splits } = this.#deps;
     const { lastIndex } = raft.state;
     const part = usageOf({ prefix, after: count.upTo }, storage.latest, splits.slotsAt(lastIndex));
-    this.#limiter.charge(tenant, resultCostMs(part));
+    this.#limiter.charge({ tenant }, resultCostMs(part));
     add(count, part);
     count.upTo = part.next;
     return part.next === null;

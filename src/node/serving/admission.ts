@@ -106,10 +106,9 @@ function enterInTurn(
   input: (waitedMs: number) => void,
 ): void {
   const { limiter } = deps;
-  const { tenant = "" } = request;
   const leads = deps.raft.state.role.name === "leader";
   const enter = (waitedMs: number): void => {
-    if (!pending.isAnswered) limiter.charge(tenant, leads ? requestCostMs(request) : costMs.request);
+    if (!pending.isAnswered) limiter.charge(request, leads ? requestCostMs(request) : costMs.request);
     const enqueue = (slowedMs: number): void => deps.enqueue(() => input(waitedMs + slowedMs));
     if (!pending.isAnswered && deps.writeThrottle.admit(request, timeoutMs - waitedMs, enqueue)) return;
     pending.answer(failure(deps, "waits-for-copy"));
@@ -120,10 +119,10 @@ function enterInTurn(
   // A `leader` request is a liveness probe. If it had to wait, a healthy node would appear to hang.
   if (request.kind === "leader") deps.enter(() => input(0));
   else if (isOwnQuery) deps.enqueue(() => input(0));
-  else if (!limiter.mustWait(tenant)) enter(0);
+  else if (!limiter.mustWait(request)) enter(0);
   else {
     const since = deps.now();
-    awaitTurn(deps, tenant, pending, () => enter(deps.now() - since));
+    awaitTurn(deps, request, pending, () => enter(deps.now() - since));
   }
 }
 

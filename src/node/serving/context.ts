@@ -5,6 +5,7 @@
 // take effect, so running out of time must be reported as `outcome-unknown`. A caller that was told that
 // nothing happened might retry, and append its records twice.
 
+import type { Sender } from "../../isolate/sender.ts";
 import type { SalvageRequest } from "../../protocol/transport/backup.ts";
 import type { FailureReason } from "../../protocol/transport/failures.ts";
 import { failureRules } from "../../protocol/transport/failures.ts";
@@ -42,10 +43,10 @@ export const failure = ({ raft }: Pick<MemberDeps, "raft">, reason: FailureReaso
   leader: raft.state.leader,
 });
 
-/** Runs `work` exactly once: when the tenant's turn comes, or earlier if the request ends first. */
+/** Runs `work` exactly once: when the sender's turn comes, or earlier if the request ends first. */
 export function awaitTurn(
   deps: Pick<MemberDeps, "raft" | "limiter">,
-  tenant: string,
+  sender: Sender,
   pending: PendingRequest,
   work: () => void,
 ): void {
@@ -58,7 +59,7 @@ export function awaitTurn(
     pending.ifLate = ifLate;
     work();
   };
-  const leave = deps.limiter.wait(tenant, run);
+  const leave = deps.limiter.wait(sender, run);
   pending.ifLate = () => {
     // A long poll whose time runs out keeps its usual answer: the empty page.
     const late = ifLate();

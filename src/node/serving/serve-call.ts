@@ -2,6 +2,7 @@
 // result for its record, so the caller needs only one round trip.
 
 import { costMs } from "../../isolate/rate-limiter.ts";
+import type { Sender } from "../../isolate/sender.ts";
 import type { CallOutcome, CallTerms } from "../../protocol/transport/layer.ts";
 import type { Answer } from "../../protocol/transport/requests.ts";
 import { PendingRequest } from "../requests/waiting.ts";
@@ -13,7 +14,7 @@ type Deps = CommandDeps & Pick<MemberDeps, "limiter">;
 
 interface Call extends CallTerms {
   readonly log: string;
-  readonly tenant: string;
+  readonly sender: Sender;
 }
 
 /** `append` must decide the call's command at once, and answer the request that it gets. */
@@ -41,7 +42,7 @@ export function serveCall(
 
 function awaitResult(
   deps: Deps,
-  { waitMs, tenant, ...call }: Call & { readonly incarnation: number },
+  { waitMs, sender, ...call }: Call & { readonly incarnation: number },
   answer: Answer,
   pending: PendingRequest,
 ): void {
@@ -55,7 +56,7 @@ function awaitResult(
     else if (outcome.status === "pending") pending.ifLate = () => ({ ...answer, call: outcome });
     else pending.answer({ ...answer, call: outcome });
     if (outcome?.status === "returned")
-      deps.limiter.charge(tenant, (outcome.json?.length ?? 0) * costMs.byteSent);
+      deps.limiter.charge(sender, (outcome.json?.length ?? 0) * costMs.byteSent);
   };
   const { term } = deps.layer;
   report(term && { status: "pending", obstacle: null });

@@ -67,7 +67,7 @@ export function serveCommand(
   quotas: readonly Quota[],
   pending: PendingRequest,
 ): Answer | null {
-  const { near, beganAt, slot, schemas, tenant = "" } = request;
+  const { near, beganAt, slot, schemas } = request;
   const command = schemas && mayAddRecords(given) ? { ...given, schemas } : given;
   const caller = { near: near ?? null, slot, quotas, rated: ratedCallIn(request, command), pending };
   const now = deps.host.now();
@@ -90,7 +90,7 @@ export function serveCommand(
   const refusal = serveAs(deps, command, [{ caller, of: (outcome) => outcome }], began);
   // Suppose that a tenant trims a batch of a megabyte record by record. Each tiny request writes it again.
   if (command.kind === "trim")
-    deps.limiter.charge(tenant, (proposedBytes(deps) - bytesBefore) * costMs.byteTaken);
+    deps.limiter.charge(request, (proposedBytes(deps) - bytesBefore) * costMs.byteTaken);
   return refusal;
 }
 

@@ -99,19 +99,18 @@ function answerQuery(
   hasTurn = false,
 ): void {
   if (pending.isAnswered) return;
-  const { tenant = "" } = request;
   const { readableIndex } = deps.storage;
   // The Worker asks another node then. A new isolate does not know yet that it should avoid this one.
   if (deps.divergence.hasDiverged) pending.answer(failure(deps, "not-leader"));
   else if (readableIndex === null || index > readableIndex)
     pending.atEnd(deps.waiting.commits.add({ index, run: () => answerQuery(deps, request, index, pending) }));
-  else if (hasTurn || !deps.limiter.mustWait(tenant)) answerNow(deps, request, pending);
-  else awaitTurn(deps, tenant, pending, () => answerQuery(deps, request, index, pending, true));
+  else if (hasTurn || !deps.limiter.mustWait(request)) answerNow(deps, request, pending);
+  else awaitTurn(deps, request, pending, () => answerQuery(deps, request, index, pending, true));
 }
 
 function answerNow(deps: QueryDeps, request: ReadRequest, pending: PendingRequest): void {
-  const { query, tenant = "" } = request;
-  deps.limiter.charge(tenant, costMs.request);
+  const { query, tenant = "", subject } = request;
+  deps.limiter.charge(request, costMs.request);
   const index = deps.storage.appliedIndex;
   // Admission has checked the slot, but a split may have committed while the read waited. The new shard may
   // have newer records by now, so check again at the index that is actually read.
@@ -124,6 +123,7 @@ function answerNow(deps: QueryDeps, request: ReadRequest, pending: PendingReques
     pending.ifLate = () => failure(deps, "archive-unavailable");
     deps.replica.fetch(result, {
       tenant,
+      subject,
       isWaiting: () => !pending.isAnswered,
       done: (isThere, hasPaid) => {
         if (isThere) answerQuery(deps, request, toIndex(0), pending, hasPaid);
@@ -136,7 +136,7 @@ function answerNow(deps: QueryDeps, request: ReadRequest, pending: PendingReques
     pending.answer(failure(deps, "unreadable"));
     return;
   }
-  deps.limiter.charge(tenant, resultCostMs(result));
+  deps.limiter.charge(request, resultCostMs(result));
   const marked =
     result.kind === "page" && isCrowded(deps, result) ? { ...result, isCrowded: true as const } : result;
   const answer: Answer = { kind: "result", result: marked, index };

@@ -160,14 +160,14 @@ function serveWrite(
     if (!pending.isAnswered) serve(deps, request, context);
     deps.write();
   };
-  if (quotas === "counting") awaitTurn(deps, request.tenant ?? "", pending, () => deps.enter(again));
+  if (quotas === "counting") awaitTurn(deps, request, pending, () => deps.enter(again));
   else if (needsBeganAt(deps, request, commands)) pending.answer(failure(deps, "undated"));
   else if (!deps.layer.recordVersion(request)) pending.answer(failure(deps, "not-leader"));
   else if (request.kind === "commands") {
     if (isInOrder(deps, request, pending)) serveCommands(deps, request, quotas, pending);
   } else if (request.call !== undefined) {
-    const { command, call, tenant = "" } = request;
-    serveCall(deps, { ...call, log: command.name, tenant }, context, (appending) =>
+    const { command, call } = request;
+    serveCall(deps, { ...call, log: command.name, sender: request }, context, (appending) =>
       serveCommand(deps, command, request, quotas, appending),
     );
   } else if (isFirstCopy(deps, request, pending))

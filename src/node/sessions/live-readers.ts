@@ -8,7 +8,7 @@
  */
 
 import { softInvariant } from "../../base/soft-invariant.ts";
-import type { PermitPool } from "../../isolate/rate-limiter.ts";
+import type { PermitPool } from "../../isolate/permit-pool.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import type { FollowMessage, FollowStateMessage } from "../../protocol/sessions/input.ts";
 import { caughtUpAfter, type ReaderFormat, stateOutput } from "../../protocol/sessions/messages.ts";
@@ -105,10 +105,10 @@ export class SessionReaders {
       throw refused("The session has no room for another live reader.");
     if (!this.#mayHave(credit))
       throw refused(`A session can have at most ${sessionLimits.credit} bytes of credit.`);
-    if (!this.#permits.hasRoom(this.#session.tenant, 1))
-      throw new ProblemError("too-many-requests", "This tenant has too many live readers on this node.");
+    if (!this.#permits.hasRoom(this.#session.context, 1))
+      throw new ProblemError("too-many-requests", "This user or tenant has too many live readers here.");
     this.#reserved.set(id, { ...subject, credit });
-    this.#permits.take(this.#session.tenant, 1);
+    this.#permits.take(this.#session.context, 1);
     try {
       return await open();
     } catch (error) {
@@ -119,7 +119,7 @@ export class SessionReaders {
 
   /** Ends a reservation, if the reader has one. */
   #release(id: number): void {
-    if (this.#reserved.delete(id)) this.#permits.giveBack(this.#session.tenant, 1);
+    if (this.#reserved.delete(id)) this.#permits.giveBack(this.#session.context, 1);
   }
 
   /** Starts a reader and returns its position, including any credit that arrived since its reservation. */
@@ -129,7 +129,7 @@ export class SessionReaders {
     const reader = new SessionReader(id, position, this.#session, this);
     this.#change(() => {
       this.#readers.set(id, reader);
-      this.#permits.take(this.#session.tenant, 1);
+      this.#permits.take(this.#session.context, 1);
       this.#fanOut.join(reader);
     });
     return position;
@@ -141,7 +141,7 @@ export class SessionReaders {
     if (reader === undefined) return;
     this.#change(() => {
       this.#readers.delete(id);
-      this.#permits.giveBack(this.#session.tenant, 1);
+      this.#permits.giveBack(this.#session.context, 1);
       this.#fanOut.leave(reader);
     });
   }
@@ -210,6 +210,10 @@ export class SessionReader implements LogSubscriber {
 
   get tenant(): string {
     return this.#session.tenant;
+  }
+
+  get subject(): string | undefined {
+    return this.#session.context.subject;
   }
 
   get credit(): number {

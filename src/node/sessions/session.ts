@@ -10,7 +10,9 @@
  */
 
 import { lowered } from "../../base/soft-invariant.ts";
-import { costMs, type PermitPool } from "../../isolate/rate-limiter.ts";
+import type { PermitPool } from "../../isolate/permit-pool.ts";
+import { costMs } from "../../isolate/rate-limiter.ts";
+import type { Sender } from "../../isolate/sender.ts";
 import { allows, assertAllowed } from "../../protocol/auth/grant.ts";
 import { internalProblem, ProblemError, problemBody } from "../../protocol/http/problem.ts";
 import { appendedJson } from "../../protocol/records/appended.ts";
@@ -32,6 +34,7 @@ import {
 import type { ServerMessage } from "../../protocol/sessions/output.ts";
 import {
   chargedTenantOf,
+  chargedUserOf,
   closeCodes,
   type ReaderEnd,
   type SessionState,
@@ -64,7 +67,7 @@ export interface SessionNode extends ShardNode {
   readonly appendPermits: PermitPool;
   readonly unread: UnreadLimit;
   /** See `RateLimiter.charge`. */
-  charge(tenant: string, ms: number): void;
+  charge(sender: Sender, ms: number): void;
   /** Writes a line to the Worker's log. */
   log(line: object): void;
   /** Runs code as an event of the node. Code that resumes after an `await` must enter the node this way. */
@@ -89,6 +92,7 @@ export class Session implements ReaderSession {
   readonly isWatch: boolean;
   readonly format: ReaderFormat;
   readonly context: SocketContext;
+  readonly #user: string | undefined;
   readonly #wire: Wire;
   readonly #node: SessionNode;
   readonly #asked: AskableNode;
@@ -111,6 +115,7 @@ export class Session implements ReaderSession {
     this.context = context;
     const { grant, kind, tenant = "" } = context;
     this.tenant = tenant;
+    this.#user = chargedUserOf(context);
     this.expiresAt = grant.expiresAt ?? Number.POSITIVE_INFINITY;
     this.isWatch = kind === "watch";
     const mayAppend = allows(grant, "append", grant.prefix);
@@ -157,15 +162,15 @@ export class Session implements ReaderSession {
 
   deliver(message: string | Uint8Array): void {
     if (this.#isOver || this.hasExpired()) return;
-    if (this.#node.unread.hasRoomForAnswers(chargedTenantOf(this.context), this.context.user))
+    if (this.#node.unread.hasRoomForAnswers(chargedTenantOf(this.context), this.#user))
       this.#wire.send(message);
     else this.close(closeCodes.overloaded, "the user or the tenant has too many unread messages");
   }
 
   askForRoom(): boolean {
     const { unread } = this.#node;
-    if (unread.hasRoomForRecords(chargedTenantOf(this.context), this.context.user)) return true;
-    unread.wait(this.tenant, this.#resume, this.context.user);
+    if (unread.hasRoomForRecords(chargedTenantOf(this.context), this.#user)) return true;
+    unread.wait(this.tenant, this.#resume, this.#user);
     return false;
   }
 
@@ -182,7 +187,7 @@ export class Session implements ReaderSession {
   }
 
   #read(text: string): void {
-    const message = parseMessage(text, (values) => this.#node.charge(this.tenant, values * costMs.value));
+    const message = parseMessage(text, (values) => this.#node.charge(this.context, values * costMs.value));
     if (message === null) this.close(closeCodes.malformed, "the message is malformed");
     else if (message.kind === "ping") this.deliver(PONG_TEXT);
     else if (message.kind !== "credit") this.#request(message, text.length);
@@ -270,14 +275,14 @@ export class Session implements ReaderSession {
     const { grant, cluster } = this.context;
     assertAllowed(grant, "append", message.log);
     const { appendPermits } = this.#node;
-    if (!appendPermits.hasRoom(this.tenant, characters)) throw failureProblem("too-many-requests", cluster);
-    appendPermits.take(this.tenant, characters);
+    if (!appendPermits.hasRoom(this.context, characters)) throw failureProblem("too-many-requests", cluster);
+    appendPermits.take(this.context, characters);
     try {
       const appended = await appendInOrder(this.#appends, message, cluster);
       const send = this.#senderOf({ kind: "appended", id: message.id, ...appendedJson(appended) });
       return { outcome: "appended", seq: appended.start, send };
     } finally {
-      appendPermits.giveBack(this.tenant, characters);
+      appendPermits.giveBack(this.context, characters);
     }
   }
 

@@ -4,16 +4,20 @@
  * sessions from there.
  *
  * This file also sets the limits that keep one tenant's sockets from crowding out the others. Each limit is
- * for a tenant that has the node to itself. All tenants together stay below twice that (see `PermitPool`).
+ * for a tenant that has the node to itself. All tenants together stay below twice that, and one user gets
+ * half of it (see `PermitPool`).
  */
 
-import { costMs, PermitPool } from "../../isolate/rate-limiter.ts";
+import { PermitPool } from "../../isolate/permit-pool.ts";
+import { costMs } from "../../isolate/rate-limiter.ts";
+import type { Sender } from "../../isolate/sender.ts";
 import { allSlots, type Slots } from "../../log/slot.ts";
 import { isInUse } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { PING_TEXT, PONG_TEXT } from "../../protocol/sessions/messages.ts";
 import {
   chargedTenantOf,
+  chargedUserOf,
   closeCodes,
   decodeOpening,
   ONLY_READER,
@@ -75,10 +79,10 @@ export class Sockets implements SessionNode {
   readonly #deps: SocketDeps;
   readonly #sessions = new Map<WebSocket, Session>();
   /**
-   * The tenant of each socket. A socket that this node has closed counts towards its tenant's limit until the
+   * The sender of each socket. A socket that this node has closed counts towards its tenant's limit until the
    * client closes it too: the platform still counts it, and can't be made to drop it.
    */
-  readonly #holders = new Map<WebSocket, string>();
+  readonly #holders = new Map<WebSocket, Sender>();
   readonly #permits = new PermitPool(SOCKETS_MAX);
   /** When the next token expires, in ms since the epoch. */
   #firstExpiresAt = Number.POSITIVE_INFINITY;
@@ -99,7 +103,7 @@ export class Sockets implements SessionNode {
       // to the old cluster, which nobody else sees any more.
       if (socket.readyState === WebSocket.OPEN && !isInUse(env, saved.cluster))
         socket.close(closeCodes.moved, "the Worker now uses a different cluster");
-      if (socket.readyState !== WebSocket.OPEN) this.#hold(socket, saved.tenant ?? "");
+      if (socket.readyState !== WebSocket.OPEN) this.#hold(socket, saved);
       else this.#add(socket, fromAttachment(saved));
     }
     node.followed(this.fanOut.hasReaders);
@@ -141,11 +145,10 @@ export class Sockets implements SessionNode {
     if (replica === null || replica.isRemoved) return new Response("no member", { status: 404 });
     if (this.#deps.node.hasDiverged) return new Response("diverged", { status: 503 });
     if (this.#deps.node.isCutOff) return new Response("cut off", { status: 503 });
-    const { tenant = "" } = opening;
     const hasRoom =
-      this.#permits.hasRoom(tenant, 1) &&
-      this.unread.hasRoomForRecords(chargedTenantOf(opening), opening.user);
-    if (!hasRoom || !this.#spend(tenant, costMs.request, debtMsMax.socket))
+      this.#permits.hasRoom(opening, 1) &&
+      this.unread.hasRoomForRecords(chargedTenantOf(opening), chargedUserOf(opening));
+    if (!hasRoom || !this.#spend(opening, costMs.request, debtMsMax.socket))
       return new Response("too many sockets", { status: 429 });
     return this.#accept(opening);
   }
@@ -154,24 +157,24 @@ export class Sockets implements SessionNode {
     const session = this.#sessions.get(socket);
     if (session === undefined) return;
     const length = typeof message === "string" ? message.length : message.byteLength;
-    if (this.#spend(session.tenant, costMs.item + length * costMs.byteSent, debtMsMax.message))
+    if (this.#spend(session.context, costMs.item + length * costMs.byteSent, debtMsMax.message))
       session.message(message);
     else session.close(closeCodes.overloaded, "the tenant has exceeded its quota");
   }
 
   /**
-   * Charges a tenant for work that can't be queued. Returns false if the tenant's debt already exceeds
+   * Charges a sender for work that can't be queued. Returns false if the sender's debt already exceeds
    * `debtMs`, in which case the caller must refuse the work.
    */
-  #spend(tenant: string, ms: number, debtMs: number): boolean {
+  #spend(sender: Sender, ms: number, debtMs: number): boolean {
     const limiter = this.#deps.node.replica?.limiter;
-    if (limiter !== undefined && limiter.debtMs(tenant) > debtMs) return false;
-    this.charge(tenant, ms);
+    if (limiter !== undefined && limiter.debtMs(sender) > debtMs) return false;
+    this.charge(sender, ms);
     return true;
   }
 
-  charge(tenant: string, ms: number): void {
-    this.#deps.node.replica?.limiter.charge(tenant, ms);
+  charge(sender: Sender, ms: number): void {
+    this.#deps.node.replica?.limiter.charge(sender, ms);
   }
 
   get watches(): number {
@@ -185,9 +188,9 @@ export class Sockets implements SessionNode {
   /** Call this when a socket was closed or lost. */
   gone(socket: WebSocket): void {
     this.#remove(socket);
-    const tenant = this.#holders.get(socket);
+    const sender = this.#holders.get(socket);
     this.#holders.delete(socket);
-    if (tenant !== undefined) this.#permits.giveBack(tenant, 1);
+    if (sender !== undefined) this.#permits.giveBack(sender, 1);
     // Complete the closing handshake now. The runtime might not do so until the object is idle.
     if (socket.readyState === WebSocket.CLOSING) socket.close(1000);
   }
@@ -222,16 +225,16 @@ export class Sockets implements SessionNode {
   }
 
   #add(socket: WebSocket, state: SessionState): Session {
-    const session = new Session(wireOf(socket, this.unread, chargedTenantOf(state), state.user), this, state);
+    const session = new Session(wireOf(socket, this.unread, state), this, state);
     this.#sessions.set(socket, session);
-    this.#hold(socket, session.tenant);
+    this.#hold(socket, session.context);
     this.#firstExpiresAt = Math.min(this.#firstExpiresAt, session.expiresAt);
     return session;
   }
 
-  #hold(socket: WebSocket, tenant: string): void {
-    this.#holders.set(socket, tenant);
-    this.#permits.take(tenant, 1);
+  #hold(socket: WebSocket, { tenant = "", subject }: Sender): void {
+    this.#holders.set(socket, { tenant, subject });
+    this.#permits.take({ tenant, subject }, 1);
   }
 
   #remove(socket: WebSocket): void {
@@ -291,11 +294,12 @@ function isReleased(state: DurableObjectState, socket: WebSocket): boolean {
  * Wraps a WebSocket so that using it after it was lost does nothing, instead of throwing. The object learns
  * about the loss through a separate event.
  */
-function wireOf(socket: WebSocket, unread: Unread<WebSocket>, tenant: string, user?: string): Wire {
+function wireOf(socket: WebSocket, unread: Unread<WebSocket>, state: SessionState): Wire {
+  const [tenant, user] = [chargedTenantOf(state), chargedUserOf(state)];
   const isOpen = (): boolean => socket.readyState === WebSocket.OPEN;
   return {
     send: (message) => isOpen() && unread.send(socket, tenant, message, user),
     close: (code, reason) => isOpen() && socket.close(code, reason),
-    save: (state) => isOpen() && socket.serializeAttachment(toAttachment(state)),
+    save: (saved) => isOpen() && socket.serializeAttachment(toAttachment(saved)),
   };
 }

@@ -9,7 +9,7 @@
  */
 
 import { lowered } from "../../base/soft-invariant.ts";
-import { PermitPool } from "../../isolate/rate-limiter.ts";
+import { PermitPool } from "../../isolate/permit-pool.ts";
 import type { Host } from "../host.ts";
 
 /**
@@ -20,7 +20,7 @@ import type { Host } from "../host.ts";
 export const unreadBytesMax = { records: 16_777_216, all: 25_165_824 } as const;
 
 /**
- * The same limits for one user (`SocketContext.user`). All bidders of an auction are one tenant, and one who
+ * The same limits for one user (`chargedUserOf`). All bidders of an auction are one tenant, and one who
  * never reads must not pause the others. Closing that socket would free nothing, and a limit for each socket
  * would only make its user open more. So a user is stopped well before the tenant's readers are.
  */
@@ -87,7 +87,7 @@ export class Unread<Socket extends CountedSocket> {
     const backlog = this.#backlogs.get(socket) ?? this.#begin(socket, tenant, user);
     backlog.sizes.push(size);
     backlog.bytes += size;
-    this.#pool.take(tenant, size + MESSAGE_BYTES);
+    this.#pool.take({ tenant }, size + MESSAGE_BYTES);
     this.#count(user, size + MESSAGE_BYTES);
   }
 
@@ -118,7 +118,7 @@ export class Unread<Socket extends CountedSocket> {
   #hasRoom(tenant: string, spare: number): boolean {
     if (tenant === "") return true;
     if (Math.abs(this.#host.now() - this.#polledAt) >= POLL_MS) this.#poll();
-    return this.#pool.heldBy(tenant) === 0 || this.#pool.hasRoom(tenant, spare + 1);
+    return this.#pool.heldBy(tenant) === 0 || this.#pool.hasRoom({ tenant }, spare + 1);
   }
 
   #heldBy(user: string | undefined): number {
@@ -164,7 +164,7 @@ export class Unread<Socket extends CountedSocket> {
     }
     sizes.splice(0, count);
     const freed = bytes - backlog.bytes + count * MESSAGE_BYTES;
-    this.#pool.giveBack(tenant, freed);
+    this.#pool.giveBack({ tenant }, freed);
     this.#count(user, -freed);
     if (sizes.length === 0) this.#backlogs.delete(socket);
   }

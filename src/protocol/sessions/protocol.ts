@@ -1,6 +1,7 @@
 // What the Worker and the nodes must agree on about WebSockets: limits, close codes, and the state of a
 // socket. That state is plain data, because it is stored with the socket and must survive hibernation.
 
+import { keyOfSender } from "../../isolate/sender.ts";
 import { epochBefore } from "../../log/epochs.ts";
 import type { LogId, Seq } from "../../log/types.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
@@ -84,8 +85,6 @@ export interface SocketContext extends Omit<RequestHeader, "slot" | "views"> {
   readonly prefix?: string;
   /** The client's permissions. */
   readonly grant: Grant;
-  /** A digest of the token's prefix and subject. Only a session has one, and only if there is a subject. */
-  readonly user?: string;
 }
 
 /** What the Worker tells the node about a socket, after it has checked the token. */
@@ -115,6 +114,10 @@ export const ONLY_READER = 0;
  */
 export const chargedTenantOf = ({ kind, tenant = "" }: SocketContext): string =>
   kind === "watch" ? "" : tenant;
+
+/** The user who is charged for them too, if the socket has one. */
+export const chargedUserOf = (context: SocketContext): string | undefined =>
+  context.kind === "watch" || context.subject === undefined ? undefined : keyOfSender(context);
 
 export const encodeOpening = (opening: SocketOpening): string => JSON.stringify(opening);
 

@@ -144,15 +144,15 @@ const table = {
    * The tenant has used its quota of this node's permits for requests (see `PermitPool`), or its quota of the
    * node's time.
    */
-  "too-many-requests": { ...atLimit, detail: "The node has too many requests from this tenant right now." },
+  "too-many-requests": { ...atLimit, detail: "The node has too many requests from this user or tenant." },
   /** Too many reads wait (see `PermitPool`), at this node or at the leader that this node asked. */
   "too-many-readers": {
     ...atLimit,
-    detail: "The nodes have too many readers from this tenant right now.",
+    detail: "The nodes have too many readers from this user or tenant.",
     isInStatus: false,
   },
   /** Too many calls of this log or tenant wait for their results. */
-  "too-many-calls": { ...atLimit, detail: "Too many calls wait for this log, handler or tenant." },
+  "too-many-calls": { ...atLimit, detail: "Too many calls wait for this log, handler, user or tenant." },
   /** A read was not confirmed in time. */
   timeout: {
     ...elsewhere,

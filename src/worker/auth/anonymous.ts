@@ -36,6 +36,7 @@ export async function authorizeReader(
     if (!isUnknown && error.kind !== "forbidden") throw error;
     if (c.get("tenant") === undefined) await c.get("admit")?.(c, ANONYMOUS);
     c.set("tenant", ANONYMOUS);
+    c.set("subject", undefined);
     c.set("refusal", error);
     return anonymous;
   }

@@ -108,7 +108,7 @@ export async function settleAccount(c: Context): Promise<void> {
 
 /** The problem of a tenant that gets no permit. */
 export function overMemoryQuota(): ProblemError {
-  const detail = "This tenant has too many bytes in unfinished bodies and unread answers.";
+  const detail = "This user or tenant has too many bytes in unfinished bodies and unread answers.";
   return new ProblemError("too-many-requests", detail);
 }
 

@@ -1,5 +1,6 @@
 import type { Context } from "hono";
 import { costMs, RateLimiter } from "../../isolate/rate-limiter.ts";
+import type { Sender } from "../../isolate/sender.ts";
 import { byTimer } from "../../isolate/timers.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
@@ -7,7 +8,7 @@ import { tenantQuotaOf } from "../../protocol/platform/node-options.ts";
 import type { Api } from "../../routing/context.ts";
 import { ANONYMOUS, addressOf } from "../auth/anonymous.ts";
 import { accounts, WorkingSet, workingSets } from "./account.ts";
-import { heldBytesOf, type Sender } from "./held-bytes.ts";
+import { type HttpSender, heldBytesOf } from "./held-bytes.ts";
 import type { AppEnv } from "./request-context.ts";
 
 /** A request that would wait longer than this is refused, in ms. */
@@ -21,13 +22,14 @@ const ADDRESS_SHARE = 0.25;
 
 interface RateLimiters {
   readonly tenants: RateLimiter;
+  /** Each address is a tenant of this limiter. */
   readonly addresses: RateLimiter;
 }
 
 /**
- * Shares the time and the memory of one isolate of the Worker between tenants, and the anonymous readers'
- * part between their addresses. The nodes can't do that: many requests never reach them, and a response can
- * be much larger than its records.
+ * Shares the time and the memory of one isolate of the Worker between tenants and their users, and the
+ * anonymous readers' part between their addresses. The nodes can't do that: many requests never reach them,
+ * and a response can be much larger than its records.
  */
 export class Admission {
   readonly #api: Api;
@@ -49,23 +51,23 @@ export class Admission {
     const limiters = this.#limiters;
     const address = tenant === ANONYMOUS ? addressOf(raw) : undefined;
     if (address !== undefined) {
-      await this.#enter(c, limiters.addresses, address);
+      await this.#enter(c, limiters.addresses, { tenant: address });
       // Check again, because responses to this address were charged while we waited. Allow one request of
       // slack: a full queue alone already reaches that far beyond `WAIT_MS_MAX`. Without the slack, many
       // readers behind one address would keep the queue full, and each would be refused after waiting.
       const requestMs = Math.ceil(costMs.request / (tenantQuotaOf(c.env) * ADDRESS_SHARE));
-      if (limiters.addresses.waitMs(address) > WAIT_MS_MAX + requestMs) await this.#refuse();
+      if (limiters.addresses.waitMs({ tenant: address }) > WAIT_MS_MAX + requestMs) await this.#refuse();
     }
-    await this.#enter(c, limiters.tenants, tenant);
+    const sender = { tenant, subject: c.get("subject"), address };
+    await this.#enter(c, limiters.tenants, sender);
     if (tenant === "") return;
-    const sender = { tenant, address };
     workingSets.set(raw, new WorkingSet(raw, held.permit(sender)));
     accounts.set(raw, {
       payForBody: (bytes) => charge(limiters, sender, bytes * costMs.byteTaken),
       payForAnswer: (bytes) => charge(limiters, sender, bytes * costMs.byteSent),
       async throttle() {
-        const ownMs = address === undefined ? 0 : limiters.addresses.waitMs(address);
-        const waitMs = Math.max(ownMs, limiters.tenants.waitMs(tenant));
+        const ownMs = address === undefined ? 0 : limiters.addresses.waitMs({ tenant: address });
+        const waitMs = Math.max(ownMs, limiters.tenants.waitMs(sender));
         if (waitMs > 0) await world.sleep(waitMs);
       },
       permit: (drop) => held.permit(sender, drop),
@@ -86,11 +88,11 @@ export class Admission {
    * Waits for the quota. Each request uses its own timer, because the runtime cancels a request's timers when
    * its client disconnects. With a shared timer, everyone else would then wait forever.
    */
-  async #enter(c: Context<AppEnv>, limiter: RateLimiter, account: string): Promise<void> {
+  async #enter(c: Context<AppEnv>, limiter: RateLimiter, sender: Sender): Promise<void> {
     const { world } = this.#api;
-    const waitMs = limiter.waitMs(account);
+    const waitMs = limiter.waitMs(sender);
     if (waitMs > WAIT_MS_MAX) await this.#refuse();
-    limiter.charge(account, costMs.request);
+    limiter.charge(sender, costMs.request);
     if (waitMs === 0) return;
     c.set("heldSince", world.now());
     await world.sleep(waitMs);
@@ -98,7 +100,7 @@ export class Admission {
 
   async #refuse(): Promise<never> {
     await this.#api.world.sleep(REFUSAL_MS);
-    throw new ProblemError("too-many-requests", "This tenant is sending more than its quota allows.");
+    throw new ProblemError("too-many-requests", "This user or tenant sends more than its quota allows.");
   }
 }
 
@@ -106,7 +108,9 @@ export class Admission {
  * Charges the sender. Once an address is being refused, its requests in flight are charged to it alone.
  * Otherwise its burst would use up the quota of all anonymous readers, and lock them out.
  */
-function charge({ tenants, addresses }: RateLimiters, { tenant, address }: Sender, ms: number): void {
-  if (address === undefined || addresses.waitMs(address) <= WAIT_MS_MAX) tenants.charge(tenant, ms);
-  if (address !== undefined) addresses.charge(address, ms);
+function charge({ tenants, addresses }: RateLimiters, sender: HttpSender, ms: number): void {
+  const { address } = sender;
+  if (address === undefined || addresses.waitMs({ tenant: address }) <= WAIT_MS_MAX)
+    tenants.charge(sender, ms);
+  if (address !== undefined) addresses.charge({ tenant: address }, ms);
 }

@@ -1,5 +1,6 @@
 import { viewOf } from "../../base/bytes.ts";
 import { memoize } from "../../isolate/memoize.ts";
+import type { Sender } from "../../isolate/sender.ts";
 import { Clock, REQUEST_LAG_MS_MAX } from "../../isolate/time.ts";
 import type { Api } from "../../routing/context.ts";
 import { type Permit, SMALL_BYTES } from "./account.ts";
@@ -15,7 +16,7 @@ export const HELD_BYTES_MAX = 32 * 1_048_576;
 const STALL_MS_MAX = BODY_TIMEOUT_MS;
 
 /** Who pays for a request. */
-export interface Sender {
+export interface HttpSender extends Sender {
   readonly tenant: string;
   /** The IP address, which distinguishes anonymous readers. */
   readonly address?: string | undefined;
@@ -27,7 +28,7 @@ interface SharedBuffer {
   readonly bytes: Uint8Array;
 }
 
-interface Reservation extends Sender {
+interface Reservation extends HttpSender {
   readonly drop: () => void;
   /** The bytes that the permit holds in addition to `shared`. */
   bytes: number;
@@ -59,8 +60,8 @@ export class HeldBytes {
   }
 
   /** Opens an empty permit. `drop` is called if it expires. */
-  permit({ tenant, address }: Sender, drop: () => void = () => {}): Permit {
-    const permit = { tenant, address, drop, bytes: 0, shared: null, expiresAt: 0, isClosed: false };
+  permit({ tenant, subject, address }: HttpSender, drop: () => void = () => {}): Permit {
+    const permit = { tenant, subject, address, drop, bytes: 0, shared: null, expiresAt: 0, isClosed: false };
     return {
       hold: (bytes) => this.#hold(permit, bytes),
       share: (bytes) => this.#share(permit, bytes),
@@ -94,17 +95,19 @@ export class HeldBytes {
   }
 
   /**
-   * The rule of `PermitPool`: a tenant never takes more than it leaves free. And an address never takes more
-   * than it leaves to the rest of its tenant.
+   * The rule of `PermitPool`: a tenant never takes more than it leaves free. And a user or an address never
+   * takes more than it leaves to the rest of its tenant. A user's only permit is exempt, because the largest
+   * page is more than half of a tenant's share.
    */
   #fits(permit: Reservation, bytes: number, shared: SharedBuffer | null): boolean {
     const all = [...this.#reservations].filter((other) => other !== permit);
     all.push({ ...permit, bytes, shared });
     const ofTenant = all.filter(({ tenant }) => tenant === permit.tenant);
     const ofAddress = ofTenant.filter(({ address }) => address !== undefined && address === permit.address);
+    const ofUser = ofTenant.filter(({ subject }) => subject !== undefined && subject === permit.subject);
     const free = 2 * HELD_BYTES_MAX - sumOf(all);
     const leftToTenant = (free - sumOf(ofTenant)) / 2;
-    return sumOf(ofAddress) <= leftToTenant;
+    return sumOf(ofAddress) <= leftToTenant && (ofUser.length <= 1 || sumOf(ofUser) <= leftToTenant);
   }
 
   #reclaimUntil(fits: () => boolean): boolean {

@@ -87,7 +87,7 @@ export class CachedReader implements Pages {
   readonly #c: Context<AppEnv>;
   readonly #api: Api;
   readonly #options: Options;
-  readonly #subject: Pick<CacheKey, "cluster" | "log" | "tenant">;
+  readonly #scope: Pick<CacheKey, "cluster" | "log" | "tenant">;
   readonly #renewals: Renewals;
   #calls = 0;
   #emptyPolls = 0;
@@ -98,8 +98,8 @@ export class CachedReader implements Pages {
     this.#c = c;
     this.#api = api;
     this.#options = options;
-    this.#subject = { cluster: clusterNameFrom(c.env), log, tenant: c.get("tenant") ?? "" };
-    this.#renewals = new Renewals(this.#subject.tenant === ANONYMOUS ? anonymous.renewalsMax : RENEWALS_MAX);
+    this.#scope = { cluster: clusterNameFrom(c.env), log, tenant: c.get("tenant") ?? "" };
+    this.#renewals = new Renewals(this.#scope.tenant === ANONYMOUS ? anonymous.renewalsMax : RENEWALS_MAX);
   }
 
   /** Like `PageReader.page`, but the page may be `FRESH_S` old, and the wait may end early. */
@@ -115,7 +115,7 @@ export class CachedReader implements Pages {
     // Readers of a growing log each have a different `until`. Leave it out of the key if the page ends before
     // it anyway, so that they share the page.
     const isFar = until === Infinity || (from.at === "seq" && from.seq + limit < until);
-    const key = { ...this.#subject, from, until: isFar ? undefined : until, limit, max_bytes, endsAt };
+    const key = { ...this.#scope, from, until: isFar ? undefined : until, limit, max_bytes, endsAt };
     const isRenewed = this.#renewals.covers(now) || undefined;
     const { page, index } = await this.#read({ ...key, allowMissing, isRenewed });
     this.#renewals.note(page.state, now);
@@ -123,12 +123,12 @@ export class CachedReader implements Pages {
     const restMs = Math.min((endsAt ?? latest) - world.now(), freshS(page) * 1_000);
     if (restMs > 0 && from.at !== "snapshot" && mayGrow(page, until)) await world.sleep(restMs);
     // The index would tell an anonymous reader how busy the other logs are.
-    return { page, index: this.#subject.tenant === ANONYMOUS ? 0 : index };
+    return { page, index: this.#scope.tenant === ANONYMOUS ? 0 : index };
   }
 
   /** Like `PageReader.follow`. It also returns null once the request has used up its calls. */
   async follow(seq: number, waitMs: number): Promise<PageResult | null> {
-    const isAnonymous = this.#subject.tenant === ANONYMOUS;
+    const isAnonymous = this.#scope.tenant === ANONYMOUS;
     const isSpent = isAnonymous
       ? this.#calls >= anonymous.callsMax || this.#emptyPolls >= anonymous.emptyPollsMax
       : this.#calls >= CALLS_MAX;
@@ -173,7 +173,7 @@ export class CachedReader implements Pages {
     try {
       if (!kept.isImmutable) return await this.#load(kept);
       const head = await this.#open(cache, {
-        ...this.#subject,
+        ...this.#scope,
         from: { at: "tail" },
         limit: 1,
         max_bytes: 1,
@@ -197,7 +197,7 @@ export class CachedReader implements Pages {
   async #open(cache: PageCache, key: CacheKey): Promise<UnreadPage> {
     this.#calls += 1;
     const waitMs = Math.max(0, (key.endsAt ?? 0) - this.#api.world.now());
-    const response = await this.#inTime(cache.fetch(cacheRequestOf(key)), waitMs);
+    const response = await this.#inTime(cache.fetch(cacheRequestOf(key, this.#c.get("subject"))), waitMs);
     const metadata = response.headers.get(METADATA_HEADER);
     if (metadata !== null) return { ...(JSON.parse(metadata) as PageMetadata), response };
     throw await this.#inTime(problemOfResponse(response));

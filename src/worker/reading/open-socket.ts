@@ -28,7 +28,9 @@ export async function openNearestSocket(
   const cluster = clusterNameOf(shard.name);
   // A socket outlives its code, so it must not keep telling the shard that this code is in use.
   const { views: _, ...header } = call.header ?? {};
-  const text = encodeOpening({ ...opening, ...header, cluster, prefix: prefixOf(call.env) });
+  // A socket has little room, and the header has the subject already.
+  const grant = { ...opening.grant, subject: undefined };
+  const text = encodeOpening({ ...opening, ...header, grant, cluster, prefix: prefixOf(call.env) });
   return api.router.socket(call, shard, text, opening.kind === "session");
 }
 

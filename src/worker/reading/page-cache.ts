@@ -76,8 +76,13 @@ export interface PageCache {
   purge(tag: string): Promise<void>;
 }
 
-export const cacheRequestOf = (key: CacheKey): Request =>
-  new Request(`https://cache/page?${encodeURIComponent(JSON.stringify(key))}`);
+/** Names the user who pays for a miss. It is no part of the key, because a tenant's users share its pages. */
+const SUBJECT_HEADER = "Timberline-Subject";
+
+export const cacheRequestOf = (key: CacheKey, subject?: string): Request =>
+  new Request(`https://cache/page?${encodeURIComponent(JSON.stringify(key))}`, {
+    headers: subject === undefined ? {} : { [SUBJECT_HEADER]: encodeURIComponent(subject) },
+  });
 
 /**
  * The cache of a request's Worker. Null if the Worker does not export the entrypoint, or its records must
@@ -116,8 +121,12 @@ export async function answerMiss(
   try {
     const key: CacheKey = JSON.parse(decodeURIComponent(new URL(request.url).search.slice(1)));
     const c = new Context<AppEnv>(request, { env });
-    c.set("tenant", key.tenant);
-    if (key.tenant !== "") workingSets.set(request, new WorkingSet(request, heldBytesOf(api).permit(key)));
+    const { tenant } = key;
+    const subject = decodeURIComponent(request.headers.get(SUBJECT_HEADER) ?? "") || undefined;
+    c.set("tenant", tenant);
+    c.set("subject", subject);
+    if (tenant !== "")
+      workingSets.set(request, new WorkingSet(request, heldBytesOf(api).permit({ tenant, subject })));
     // The reader of an immutable page reads the log's head next, and that renews the log.
     const isRenewedElsewhere = (page: PageResult) => key.isRenewed ?? isImmutablePage(key.from, page);
     const terms = { timeout_ms: TIMEOUT_MS, isRenewedElsewhere };

@@ -1,5 +1,6 @@
 import { expect } from "vitest";
-import { PermitPool } from "../../../src/isolate/rate-limiter.ts";
+import { PermitPool } from "../../../src/isolate/permit-pool.ts";
+import type { Sender } from "../../../src/isolate/sender.ts";
 import { allSlots } from "../../../src/log/slot.ts";
 import { createCommand } from "../../../src/log/state.ts";
 import type { Command } from "../../../src/log/types.ts";
@@ -10,7 +11,11 @@ import { Session, type SessionNode, type Wire } from "../../../src/node/sessions
 import { Unread } from "../../../src/node/sessions/unread.ts";
 import { everything } from "../../../src/protocol/auth/grant.ts";
 import { serverMessage } from "../../../src/protocol/sessions/output.ts";
-import { chargedTenantOf, type SessionState } from "../../../src/protocol/sessions/protocol.ts";
+import {
+  chargedTenantOf,
+  chargedUserOf,
+  type SessionState,
+} from "../../../src/protocol/sessions/protocol.ts";
 import { type AnswerOf, answerTo } from "../../../src/protocol/transport/answers.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
 import { Leader } from "../leader.ts";
@@ -103,8 +108,8 @@ export class SessionLeader implements SessionNode {
 
   readonly now = (): number => this.leader.machine.now();
 
-  charge(tenant: string, ms: number): void {
-    this.leader.node.replica?.limiter.charge(tenant, ms);
+  charge(sender: Sender, ms: number): void {
+    this.leader.node.replica?.limiter.charge(sender, ms);
   }
 
   log(line: object): void {
@@ -128,7 +133,8 @@ export class SessionLeader implements SessionNode {
   open(parts: Partial<SessionState> = {}): { session: Session; wire: FakeWire } {
     const wire = new FakeWire();
     const state = { kind: "session", cluster: "main", grant: everything, readers: [], ...parts } as const;
-    wire.count = (message) => this.unread.send(wire.buffer, chargedTenantOf(state), message, state.user);
+    wire.count = (message) =>
+      this.unread.send(wire.buffer, chargedTenantOf(state), message, chargedUserOf(state));
     const session = new Session(wire, this, state);
     this.guard(() => session.begin());
     return { session, wire };

@@ -560,7 +560,7 @@ test("a ping that the platform does not answer is answered", async () => {
 
 describe("the permits for live readers at a node", () => {
   test("bound live readers that open together", async () => {
-    scene.readerPermits.take("", 999);
+    scene.readerPermits.take({ tenant: "" }, 999);
     await say(follow(1), follow(2), follow(3));
     expect(kinds()).toEqual(["welcome", "error", "error", "following"]);
     expect(problems()).toEqual(["/problems/too-many-requests", "/problems/too-many-requests"]);

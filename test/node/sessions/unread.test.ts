@@ -1,6 +1,7 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { beforeEach, describe, expect, test, vi } from "vitest";
+import { keyOfSender } from "../../../src/isolate/sender.ts";
 import { Unread, unreadBytesMax } from "../../../src/node/sessions/unread.ts";
 import { closeCodes } from "../../../src/protocol/sessions/protocol.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
@@ -15,7 +16,7 @@ beforeEach(() => {
 
 /** A session of a tenant. */
 function client(tenant: string, user?: string) {
-  const { session, wire } = scene.open({ tenant, ...(user && { user }) });
+  const { session, wire } = scene.open({ tenant, ...(user && { subject: user }) });
   const say = async (message: unknown): Promise<void> => {
     scene.guard(() => session.message(JSON.stringify(message)));
     await settled();
@@ -28,7 +29,7 @@ function client(tenant: string, user?: string) {
 /** Another socket of the tenant, with bytes that its client has not read. */
 function stalled(tenant: string, bytes: number = unreadBytesMax.records, user?: string): FakeBuffer {
   const buffer = new FakeBuffer();
-  scene.unread.send(buffer, tenant, new Uint8Array(bytes), user);
+  scene.unread.send(buffer, tenant, new Uint8Array(bytes), user && keyOfSender({ tenant, subject: user }));
   return buffer;
 }
 
@@ -78,8 +79,9 @@ describe("a user who does not read", () => {
   test.each([100_000, 1_000_000, 6_300_000])(
     "holds up no other user, with any number of sockets and pages of %d bytes",
     async (bytes) => {
-      while (scene.unread.hasRoomForRecords("a", "eve")) stalled("a", bytes, "eve");
-      while (scene.unread.hasRoomForAnswers("a", "eve")) stalled("a", 10_000, "eve");
+      const key = keyOfSender({ tenant: "a", subject: "eve" });
+      while (scene.unread.hasRoomForRecords("a", key)) stalled("a", bytes, "eve");
+      while (scene.unread.hasRoomForAnswers("a", key)) stalled("a", 10_000, "eve");
       const [anna, eve] = [client("a", "anna"), client("a", "eve")];
       for (const { follow } of [anna, eve]) await follow();
       expect(anna.kinds()).toEqual(["following", "records"]);
@@ -146,7 +148,7 @@ describe("unread bytes", () => {
 
 describe("the sessions of a tenant", () => {
   test("have no more live readers together than its quota, until one ends, and leave permits for others", async () => {
-    scene.readerPermits.take("a", 990);
+    scene.readerPermits.take({ tenant: "a" }, 990);
     const clients = Array.from({ length: 10 }, () => client("a"));
     for (const { follow } of clients) await follow();
     const [late, other] = [client("a"), client("b")];

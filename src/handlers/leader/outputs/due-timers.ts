@@ -8,7 +8,7 @@
  * Invariant: a log's timers are handed out in the order of their times.
  */
 
-import { PermitPool } from "../../../isolate/rate-limiter.ts";
+import { PermitPool } from "../../../isolate/permit-pool.ts";
 import { dueKey, timeIn } from "../../rules/due.ts";
 import { parseLogKey } from "../../rules/keys.ts";
 import { tenantOf } from "../../rules/pattern.ts";
@@ -80,7 +80,7 @@ export class DueTimers {
 
   release({ key, tenant }: DueTimer): void {
     this.#taken.delete(key);
-    this.#permits.giveBack(tenant, 1);
+    this.#permits.giveBack({ tenant }, 1);
   }
 
   #offer(key: string, due: string): void {
@@ -89,7 +89,7 @@ export class DueTimers {
       this.#passOver(tenant, due);
       return;
     }
-    this.#permits.take(tenant, 1);
+    this.#permits.take({ tenant }, 1);
     this.#taken.add(key);
     this.#ready.add(tenant, { key, due, tenant });
   }

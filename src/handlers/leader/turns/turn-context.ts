@@ -249,10 +249,10 @@ export class TurnContext {
     const ms = copiedBytes * costMs.byteOfState;
     const tenant = ms > costMs.request ? limiter.ownerOf(this.item.log) : "";
     if (tenant === "") return;
-    if (!limiter.mustWait(tenant)) return limiter.charge(tenant, ms);
+    if (!limiter.mustWait({ tenant })) return limiter.charge({ tenant }, ms);
     let isPaid = false;
-    limiter.wait(tenant, () => {
-      limiter.charge(tenant, ms);
+    limiter.wait({ tenant }, () => {
+      limiter.charge({ tenant }, ms);
       isPaid = true;
       this.term.resume();
     });

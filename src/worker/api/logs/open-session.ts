@@ -1,5 +1,4 @@
 import type { Context } from "hono";
-import { fingerprintOf } from "../../../log/fingerprint.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../../log/limits.ts";
 import { assertAllowed, type Grant } from "../../../protocol/auth/grant.ts";
 import { logName } from "../../../protocol/http/parameters.ts";
@@ -7,7 +6,7 @@ import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { clientMessage } from "../../../protocol/sessions/input.ts";
 import { serverMessage } from "../../../protocol/sessions/output.ts";
-import { SESSION_PROTOCOL, type SocketContext } from "../../../protocol/sessions/protocol.ts";
+import { SESSION_PROTOCOL } from "../../../protocol/sessions/protocol.ts";
 import { ask, askShard, newest, notOlderThan, type RequestContext } from "../../../routing/context.ts";
 import type { LogLocation } from "../../../routing/shards.ts";
 import { authenticate } from "../../auth/auth.ts";
@@ -49,7 +48,7 @@ export const openSession = route({
     const alias = log === null || slot === null ? {} : { alias: { log, slot } };
     return openNearestSocket(
       { ...ctx, shard },
-      { kind: "session", ...identityOf(grant), protocol, position: null, ...alias },
+      { kind: "session", grant, protocol, position: null, ...alias },
     );
   },
 });
@@ -79,12 +78,6 @@ async function grantOf(c: Context<AppEnv>): Promise<Grant> {
   assertAllowed(grant, action, grant.prefix);
   if (grant.prefix.length <= LOG_NAME_LENGTH_MAX) return grant;
   throw new ProblemError("forbidden", "No log's name begins with the token's prefix.");
-}
-
-/** A socket has little room, and only needs to tell users apart. So it stores a digest of the subject. */
-function identityOf({ subject, ...grant }: Grant): Pick<SocketContext, "grant" | "user"> {
-  if (subject === undefined) return { grant };
-  return { grant, user: fingerprintOf(new TextEncoder().encode(JSON.stringify([grant.prefix, subject]))) };
 }
 
 /** The sub-protocol to agree on, or null if the client names none. Throws the problem `upgrade-required`. */
