@@ -28,10 +28,15 @@ export class PermitPool {
   readonly #users = new Counts();
   readonly #handlers = new Counts();
   readonly #logs = new Counts();
+  readonly #onRefusal: ((user: Sender) => void) | undefined;
   #total = 0;
 
-  /** `alone` is the most that a single tenant can have while the others hold nothing. */
-  constructor(alone: number) {
+  /**
+   * `alone` is the most that a single tenant can have while the others hold nothing. `onRefusal` is called
+   * whenever `hasRoom` refuses a user who holds a large part of that.
+   */
+  constructor(alone: number, onRefusal?: (user: Sender) => void) {
+    this.#onRefusal = onRefusal;
     this.#size = 2 * alone;
   }
 
@@ -52,7 +57,9 @@ export class PermitPool {
   hasRoom(holder: Holder, amount: number): boolean {
     const ofUser = holder.subject === undefined ? 0 : this.#users.of(keyOfSender(holder));
     const forOtherUsers = ofUser === 0 ? 0 : ofUser + amount;
-    return this.#tenantHasRoom(holder, amount + forOtherUsers);
+    if (this.#tenantHasRoom(holder, amount + forOtherUsers)) return true;
+    if (isLargePart(ofUser, this.#size / 2)) this.#onRefusal?.(holder);
+    return false;
   }
 
   #tenantHasRoom({ tenant = "", usedIn }: Holder, amount: number): boolean {
@@ -80,6 +87,12 @@ export class PermitPool {
     this.take(holder, -amount);
   }
 }
+
+/**
+ * Whether a refused user is to blame. Suppose that a crowd has nearly filled a tenant's share. Anna's second
+ * socket is refused then, but nobody should lock her out for it.
+ */
+export const isLargePart = (held: number, ofTenantMax: number): boolean => held > ofTenantMax / 8;
 
 /** Permits by name. A name without any takes no memory. */
 class Counts {

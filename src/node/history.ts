@@ -6,6 +6,7 @@
 // slate.
 
 import { RefusedSubjects } from "../isolate/refused-subjects.ts";
+import type { Sender } from "../isolate/sender.ts";
 import type { Command } from "../log/types.ts";
 import type { Answer, Request } from "../protocol/transport/requests.ts";
 import { type RecentStatus, type RefusalReason, refusalReasons } from "../protocol/transport/status.ts";
@@ -28,7 +29,7 @@ const ERROR_LENGTH_MAX = 300;
 
 /** All times are on the wall clock, because they are compared across instances. */
 export class NodeHistory {
-  readonly refusedSubjects = new RefusedSubjects();
+  readonly #refusedSubjects = new RefusedSubjects();
   /** The error of each crash, or null if the platform has restarted the node. */
   readonly #crashes = new RecentEvents<string | null>();
   readonly #terms = new RecentEvents<number>();
@@ -104,11 +105,15 @@ export class NodeHistory {
     return this.#fatalCampaigns.within(WINDOW_MS, now).length <= FATAL_CAMPAIGNS_MAX;
   }
 
+  /** Notes that a user has met a limit of their own. */
+  refusedUser({ tenant = "", subject }: Sender, now: number): void {
+    if (subject !== undefined) this.#refusedSubjects.note(tenant, subject, now);
+  }
+
   /** Notes the answer to any request that this node has decided itself. */
   answered(request: Request, answer: Answer, now: number): void {
-    const { tenant = "", subject } = request;
-    if (subject !== undefined && answer.kind === "failure" && answer.reason === "calls-limit")
-      this.refusedSubjects.note(tenant, subject, now);
+    if (request.wasRefused || (answer.kind === "failure" && answer.reason === "calls-limit"))
+      this.refusedUser(request, now);
     if (request.kind === "command") this.#decided(request.command, answer, now);
     else if (request.kind === "commands")
       for (const [at, command] of request.commands.entries())
@@ -131,7 +136,7 @@ export class NodeHistory {
       const log = logs.at(-1);
       return log === undefined ? [] : { reason, log, forMs: (logs.length - 1) * INTERVAL_MS };
     });
-    const refusedSubjects = this.refusedSubjects.list(now);
+    const refusedSubjects = this.#refusedSubjects.list(now);
     return {
       crashes: { count: crashes.length, errors: errors.length, lastError: errors.at(-1) ?? null },
       elections: this.#terms.within(WINDOW_MS, now).length,

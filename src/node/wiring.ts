@@ -140,7 +140,8 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop
   const comparison = new Comparison(node);
   const tasks: readonly BackgroundTask[] = [comparison, layer, ...background.tasks, roundTrips, callRates];
   const contact = new LeaderContact(node);
-  const serving = { ...node, contact, load: new Load(options), waiting: new Waiting(node) };
+  const load = new Load(options, (user) => host.history.refusedUser(user, host.now()));
+  const serving = { ...node, contact, load, waiting: new Waiting(node) };
   const readers = new WaitingReaders(serving);
   return {
     ...serving,

@@ -3,6 +3,7 @@
 
 import { type Holder, PermitPool } from "../../isolate/permit-pool.ts";
 import { costMs } from "../../isolate/rate-limiter.ts";
+import type { Sender } from "../../isolate/sender.ts";
 import { stepBytes } from "../../log/decide-restore.ts";
 import { APP_SNAPSHOT_BYTES_MAX } from "../../log/limits.ts";
 import type { Command } from "../../log/types.ts";
@@ -42,14 +43,15 @@ export class Load {
   readonly #callBytes: PermitPool;
   readonly #limits: Limits;
 
-  constructor(limits: Limits) {
+  /** For `onRefusal`, see `PermitPool`. */
+  constructor(limits: Limits, onRefusal: (user: Sender) => void) {
     this.#limits = limits;
-    this.requests = new PermitPool(limits.requestsMax);
-    this.readers = new PermitPool(limits.readersMax);
+    this.requests = new PermitPool(limits.requestsMax, onRefusal);
+    this.readers = new PermitPool(limits.readersMax, onRefusal);
     // Stay below Raft's own limit. Raft doesn't tell tenants apart, so if one tenant could reach that
     // limit, all the others would be refused too.
-    this.bytes = new PermitPool(limits.uncommittedBytesMax / 2);
-    this.#callBytes = new PermitPool(limits.callBytesMax);
+    this.bytes = new PermitPool(limits.uncommittedBytesMax / 2, onRefusal);
+    this.#callBytes = new PermitPool(limits.callBytesMax, onRefusal);
   }
 
   /** What one tenant has in flight. */

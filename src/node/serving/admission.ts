@@ -99,7 +99,7 @@ function holdUpOf({ raft, storage, writeThrottle }: Deps, { kind }: Request): Fa
  * forwarding skips this wait, and is limited later, when it reads.
  */
 function enterInTurn(
-  deps: Pick<MemberDeps, "raft" | "limiter" | "writeThrottle" | "enter" | "enqueue" | "now">,
+  deps: Pick<MemberDeps, "host" | "raft" | "limiter" | "writeThrottle" | "enter" | "enqueue" | "now">,
   request: Request,
   pending: PendingRequest,
   timeoutMs: number,

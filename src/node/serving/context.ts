@@ -45,7 +45,7 @@ export const failure = ({ raft }: Pick<MemberDeps, "raft">, reason: FailureReaso
 
 /** Runs `work` exactly once: when the sender's turn comes, or earlier if the request ends first. */
 export function awaitTurn(
-  deps: Pick<MemberDeps, "raft" | "limiter">,
+  deps: Pick<MemberDeps, "host" | "raft" | "limiter">,
   sender: Sender,
   pending: PendingRequest,
   work: () => void,
@@ -63,7 +63,9 @@ export function awaitTurn(
   pending.ifLate = () => {
     // A long poll whose time runs out keeps its usual answer: the empty page.
     const late = ifLate();
-    return late.kind === "failure" ? failure(deps, "too-many-requests") : late;
+    if (late.kind !== "failure") return late;
+    if (deps.limiter.isBusyUser(sender)) deps.host.history.refusedUser(sender, deps.host.now());
+    return failure(deps, "too-many-requests");
   };
   pending.atEnd(run);
 }

@@ -73,8 +73,8 @@ export class Sockets implements SessionNode {
   readonly lastCall = { ms: 0 };
   readonly fanOut: FanOut;
   readonly leaderWaits: LeaderWaits;
-  readonly readerPermits = new PermitPool(LIVE_READERS_MAX);
-  readonly appendPermits = new PermitPool(CHARACTERS_MAX);
+  readonly readerPermits = new PermitPool(LIVE_READERS_MAX, (user) => this.#refused(user));
+  readonly appendPermits = new PermitPool(CHARACTERS_MAX, (user) => this.#refused(user));
   readonly unread: Unread<WebSocket>;
   readonly #deps: SocketDeps;
   readonly #sessions = new Map<WebSocket, Session>();
@@ -83,7 +83,7 @@ export class Sockets implements SessionNode {
    * client closes it too: the platform still counts it, and can't be made to drop it.
    */
   readonly #holders = new Map<WebSocket, Sender>();
-  readonly #permits = new PermitPool(SOCKETS_MAX);
+  readonly #permits = new PermitPool(SOCKETS_MAX, (user) => this.#refused(user));
   /** When the next token expires, in ms since the epoch. */
   #firstExpiresAt = Number.POSITIVE_INFINITY;
   #wasSick: boolean;
@@ -145,12 +145,21 @@ export class Sockets implements SessionNode {
     if (replica === null || replica.isRemoved) return new Response("no member", { status: 404 });
     if (this.#deps.node.hasDiverged) return new Response("diverged", { status: 503 });
     if (this.#deps.node.isCutOff) return new Response("cut off", { status: 503 });
-    const hasRoom =
-      this.#permits.hasRoom(opening, 1) &&
-      this.unread.hasRoomForRecords(chargedTenantOf(opening), chargedUserOf(opening));
+    const hasRoom = this.#permits.hasRoom(opening, 1) && this.#hasReadEnough(opening);
     if (!hasRoom || !this.#spend(opening, costMs.request, debtMsMax.socket))
       return new Response("too many sockets", { status: 429 });
     return this.#accept(opening);
+  }
+
+  #hasReadEnough(opening: SocketOpening): boolean {
+    const tenant = chargedTenantOf(opening);
+    if (this.unread.hasRoomForRecords(tenant, chargedUserOf(opening))) return true;
+    if (this.unread.hasRoomForRecords(tenant)) this.#refused(opening);
+    return false;
+  }
+
+  #refused(user: Sender): void {
+    this.#deps.host.history.refusedUser(user, this.now());
   }
 
   message(socket: WebSocket, message: string | ArrayBuffer): void {
@@ -168,7 +177,10 @@ export class Sockets implements SessionNode {
    */
   #spend(sender: Sender, ms: number, debtMs: number): boolean {
     const limiter = this.#deps.node.replica?.limiter;
-    if (limiter !== undefined && limiter.debtMs(sender) > debtMs) return false;
+    if (limiter !== undefined && limiter.debtMs(sender) > debtMs) {
+      if (limiter.isBusyUser(sender)) this.#refused(sender);
+      return false;
+    }
     this.charge(sender, ms);
     return true;
   }

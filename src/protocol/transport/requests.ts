@@ -88,6 +88,8 @@ export interface RequestHeader {
   readonly tenant?: string;
   /** The user within that tenant: the token's subject, in at most 255 characters. See `subjectIn`. */
   readonly subject?: string;
+  /** The Worker has refused this user since their last request: see `unreported-refusals.ts`. */
+  readonly wasRefused?: true;
   /** The limits in the request's token. */
   readonly limits?: TenantLimits;
   /**

@@ -10,6 +10,7 @@ import { ANONYMOUS, addressOf } from "../auth/anonymous.ts";
 import { accounts, WorkingSet, workingSets } from "./account.ts";
 import { type HttpSender, heldBytesOf } from "./held-bytes.ts";
 import type { AppEnv } from "./request-context.ts";
+import { noteRefusal } from "./unreported-refusals.ts";
 
 /** A request that would wait longer than this is refused, in ms. */
 const WAIT_MS_MAX = 5_000;
@@ -91,7 +92,10 @@ export class Admission {
   async #enter(c: Context<AppEnv>, limiter: RateLimiter, sender: Sender): Promise<void> {
     const { world } = this.#api;
     const waitMs = limiter.waitMs(sender);
-    if (waitMs > WAIT_MS_MAX) await this.#refuse();
+    if (waitMs > WAIT_MS_MAX) {
+      if (limiter.isBusyUser(sender)) noteRefusal(this.#api, sender);
+      await this.#refuse();
+    }
     limiter.charge(sender, costMs.request);
     if (waitMs === 0) return;
     c.set("heldSince", world.now());

@@ -1,10 +1,12 @@
 import { viewOf } from "../../base/bytes.ts";
 import { memoize } from "../../isolate/memoize.ts";
+import { isLargePart } from "../../isolate/permit-pool.ts";
 import type { Sender } from "../../isolate/sender.ts";
 import { Clock, REQUEST_LAG_MS_MAX } from "../../isolate/time.ts";
 import type { Api } from "../../routing/context.ts";
 import { type Permit, SMALL_BYTES } from "./account.ts";
 import { BODY_TIMEOUT_MS } from "./body.ts";
+import { noteRefusal } from "./unreported-refusals.ts";
 
 /**
  * The most that one tenant holds in an isolate, in bytes. The largest page fits: 4 MiB of control characters
@@ -49,8 +51,11 @@ export class HeldBytes {
   /** The permits that hold bytes now. */
   readonly #reservations = new Set<Reservation>();
   readonly #clock: Clock;
+  readonly #onRefusal: ((user: Sender) => void) | undefined;
 
-  constructor(now: () => number) {
+  /** For `onRefusal`, see `PermitPool`. */
+  constructor(now: () => number, onRefusal?: (user: Sender) => void) {
+    this.#onRefusal = onRefusal;
     this.#clock = new Clock(now, REQUEST_LAG_MS_MAX);
   }
 
@@ -75,7 +80,7 @@ export class HeldBytes {
     if (permit.shared !== null && bytes > 0) return true;
     // A larger response counts as the limit, because otherwise it would never be served.
     const counted = bytes <= SMALL_BYTES ? 0 : Math.min(bytes, HELD_BYTES_MAX);
-    if (counted > permit.bytes && !this.#reclaimUntil(() => this.#fits(permit, counted, null))) return false;
+    if (counted > permit.bytes && !this.#makeRoom(permit, counted, null)) return false;
     this.#resize(permit, counted, null);
     return true;
   }
@@ -87,7 +92,7 @@ export class HeldBytes {
     const known = [...this.#reservations].findLast(({ shared }) => shared?.key === key)?.shared;
     const same = known && isEqual(known.bytes, bytes) ? known : null;
     // Each reader also has one piece of its own in the runtime.
-    if (!this.#reclaimUntil(() => this.#fits(permit, SMALL_BYTES, same ?? { key, bytes }))) return null;
+    if (!this.#makeRoom(permit, SMALL_BYTES, same ?? { key, bytes })) return null;
     // Copy, because `bytes` may be a view on a much larger buffer.
     const shared = same ?? { key, bytes: bytes.slice() };
     this.#resize(permit, SMALL_BYTES, shared);
@@ -104,10 +109,17 @@ export class HeldBytes {
     all.push({ ...permit, bytes, shared });
     const ofTenant = all.filter(({ tenant }) => tenant === permit.tenant);
     const ofAddress = ofTenant.filter(({ address }) => address !== undefined && address === permit.address);
-    const ofUser = ofTenant.filter(({ subject }) => subject !== undefined && subject === permit.subject);
+    const ofUser = ofSameUser(ofTenant, permit);
     const free = 2 * HELD_BYTES_MAX - sumOf(all);
     const leftToTenant = (free - sumOf(ofTenant)) / 2;
     return sumOf(ofAddress) <= leftToTenant && (ofUser.length <= 1 || sumOf(ofUser) <= leftToTenant);
+  }
+
+  #makeRoom(permit: Reservation, bytes: number, shared: SharedBuffer | null): boolean {
+    if (this.#reclaimUntil(() => this.#fits(permit, bytes, shared))) return true;
+    if (isLargePart(sumOf(ofSameUser([...this.#reservations], permit)), HELD_BYTES_MAX))
+      this.#onRefusal?.(permit);
+    return false;
   }
 
   #reclaimUntil(fits: () => boolean): boolean {
@@ -134,6 +146,9 @@ export class HeldBytes {
   }
 }
 
+const ofSameUser = (permits: readonly Reservation[], { tenant, subject }: Sender): readonly Reservation[] =>
+  subject === undefined ? [] : permits.filter((one) => one.tenant === tenant && one.subject === subject);
+
 /** What these permits hold together, in bytes. A shared buffer counts once. */
 function sumOf(permits: readonly Reservation[]): number {
   const buffers = new Set<SharedBuffer>();
@@ -158,4 +173,10 @@ function isEqual(one: Uint8Array, other: Uint8Array): boolean {
 }
 
 /** The bytes that all requests of an isolate hold, in front of the cache and behind it. */
-export const heldBytesOf = memoize((api: Api) => new HeldBytes(() => api.world.now()));
+export const heldBytesOf = memoize(
+  (api: Api) =>
+    new HeldBytes(
+      () => api.world.now(),
+      (user) => noteRefusal(api, user),
+    ),
+);

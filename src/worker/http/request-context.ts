@@ -9,6 +9,7 @@ import { codeVersionOf } from "../../protocol/platform/version.ts";
 import { type Api, firstShardFor, type RequestContext } from "../../routing/context.ts";
 import type { Call, World } from "../../routing/world.ts";
 import { workingSets } from "./account.ts";
+import { takeRefusal } from "./unreported-refusals.ts";
 
 /** The Hono environment of the Worker's routes. */
 export interface AppEnv {
@@ -97,7 +98,9 @@ export function callOf(c: RequestSource, world: World, timeoutMs: number, views?
 export async function contextOf(c: RequestSource, api: Api, timeoutMs: number): Promise<RequestContext> {
   const checking = api.world.checkSetup?.(c.env, () => executionOf(c));
   if (checking) await checking;
-  const call = callOf(c, api.world, timeoutMs, api.world.views?.());
+  const plain = callOf(c, api.world, timeoutMs, api.world.views?.());
+  const { header = {} } = plain;
+  const call: Call = takeRefusal(api, header) ? { ...plain, header: { ...header, wasRefused: true } } : plain;
   return { api, call, shard: await firstShardFor(api, call) };
 }
 
