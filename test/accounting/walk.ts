@@ -32,6 +32,8 @@ export interface Operation {
   readonly method: string;
   readonly path: string;
   readonly parameters?: readonly Parameter[];
+  /** Empty if the operation needs no token. */
+  readonly security?: readonly unknown[];
   readonly requestBody?: Content;
   readonly responses: Readonly<Record<string, Content>>;
 }
@@ -80,7 +82,7 @@ export const operations: readonly Operation[] = [
     Object.entries(item).map(([method, operation]) => ({ ...operation, path, method: method.toUpperCase() })),
   ),
   // `worker/api/service/openapi.test.ts` shows that a deployment has no other routes outside of the document.
-  { operationId: "openapi", method: "GET", path: "/openapi.json", responses: {} },
+  { operationId: "openapi", method: "GET", path: "/openapi.json", security: [], responses: {} },
 ];
 
 /** Costly values that no schema shows, by the name of their parameter. */

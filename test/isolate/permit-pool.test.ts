@@ -68,3 +68,31 @@ test("whatever is taken and given back, no tenant takes more than it leaves free
     }),
   );
 });
+
+test("whatever other tenants hold, a user leaves as much to the others, who can use all of the rest", () => {
+  const places = fc.constantFrom(
+    {},
+    { usedIn: { handler: "bid" } },
+    { usedIn: { handler: "bid", log: "x" } },
+  );
+  fc.assert(
+    fc.property(fc.nat(200), places, (ofOthers, place) => {
+      const [pool, plain] = [new PermitPool(200), new PermitPool(200)];
+      // Another tenant has a user of the same name.
+      for (const one of [pool, plain]) one.take({ tenant: "b", subject: "eve" }, ofOthers);
+      const share = fill(plain, { tenant: "a", ...place });
+      expect(fill(pool, { tenant: "a", subject: "eve", ...place })).toBe(Math.floor(share / 2));
+      for (let user = 0; user < 20; user += 1) fill(pool, { tenant: "a", subject: `${user}`, ...place });
+      expect(pool.heldBy("a")).toBe(share);
+    }),
+  );
+});
+
+test("a user who holds little is not reported when a crowd has filled the tenant's share", () => {
+  const reported: unknown[] = [];
+  const pool = new PermitPool(100, ({ subject }) => reported.push(subject));
+  fill(pool, { tenant: "a", subject: "eve" });
+  pool.take({ tenant: "a" }, 45);
+  expect(fill(pool, { tenant: "a", subject: "anna" })).toBe(2);
+  expect(reported).toEqual(["eve"]);
+});

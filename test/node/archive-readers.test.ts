@@ -1,6 +1,7 @@
 import { expect, it, vi } from "vitest";
 import { costMs } from "../../src/isolate/rate-limiter.ts";
 import { createCommand } from "../../src/log/state.ts";
+import { BlockCache, type BlockLocation } from "../../src/node/archive/block-cache.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import { appendTo } from "./database/fixture.ts";
 import { Listener } from "./follower.ts";
@@ -96,4 +97,20 @@ it("a reader that has paid for a block gets it at once, before other blocks can 
   node.node.replica?.limiter.charge({ tenant: "a" }, 1_000);
   bucket.settle();
   expect([listener.seqs, reads.flat().length]).toEqual([[0], 3]);
+});
+
+it("the users of a tenant take turns at the archive", () => {
+  const pending: (() => void)[] = [];
+  const cache = new BlockCache({ get: (_name, _offset, _length, done) => pending.push(() => done(null)) });
+  const location = { name: "segment", offset: 0, block: { length: 1 } } as BlockLocation;
+  const served: string[] = [];
+  for (const subject of [...new Array(50).fill("eve"), "anna"])
+    cache.fetch([location], {
+      tenant: "a",
+      subject,
+      isWaiting: () => true,
+      done: () => served.push(subject),
+    });
+  for (const answer of pending) answer();
+  expect([served.indexOf("anna"), served.length]).toEqual([5, 51]);
 });

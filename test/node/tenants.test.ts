@@ -15,6 +15,8 @@ import { MapReads } from "../../src/log/state-machine/reads.ts";
 import type { Command } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import { COUNTERS_MAX, usageOf } from "../../src/node/reading/usage.ts";
+import { Load } from "../../src/node/requests/load.ts";
+import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
@@ -198,6 +200,23 @@ describe("the time of a node", () => {
     expect(leaving.seqs).toEqual([]);
   });
 
+  it("goes to a user's live reader before the many that another user has in front of it", () => {
+    const node = new Shared();
+    const bounds = { pageRecords: 10, pageBytes: 65_536, roundBytes: 8_388_608, stallMs: 30_000 };
+    const fanOut = new FanOut(() => node.node.replica, node.machine, bounds);
+    const listen = (subject: string) => Object.assign(new Listener(node.lastIndex), { tenant: "a", subject });
+    const [many, anna] = [Array.from({ length: 200 }, () => listen("eve")), listen("anna")];
+    node.command(appendTo("a", { bytes: 500_000 }));
+    // All of them begin in the tenant's queue.
+    node.node.replica?.limiter.charge({ tenant: "a" }, 130);
+    for (const listener of [...many, anna]) fanOut.join(listener);
+    fanOut.settled();
+    node.work(500);
+    expect(anna.seqs).toEqual([0]);
+    node.work(5_000);
+    expect(many.map(({ seqs }) => seqs)).toEqual(many.map(() => [0]));
+  });
+
   it("is not asked for again, at each commit, for live readers that wait for it", () => {
     const node = new Shared();
     const bounds = { pageRecords: 10, pageBytes: 65_536, roundBytes: 8_388_608, stallMs: 30_000 };
@@ -215,6 +234,26 @@ describe("the time of a node", () => {
     node.work(5_000);
     expect(many.map(({ seqs }) => seqs)).toEqual(many.map(() => [0]));
   });
+});
+
+it.each([
+  ["too-many-requests", command(appendTo("a"))],
+  ["too-many-readers", page({ at: "tail" }, 30_000)],
+  ["busy", command(appendTo("a", { bytes: 10_000 }))],
+  ["too-many-calls", { kind: "command", command: appendTo("a"), call: { handler: "bid", waitMs: 1 } }],
+] as const)("a user who gets %s has left room for 100 others", (reason, request) => {
+  const reported: unknown[] = [];
+  const load = new Load(optionsFrom({}), ({ subject }) => reported.push(subject));
+  const send = (subject: string) => {
+    const own = { ...request, tenant: "a", subject };
+    const refusal = load.refusal(own, 0);
+    if (refusal === null) load.admit(own);
+    return refusal;
+  };
+  while (send("eve") === null);
+  expect(send("eve")).toBe(reason);
+  for (let user = 0; user < 100; user += 1) expect(send(`${user}`)).toBeNull();
+  expect(reported).toEqual(["eve", "eve"]);
 });
 
 describe("the limits of a tenant", () => {

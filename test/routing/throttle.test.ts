@@ -84,8 +84,10 @@ describe("an append that the leader sheds", () => {
 
 describe("the concurrency limit", () => {
   /** Takes up to 100 permits, and never returns them. */
-  const takeAll = (limit: ConcurrencyLimit, at: number, tenant = "") =>
-    Array.from({ length: 100 }, () => limit.take({ tenant }, at)).filter((permit) => permit !== null);
+  const takeAll = (limit: ConcurrencyLimit, at: number, tenant = "", subject?: string) =>
+    Array.from({ length: 100 }, () => limit.take({ tenant, subject }, at)).filter(
+      (permit) => permit !== null,
+    );
 
   function afterShedding(): ConcurrencyLimit {
     const limit = new ConcurrencyLimit();
@@ -106,6 +108,11 @@ describe("the concurrency limit", () => {
     expect(limit.overloadMs(now + 1_500)).toBe(0);
     for (const permit of permits) limit.shed(permit, now + 1_600);
     expect([1_600, 6_000].map((ms) => limit.overloadMs(now + ms))).toEqual([1_600, 0]);
+  });
+
+  test("leaves room for another user", () => {
+    const limit = afterShedding();
+    expect(["eve", "anna"].map((user) => takeAll(limit, now, "lots/", user).length)).toEqual([35, 18]);
   });
 
   test("leaves room for another tenant", () => {

@@ -27,7 +27,7 @@ export const tooLong = [
   "test/backup/format/{epochs,gaps,load,round-trip,salvage,shards,splits}.test.ts",
   "test/handlers/api/{calls,direct-calls,ended-logs,operations,states}.test.ts",
   "test/handlers/backup/salvaged-states.test.ts",
-  "test/handlers/deployments/*",
+  "test/handlers/{deployments,hostile}/*",
   "test/handlers/fairness/{generated,rare-cases}.test.ts",
   "test/handlers/leader/{commit,erasure,failures,fairness,forgetting,hidden-fields,hold,many-logs}.test.ts",
   "test/handlers/leader/{mixed-code,named-timers,operations,outputs,renames,restore,retention}.test.ts",

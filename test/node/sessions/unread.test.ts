@@ -160,11 +160,18 @@ describe("the sessions of a tenant", () => {
     expect([late.kinds().at(-1), other.kinds().at(-1)]).toEqual(["records", "records"]);
   });
 
+  test("leave half of its live readers to its other users", async () => {
+    scene.readerPermits.take({ tenant: "a", subject: "eve" }, 499);
+    const clients = ["eve", "eve", "anna"].map((user) => client("a", user));
+    for (const { follow } of clients) await follow();
+    expect(clients.map(({ kinds }) => kinds().at(-1))).toEqual(["records", "error", "records"]);
+  });
+
   test("pay for the headers and escapes of an append, also if it is refused", async () => {
     const charge = vi.spyOn(scene, "charge");
     const records = Array(100).fill({ data: "\n", headers: { a: "", b: "" } });
     await client("a").say({ kind: "append", id: 1, log: "none", records });
-    expect(charge).toHaveBeenCalledWith("a", expect.closeTo(0.7));
+    expect(charge).toHaveBeenCalledWith(expect.objectContaining({ tenant: "a" }), expect.closeTo(0.7));
   });
 
   test("keep no records of an append whose answer waits for its turn", async () => {

@@ -174,8 +174,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a request that was answered is still counted",
     file: "src/node/requests/load.ts",
-    original: "this.requests.giveBack(tenant, 1);",
-    fault: "this.requests.giveBack(tenant, readers);",
+    original: "this.requests.giveBack(sender, 1);",
+    fault: "this.requests.giveBack(sender, readers);",
   },
   {
     name: "a fallen leader's reads wait on",

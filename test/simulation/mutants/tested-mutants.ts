@@ -19,6 +19,7 @@ import { outageMutants } from "./outage-mutants.ts";
 import { platformMutants } from "./platform-mutants.ts";
 import { quietMutants } from "./quiet-mutants.ts";
 import { restoreMutants } from "./restore-mutants.ts";
+import { shareMutants } from "./share-mutants.ts";
 import { sicknessMutants } from "./sickness-mutants.ts";
 import { testedSnapshotMutants } from "./snapshot-mutants.ts";
 import { stateClientMutants } from "./state-client-mutants.ts";
@@ -430,6 +431,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...restoreMutants,
   ...keyMutants,
   ...callerMutants,
+  ...shareMutants,
   ...namedTimerMutants,
   ...testedSnapshotMutants,
   ...catchUpMutants,

@@ -248,3 +248,14 @@ test.each([0, 64, MiB])(
     expect([left, held.total]).toEqual([[2, 2, 1, 0], 0]);
   },
 );
+
+test("a user leaves half of the tenant's memory to the others, but can read the largest page", () => {
+  const held = new HeldBytes(() => 0);
+  const permitOf = (subject: string) => held.permit({ tenant: "a", subject });
+  const largest = permitOf("eve");
+  expect([largest.hold(24 * MiB), permitOf("eve").hold(MiB)]).toEqual([true, false]);
+  largest.close();
+  const fill = (subject: string) =>
+    Array.from({ length: 40 }).filter(() => permitOf(subject).hold(MiB)).length;
+  expect(["eve", "anna"].map(fill)).toEqual([16, 8]);
+});
