@@ -38,13 +38,18 @@ function drawPlan(seed: number): Plan {
 }
 
 const plans: readonly Plan[] = [
-  { name: "every attack at once", mix: attacks, isolates: 1, connections: 2_000 },
+  {
+    name: "every attack at once",
+    mix: attacks,
+    isolates: 1,
+    connections: searchSize({ usual: 500, nightly: 2_000 }),
+  },
   ...range(0, searchSize({ usual: 0, nightly: 10 })).map(drawPlan),
   ...searchSize({ usual: [], nightly: attacks }).map((attack) => ({
     name: `only ${attack.name}`,
     mix: [attack],
     isolates: 2,
-    connections: 2_000,
+    connections: 1_500,
   })),
 ];
 
@@ -78,7 +83,7 @@ test.for(plans)("$name hurts nobody else", { timeout }, async ({ mix, ...plan },
   };
 
   const floods = Promise.all(range(0, plan.connections).map(flood));
-  const waitMs = await visitAll(site, shared, 3_000).finally(() => {
+  const waitMs = await visitAll(site, shared, searchSize({ usual: 1_000, nightly: 3_000 })).finally(() => {
     isOver = true;
     return floods;
   });

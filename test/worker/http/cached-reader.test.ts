@@ -556,3 +556,12 @@ test("anonymous readers have one tenant's quota of the Worker, whatever names th
   expect(new Set(answers.map(({ status }) => status))).toEqual(new Set([401]));
   expect(api.slept.length).toBeGreaterThan(0);
 });
+
+test("a miss counts for the user who caused it, and the tenant's other users get the same page", async () => {
+  await put("lot", {});
+  await append("lot", "bid");
+  api.nodes.asked.length = 0;
+  for (const sub of ["Ève", "anna"])
+    expect(dataOf(await cached("from=0", "lot", await signed({ prefix: "lot", sub })))).toEqual(["bid"]);
+  expect(api.nodes.asked.map(({ request }) => request.subject)).toEqual(["Ève"]);
+});
