@@ -4,6 +4,7 @@
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 import type { CallRate } from "../../log/call-rate.ts";
 import { fingerprintOf } from "../../log/fingerprint.ts";
+import { producerBytes } from "../../log/metadata.ts";
 import type { CommandRequest, RequestHeader } from "../../protocol/transport/requests.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
 
@@ -12,9 +13,6 @@ export const USERS_MAX = 10_000;
 
 /** How many users are kept across a sleep. */
 const HINTED_MAX = 100;
-
-/** How often a call's id is stored. The user chooses it, and a long one takes more than a small record. */
-const ID_COPIES = 3;
 
 export interface RatedCall {
   /** A digest of the tenant and the subject. Hints are stored, and no erasure would find a name in them. */
@@ -49,7 +47,8 @@ export function ratedCallIn(
 ): RatedCall | null {
   if (call?.rate === undefined || command.kind !== "append") return null;
   const user = fingerprintOf(utf8ToBytes(JSON.stringify([tenant, subject])));
-  const bytes = command.records.length + ID_COPIES * (command.producer?.id.length ?? 0);
+  // The user chooses the call's id, and a long one takes more room than a small record.
+  const bytes = command.records.length + producerBytes(command.producer?.id ?? "");
   // A call that is larger than the burst would be told to wait for ever.
   return { user, rate: { ...call.rate, burstBytes: Math.max(call.rate.burstBytes, bytes) }, bytes };
 }
