@@ -28,7 +28,7 @@ export const tooLong = [
   "test/handlers/api/{calls,direct-calls,ended-logs,operations,states}.test.ts",
   "test/handlers/backup/salvaged-states.test.ts",
   "test/handlers/{deployments,hostile}/*",
-  "test/handlers/fairness/{generated,rare-cases}.test.ts",
+  "test/handlers/fairness/{generated,one-hostile-user,rare-cases}.test.ts",
   "test/handlers/leader/{commit,erasure,failures,fairness,forgetting,hidden-fields,hold,many-logs}.test.ts",
   "test/handlers/leader/{mixed-code,named-timers,operations,outputs,renames,restore,retention}.test.ts",
   "test/handlers/leader/{backpressure,shared-cycles,sleep,sources,state,timers,transaction-size}.test.ts",
