@@ -28,8 +28,8 @@ export async function openNearestSocket(
   const cluster = clusterNameOf(shard.name);
   // A socket outlives its code, so it must not keep telling the shard that this code is in use.
   const { views: _, ...header } = call.header ?? {};
-  // A socket has little room, and the header has the subject already.
-  const grant = { ...opening.grant, subject: undefined };
+  // A socket has little room. The header has the subject already, and no call comes through a socket.
+  const { subject: _subject, callRate: _callRate, ...grant } = opening.grant;
   const text = encodeOpening({ ...opening, ...header, grant, cluster, prefix: prefixOf(call.env) });
   return api.router.socket(call, shard, text, opening.kind === "session");
 }

@@ -26,6 +26,12 @@ describe("a session", () => {
     expect(api.nodes.sockets).toMatchObject([{ opening: { ...opening, protocol: "timberline.v1" } }]);
   });
 
+  test("spends none of its room on the rate of calls", async () => {
+    api = api.within("", { authorize: () => ({ actions: ["state"], prefix: "a", callRate: {} }) });
+    await open("/v1/sessions");
+    expect(api.nodes.sockets[0]?.opening.grant).toEqual({ actions: ["state"], prefix: "a", expiresAt: null });
+  });
+
   test("has no sub-protocol where its client names none, and is refused one that is not known", async () => {
     await open("/v1/sessions");
     expect(api.nodes.sockets).toMatchObject([{ opening: { protocol: null } }]);
