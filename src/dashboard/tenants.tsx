@@ -65,7 +65,7 @@ function RefusedUsers({ tenants }: { readonly tenants: readonly Tenant[] }) {
     { title: "Subject", class: "head", cell: ({ subject }) => subject },
     { title: "Tenant", cell: ({ tenant }) => tenant },
     { title: "Refusals", class: "number", cell: ({ refusals }) => refusals },
-    { title: "Last refused", class: "number", cell: ({ lastRefused }) => lastRefused },
+    { title: "Last refused", class: "number", cell: ({ lastRefusedAt }) => clockOf(lastRefusedAt) },
   ];
   return (
     <>

@@ -136,7 +136,7 @@ export const refusedUsersOf = (tenants: readonly Tenant[]) =>
       subject: JSON.stringify(subject),
       tenant: tenantName(tenant),
       refusals: number(refusals),
-      lastRefused: formatTime(lastRefusedAt),
+      lastRefusedAt,
     })),
   );
 

@@ -1,6 +1,7 @@
 import { backupMutants } from "./backup-mutants.ts";
 import { expiryMutants } from "./bank-mutants.ts";
 import { blobMutants } from "./blob-mutants.ts";
+import { callRateMutants } from "./call-rate-mutants.ts";
 import { callerMutants } from "./caller-mutants.ts";
 import { catchUpMutants } from "./catch-up-mutants.ts";
 import { comparisonMutants } from "./comparison-mutants.ts";
@@ -432,6 +433,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...keyMutants,
   ...callerMutants,
   ...shareMutants,
+  ...callRateMutants,
   ...namedTimerMutants,
   ...testedSnapshotMutants,
   ...catchUpMutants,

@@ -8,7 +8,10 @@ import { useCluster } from "../../cluster/local-cluster.ts";
 import { Program } from "./program.ts";
 
 const vars = { TIMBERLINE_ADMIN_TOKEN: "admin", TIMBERLINE_JWT_SECRET: "s".repeat(32) };
-const cluster = useCluster({ vars });
+const cluster = useCluster({
+  vars,
+  entryPoint: join(import.meta.dirname, "../../browser/worker/auction.ts"),
+});
 let program: Program;
 let admin: Timberline;
 beforeAll(() => {
@@ -160,4 +163,14 @@ test("anonymous readers follow a public log through the cache, and its nodes ser
   await news.create({ public: false });
   const status = async () => (await fetch(`${cluster.url}/v1/logs/news/records?from=0`)).status;
   await expect.poll(status).toBe(401);
+});
+
+test("a user who exceeds the rate in their token is listed, and their name can't forge a row", async () => {
+  await admin.log("lots/vase").create();
+  const rate = ["--burst-calls", "1", "--calls-per-second", "0.001"];
+  const token = await run("token", "create", "call", "--prefix", "lots/", "--subject", "eve\nanna", ...rate);
+  const bid = () => clientOf(token).handler("auction").call("lots/vase", { json: 1 });
+  await bid();
+  await expect(bid()).rejects.toMatchObject(problem("too-many-requests"));
+  expect(await run("tenants", "get", "lots/")).toMatch(/^refused user .*\n"eve\S+anna" +lots\/ +\d+ /m);
 });

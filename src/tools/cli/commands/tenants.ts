@@ -12,6 +12,7 @@ import {
   tenantColumns,
   tenantName,
 } from "../../../wording/settings.ts";
+import { formatTime } from "../../../wording/text.ts";
 import {
   argument,
   command,
@@ -99,7 +100,7 @@ function tableOf(tenants: readonly Tenant[]): string {
     one.subject,
     one.tenant,
     one.refusals,
-    one.lastRefused,
+    formatTime(one.lastRefusedAt),
   ]);
   if (refused.length === 0) return usage;
   return `${usage}\n\n${table(["refused user", "tenant", "refusals", "last refused"], refused)}`;
