@@ -1,4 +1,4 @@
-/** Whose share some work or memory counts against. A request's header is one, and so is a socket's context. */
+/** Whose share some work or memory counts against. Requests and the contexts of sockets are senders. */
 export interface Sender {
   /** The prefix of the grant. It is absent or empty if the grant is for all logs. */
   readonly tenant?: string;

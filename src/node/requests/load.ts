@@ -44,7 +44,7 @@ export class Load {
   readonly #limits: Limits;
 
   /** For `onRefusal`, see `PermitPool`. */
-  constructor(limits: Limits, onRefusal: (user: Sender) => void) {
+  constructor(limits: Limits, onRefusal?: (user: Sender) => void) {
     this.#limits = limits;
     this.requests = new PermitPool(limits.requestsMax, onRefusal);
     this.readers = new PermitPool(limits.readersMax, onRefusal);
