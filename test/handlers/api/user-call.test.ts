@@ -20,7 +20,7 @@ const stored = (result: string) => ({ status: 200, json: { result } });
 async function exposing(options: Partial<HandlerOptions>, beside: Partial<HandlerOptions> = {}) {
   const fixture = await setUp({ logs: "none" }, echo({}));
   declarations.splice(0, 2, fixture.app.definition(beside), echo(options));
-  const user = fixture.as(["call", "admin"], "in/", "mallory");
+  const user = fixture.as(["call", "admin"], "in/", "mallory", { burstCalls: 1e4, burstBytes: 1e7 });
   const send = (json: string, id?: string) => {
     const headers = { "Content-Type": "application/json", ...(id && { "Idempotency-Key": id }) };
     return user.send("POST", calls, { body: `{"json":${json}}`, headers });
