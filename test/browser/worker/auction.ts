@@ -1,7 +1,13 @@
 import * as z from "zod";
 import { handle } from "../../../src/index.ts";
 
-export { default, TimberlineNode, TimberlineRunner, TimberlineService } from "../../../src/index.ts";
+export {
+  default,
+  TimberlineCache,
+  TimberlineNode,
+  TimberlineRunner,
+  TimberlineService,
+} from "../../../src/index.ts";
 
 handle(
   "auction",

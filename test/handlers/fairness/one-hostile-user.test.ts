@@ -123,7 +123,7 @@ async function follow(isolate: Harness, user: string, see: (high: number) => voi
   return () => reader.cancel().then(() => reading);
 }
 
-/** 100 users arrive one by one, follow the lot, and bid and read in each period. Returns the longest waits. */
+/** 100 users arrive one by one, follow the lot, and bid and read each period. Returns the longest waits. */
 async function waitsOfOthers({ app, sleep }: Lot, isolate: Harness, periods: number, periodMs: number) {
   const waits = { call: 0, read: 0, follow: 0, push: 0 };
   const waited = (kind: keyof typeof waits, since: number): void => {
