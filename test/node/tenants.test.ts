@@ -213,6 +213,7 @@ describe("the time of a node", () => {
     fanOut.settled();
     node.work(500);
     expect(anna.seqs).toEqual([0]);
+    expect(many.flatMap(({ seqs }) => seqs).length).toBeLessThan(50);
     node.work(5_000);
     expect(many.map(({ seqs }) => seqs)).toEqual(many.map(() => [0]));
   });

@@ -83,7 +83,7 @@ test.for(plans)("$name hurts nobody else", { timeout }, async ({ mix, ...plan },
   };
 
   const floods = Promise.all(range(0, plan.connections).map(flood));
-  const waitMs = await visitAll(site, shared, searchSize({ usual: 1_000, nightly: 3_000 })).finally(() => {
+  const waitMs = await visitAll(site, shared).finally(() => {
     isOver = true;
     return floods;
   });

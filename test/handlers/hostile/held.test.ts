@@ -16,7 +16,7 @@ atNight("only the user who opens 10,000 sockets is refused", { timeout }, async 
   const isolate = site.newIsolate();
   let sockets = 0;
   for (; await new User(isolate, HOSTILE).connect(); sockets += 1) await site.sleep(10);
-  await visitAll(site, isolate, 3_000);
+  await visitAll(site, isolate);
   expect(sockets).toBe(5_000);
   expect(await site.refusedUsers()).toEqual([HOSTILE]);
 });
@@ -35,7 +35,7 @@ atNight("only the user who asks for 20,000 readers is refused", { timeout }, asy
     // At this pace, the quota of time does not stop the user first.
     await site.sleep(600);
   }
-  await visitAll(site, isolate, 3_000);
+  await visitAll(site, isolate);
   expect(readers).toBe(10_000);
   expect(await site.refusedUsers()).toEqual([HOSTILE]);
 });
@@ -49,6 +49,6 @@ test("only the user who leaves 500 event streams of a large state unread is refu
     await new User(isolate, HOSTILE).send(getting(`${pathOf(lots.large)}/state`, "text/event-stream"));
     await site.sleep(20);
   }
-  await visitAll(site, isolate, 3_000);
+  await visitAll(site, isolate);
   expect(await site.refusedUsers()).toEqual([HOSTILE]);
 });

@@ -10,8 +10,11 @@ export const NEIGHBOURS = 100;
 /** The network has no delay, so all of a wait is caused by other users. */
 export const WAIT_MS_MAX = 1_000;
 
-/** Each arrives within `spanMs`, follows the lot, reads and bids. Returns the longest wait of any, in ms. */
-export async function visitAll(site: Site, isolate: Harness, spanMs: number): Promise<number> {
+/** If all arrived sooner, they would exceed their tenant's quota by themselves. */
+const ARRIVAL_MS = 3_000;
+
+/** Each follows the lot, reads and bids. Returns the longest wait of any, in ms. */
+export async function visitAll(site: Site, isolate: Harness): Promise<number> {
   let amount = 0;
   let longestMs = 0;
   const timed = async <T>(what: string, work: () => Promise<T>): Promise<T> => {
@@ -22,7 +25,7 @@ export async function visitAll(site: Site, isolate: Harness, spanMs: number): Pr
     return result;
   };
   const visit = async (nth: number): Promise<void> => {
-    await site.sleep((nth * spanMs) / NEIGHBOURS);
+    await site.sleep((nth * ARRIVAL_MS) / NEIGHBOURS);
     const user = new User(isolate, `user-${nth}`);
     const follow = [followInSession, followByEvents, followByPolls][nth % 3] ?? followInSession;
     const next = await timed(follow.name, () => follow(user));
