@@ -128,6 +128,7 @@ const status: Required<Status> = {
     elections: 3,
     receivedDamage: true,
     refusals: [{ reason: "busy", log, forMs: 4 }],
+    refusedSubjects: [{ tenant: "t", subject: "s", refusals: 5, lastAt: at }],
   },
 };
 

@@ -90,7 +90,7 @@ const appended = { start: from, end: next, tail, timestamp, index, term: 7, epoc
 const commands: Exchanges<Command, Outcome> = {
   create: [createCommand(name), { kind: "created", fresh: true, tail, bytes: 2, timestamp, state }],
   append: [
-    appendCommand(name, batch, { producer }),
+    appendCommand(name, batch, { producer, sender: { slot: 1, index, backlog: 2 } }),
     { kind: "appended", ...appended, duplicate: true, closed: false },
   ],
   trim: [{ name, before: 1, force: true, incarnation: "i" }, altered],
@@ -228,6 +228,20 @@ const requests: Exchanges<Request, Answer> = {
   decommission: [{ identity }, { kind: "decommission", isDone: true }],
 };
 
+const rate = { burstCalls: 1, callsPerSecond: 2, burstBytes: 3, bytesPerSecond: 4 };
+
+const refusedCall: readonly [Request, Answer] = [
+  {
+    kind: "command",
+    command: appendCommand(name, batch, { producer }),
+    call: { handler, waitMs: 5, rate },
+    tenant: "t",
+    subject: "s",
+    wasRefused: true,
+  },
+  { kind: "failure", reason: "calls-limit", leader: 2, retryAfterMs: 6 },
+];
+
 const handlerRequests: Exchanges<RequestBody, AnswerBody> = {
   handler: [
     { handler, operation: { kind: "delete" } },
@@ -286,6 +300,7 @@ function* betweenNodes(): Generator<[string, GoldenRow]> {
   }
   for (const [kind, [fields, answer]] of Object.entries(requests))
     yield* exchange(kind, { kind, ...fields } as Request, answer);
+  yield* exchange("call", ...refusedCall);
   for (const [kind, [fields, answer]] of Object.entries(handlerRequests))
     yield* exchange(kind, wrapRequest({ kind, ...fields } as RequestBody), wrapAnswer(answer));
   for (const [kind, [fields, outcome]] of Object.entries(commands)) {
