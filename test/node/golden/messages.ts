@@ -90,7 +90,7 @@ const appended = { start: from, end: next, tail, timestamp, index, term: 7, epoc
 const commands: Exchanges<Command, Outcome> = {
   create: [createCommand(name), { kind: "created", fresh: true, tail, bytes: 2, timestamp, state }],
   append: [
-    appendCommand(name, batch, { producer, sender: { slot: 1, index, backlog: 2 } }),
+    { ...appendCommand(name, batch, { producer }), sender: { slot: 1, index, backlog: 2 } },
     { kind: "appended", ...appended, duplicate: true, closed: false },
   ],
   trim: [{ name, before: 1, force: true, incarnation: "i" }, altered],
