@@ -5,6 +5,7 @@ import { beforeEach, expect, it, vi } from "vitest";
 import { type CallOptions, Timberline } from "../../src/client/index.ts";
 import { pause } from "../../src/client/pause.ts";
 import { inOrder } from "../../src/client/react/call-queue.ts";
+import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
 import { problem } from "./fake-server.ts";
 
 beforeEach(() => {
@@ -39,7 +40,7 @@ function pageWith(fates: Fate[]) {
       .handler("editor")
       .call(log, { json }, inOrder(options))
       .catch((error) => error.problem?.kind ?? error.name);
-  return { client, call, applied: () => [...stored.values()] };
+  return { client, call, stored, applied: () => [...stored.values()] };
 }
 
 it("each key of a word is applied, in order, through short outages and limits", () =>
@@ -116,4 +117,18 @@ it("after a reset, no call of the previous user is sent or repeated", async () =
     [3],
     ["outcome-unknown", "unauthorized", "done"],
   ]);
+});
+
+it("a call is not repeated once its log may have forgotten it", async () => {
+  const { call, stored, applied } = pageWith(["unanswered"]);
+  const outcome = call("pay", { timeout: 0 });
+  await pass(100);
+  expect([await outcome, applied()]).toEqual(["outcome-unknown", ["pay"]]);
+
+  // The laptop sleeps, so only the wall clock moves.
+  vi.setSystemTime(Date.now() + PRODUCER_MEMORY_MS);
+  stored.clear();
+  void call("next");
+  await pass(1_000);
+  expect(applied()).toEqual(["next"]);
 });

@@ -23,12 +23,20 @@ async function enqueue(call: PreparedCall, timeoutMs: number, signal?: AbortSign
   return queue.add(call, performance.now() + timeoutMs, signal);
 }
 
+/**
+ * For how long a call may be repeated. Suppose that a payment's answer is lost, and the tab then sleeps for a
+ * week. The log may have forgotten that id, and would apply it again. No late copy is on its way by then.
+ */
+const REPEATABLE_MS = 86_400_000;
+
 class CallQueue {
   readonly #onEmpty: () => void;
   /** Resolves when all calls so far have returned or thrown. */
   #tail: Promise<void> = Promise.resolve();
   /** A call that has thrown, but may still reach the log. */
   #inDoubt: PreparedCall | null = null;
+  /** When the newest call was first sent. Unlike `performance.now`, the wall clock counts a sleep. */
+  #sentAt = 0;
 
   constructor(onEmpty: () => void) {
     this.#onEmpty = onEmpty;
@@ -37,6 +45,7 @@ class CallQueue {
   add(call: PreparedCall, deadline: number, signal?: AbortSignal): Promise<unknown> {
     const result = awaitTurn(this.#tail, deadline, signal).then(async () => {
       await this.#resolveDoubt(deadline, signal);
+      this.#sentAt = Date.now();
       return this.#send(call, deadline, signal);
     });
     const tail = Promise.allSettled([this.#tail, result]).then(() => {
@@ -51,6 +60,7 @@ class CallQueue {
    * could still arrive after it. Nothing can recall that request, so "hell" is repeated first.
    */
   async #resolveDoubt(deadline: number, signal?: AbortSignal): Promise<void> {
+    if (Date.now() - this.#sentAt > REPEATABLE_MS) return;
     try {
       if (this.#inDoubt !== null) await this.#send(this.#inDoubt, deadline, signal);
     } catch (error) {
