@@ -99,6 +99,16 @@ it("a reader that has paid for a block gets it at once, before other blocks can 
   expect([listener.seqs, reads.flat().length]).toEqual([[0], 3]);
 });
 
+it("a busy user's live reader also gets the block that it has paid for at once", () => {
+  const { node, bucket, fanOut, log } = archived();
+  const listener = Object.assign(new Listener(log), { tenant: "a", subject: "anna" });
+  fanOut.join(listener);
+  fanOut.settled();
+  node.node.replica?.limiter.charge(listener, 1_000);
+  bucket.settle();
+  expect(listener.seqs).toEqual([0]);
+});
+
 it("the users of a tenant take turns at the archive", () => {
   const pending: (() => void)[] = [];
   const cache = new BlockCache({ get: (_name, _offset, _length, done) => pending.push(() => done(null)) });

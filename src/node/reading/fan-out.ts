@@ -183,9 +183,9 @@ export class FanOut {
 
   /**
    * Runs a round, and returns the number of pages sent. A reader that needs another page goes to the end of
-   * the queue.
+   * the queue. For `hasPaid`, see `#fetch`.
    */
-  #round(due: Set<LogSubscriber>, replica: Replica, index: Index): number {
+  #round(due: Set<LogSubscriber>, replica: Replica, index: Index, hasPaid = false): number {
     if (index !== this.#pagesIndex || this.#pages.size > PAGES_MAX) this.#pages.clear();
     this.#pagesIndex = index;
     const sent: Sent = { pages: 0, bytes: 0, costMs: 0 };
@@ -196,7 +196,8 @@ export class FanOut {
       if (sent.pages >= ROUND_PAGES || sent.bytes >= this.#options.roundBytes) break;
       if (hasTurn && sent.costMs >= TURN_MS) break;
       due.delete(reader);
-      const queue = hasTurn || limiter.mustWait(reader) ? this.#queueFor(reader, due, limiter) : due;
+      const isThrottled = !hasPaid && (hasTurn || limiter.mustWait(reader));
+      const queue = isThrottled ? this.#queueFor(reader, due, limiter) : due;
       if (queue === due) this.#serve(reader, replica, index, sent);
       else this.#queueOf.set(reader, queue.add(reader));
     }
@@ -348,7 +349,7 @@ export class FanOut {
         const index = replica.readableIndex;
         if (!isThere) this.#end(reader, { kind: "unreadable" });
         else if (hasPaid && index !== null && replica.limiter.mustWait(reader))
-          this.#round(new Set([reader]), replica, index);
+          this.#round(new Set([reader]), replica, index, hasPaid);
         else this.#due.add(reader);
         if (!this.#isWaiting) this.#wait(0);
       },
