@@ -220,8 +220,7 @@ export interface Definition extends WorkerDeclaration {
   readonly allowLoops: boolean;
   /** Whether a call that throws fails at once. */
   readonly failsFast: boolean;
-  /** Extracts the parameters from the name of a log. */
-  /** Throws a `NonRetryableError` if no parameters give this name. */
+  /** Extracts the parameters from a log's name. Throws a `NonRetryableError` if none give this name. */
   paramsOf(log: string): HandlerContext["params"];
   /** The user's function. Depending on `form`, `input` is one record or an array of records. */
   run(input: unknown, context: HandlerContext): unknown;
