@@ -59,7 +59,8 @@ const BACKOFF_MS_MAX = 3_600_000;
  */
 export function failedAgain(before: RetryState | null, error: string, context: ResultContext): RetryState {
   const { handler, control, now, random } = context;
-  const { since = now, failures = 0, attempts = 0 } = before ?? {};
+  // A wait for a timer has no failures, and stays in an idle cursor. Days later, it is not this outage.
+  const { since = now, failures = 0, attempts = 0 } = before?.failures ? before : {};
   const capMs = Math.min(BACKOFF_MS_MAX, Math.max(60 * handler.retryDelayMs, (now - since) / 10));
   const ms = Math.ceil(Math.min(handler.retryDelayMs * 2 ** failures, capMs) * (0.75 + random() / 2));
   const backoff = { until: now + ms, ms };

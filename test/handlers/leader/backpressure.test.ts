@@ -15,6 +15,7 @@ class Pipeline extends HandlerApp {
   readonly middle: string;
   /** The ids of the records that have reached the end of their route. */
   readonly arrived = new Set<string>();
+  failuresLeft = 0;
 
   constructor(shards: number) {
     super({ nodes: shards === 1 ? 1 : 3, options: { heldBackMax: { records: LIMIT, bytes: 1e6 } } });
@@ -25,6 +26,7 @@ class Pipeline extends HandlerApp {
   /** The handler `audit` also reads the last log. */
   async open(by: string, delay = 50): Promise<this> {
     const run = ({ json, id }: HandlerRecord, { emit }: HandlerContext): void => {
+      if (this.failuresLeft-- > 0) throw new Error("a hiccup");
       const [next, ...rest] = json as string[];
       if (next === undefined) this.arrived.add(id);
       else emit(next, { json: rest }, by === "timers" ? { delay } : undefined);
@@ -106,4 +108,19 @@ it("a timer to its own log fires on time, however far its own handler is behind"
   app.append(app.first, ...Array(20).fill([]));
   await app.pass(5_500);
   expect(app.read(app.first).at(-1)).toEqual(["deadline"]);
+});
+
+it("an earlier wait for a timer does not lengthen the delay after a failure", async () => {
+  const app = await new Pipeline(1).open("timers");
+  app.switchAudit("pause");
+  app.append(app.last, ...Array(20).fill([]));
+  app.offer([app.last]);
+  await app.pass(minuteMs);
+  app.switchAudit("resume");
+  await app.expectArrivals(21);
+
+  app.failuresLeft = 1;
+  app.offer([]);
+  await app.pass(10_000);
+  expect(app.arrived.size).toBe(22);
 });

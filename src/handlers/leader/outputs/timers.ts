@@ -15,7 +15,7 @@ import { TIMER_NAME_BYTES, TIMER_NAMES_MAX } from "../../rules/named-timers.ts";
 import { appendOf, mayBeForgotten, type Verdict, verdictOn } from "../../rules/outputs.ts";
 import { unlessResumed } from "../../rules/plan.ts";
 import { isReadable } from "../../rules/position.ts";
-import { failedAgain, outageDelayMs } from "../../rules/results.ts";
+import { outageDelayMs } from "../../rules/results.ts";
 import { type Timer, timerId } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { changeLetters } from "../metadata/letters.ts";
@@ -252,16 +252,18 @@ function delaySource(cursors: Cursors, { log, output }: Timer, attemptAt: number
   const { store } = cursors;
   const handler = store.livingControl(cursors.handler) && store.declaration(cursors.handler);
   const source = handler && store.source(handler.name, log);
-  if (!handler || !source || !isReadable(source.incarnation)) return;
-  const { control, incarnation } = source;
+  if (!source || !isReadable(source.incarnation)) return;
+  const { control } = source;
   const until = attemptAt + ANSWER_MS;
   const before = unlessResumed(cursors.peek(source).retry, control);
   if (before !== null && (before.backoff?.until ?? Infinity) >= until) return;
 
-  const { host } = store.deps;
-  const context = { handler, control, incarnation, now: host.now(), random: () => host.random() };
-  const failed = failedAgain(before, `Timers are waiting for ${output.log}: handler-behind`, context);
+  const at = store.deps.host.now();
+  const { since = at, failures = 0, attempts = 0 } = before ?? {};
+  const error = `Timers are waiting for ${output.log}: handler-behind`;
+  const backoff = { until, ms: until - at };
+  const retry = { error, since, at, failures, attempts, backoff, resumedAt: control.resumedAt };
   const item = cursors.load(log, source);
   // A busy log always has a job in flight, whose result would end the wait. The move drops that result.
-  cursors.move(item, { ...item.cursor, retry: { ...failed, backoff: { until, ms: until - context.now } } });
+  cursors.move(item, { ...item.cursor, retry });
 }
