@@ -17,6 +17,8 @@ const site = useSite("auction", {
 });
 // The tests fire the timers, so that no lot closes early on a slow machine.
 site.edit("auction.ts", '"30s"', '"1h"');
+const showGrants = 'app.get("/grants", (c) => c.json([bidder(c.req.raw), owner(c.req.raw)]));';
+site.edit("worker.ts", 'app.get("/me"', `${showGrants} app.get("/me"`);
 
 const browsers = {
   ann: useChromium({ username: "ann", password: "a" }),
@@ -161,6 +163,13 @@ test("Eve can't say that she has paid, and gets no lot that she can't pay for", 
   await auction().fireTimers({ log });
   await admin().handlersIdle();
   expect(await stateOf(log)).toMatchObject({ phase: "not sold" });
+});
+
+// With a whole tenant's unread messages in her account, and a user's in `lots/`, she could pause the readers
+// of all bidders. `node/sessions/unread.test.ts` shows that two shares of a user are too little for that.
+test("Eve has only a user's share, also in her own account", async () => {
+  const grants = await (await sendAsEve("GET grants")).json();
+  expect(grants).toMatchObject([{ subject: "eve" }, { subject: "eve" }]);
 });
 
 async function bid(page: Page, amount: number): Promise<void> {

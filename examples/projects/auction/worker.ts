@@ -22,7 +22,8 @@ function bidder(request: Request): Permissions {
   return { subject: userOf(request), actions: ["call", "state"], prefix: "lots/", expiresAt: expiry() };
 }
 function owner(request: Request): Permissions {
-  return { actions: ["state"], prefix: `users/${encodeId(userOf(request))}/`, expiresAt: expiry() };
+  const subject = userOf(request);
+  return { subject, actions: ["state"], prefix: `users/${encodeId(subject)}/`, expiresAt: expiry() };
 }
 
 const app = new Hono<{ Bindings: { ASSETS: Fetcher } }>();

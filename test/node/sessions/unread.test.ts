@@ -89,6 +89,14 @@ describe("a user who does not read", () => {
     },
   );
 
+  test("holds up no other user with a second prefix either", () => {
+    for (const tenant of ["lots/", "users/eve/"]) {
+      const key = keyOfSender({ tenant, subject: "eve" });
+      while (scene.unread.hasRoomForAnswers(tenant, key)) stalled(tenant, 10_000, "eve");
+    }
+    expect(scene.unread.hasRoomForRecords("lots/", "anna")).toBe(true);
+  });
+
   test("waits at no cost to the tenant, and goes on after reading", async () => {
     const buffer = stalled("a", 3_000_000, "eve");
     const { follow, kinds } = client("a", "eve");
