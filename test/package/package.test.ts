@@ -107,7 +107,7 @@ test("timberline/react imports the application's React, which the package does n
     metafile: true,
   });
   const files = Object.keys(metafile.inputs);
-  const ofClient = /timberline\/dist\/(client\/|isolate\/timers\.js)/;
+  const ofClient = /timberline\/dist\/(client\/|isolate\/timers\.js|protocol\/transport\/settling\.js)/;
   expect(files.filter((path) => !ofClient.test(path))).toEqual(["<stdin>"]);
 });
 
