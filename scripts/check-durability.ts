@@ -68,7 +68,10 @@ async function appendCrashing(url: string, file: string, lines: number, crashes:
   const startedAt = performance.now();
   const target = { connection: new Connection({ url }), log: LOG, id: "check" };
   let total = emptyTotal;
-  for await (total of appendBatches(batchesOf(recordsIn(await inputsOf([file]), "lines"), false), target))
+  for await (total of appendBatches(
+    batchesOf(recordsIn(await inputsOf([file]), "lines"), "repeatable"),
+    target,
+  ))
     if (crashed.length < crashes && total.records >= interval * (crashed.length + 1))
       crashed.push(crashLeader(url));
   const seconds = (performance.now() - startedAt) / 1_000;

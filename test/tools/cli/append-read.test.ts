@@ -79,7 +79,7 @@ describe("append and read", () => {
     expect(half).toMatchObject({ code: 1, stderr: expect.stringContaining("Line 2 has malformed") });
     const latin = await program.pipe(Buffer.from('"\xe9"\n', "latin1"), "append", "json", "--format", "json");
     expect(latin).toMatchObject({ code: 1, stderr: expect.stringContaining("Line 1 is not UTF-8") });
-    expect((await program.run("read", "json")).stdout).toBe(read.stdout);
+    expect((await program.run("read", "json")).stdout).toBe(`${read.stdout}1\n`);
   });
 
   test("copy records with their headers from one log to another", async () => {
@@ -96,10 +96,18 @@ describe("append and read", () => {
       code: 1,
       stderr: expect.stringContaining('Line 2 has "A" twice'),
     });
-    expect(withoutTime((await program.run("read", "to", "--json")).stdout)).toBe(withoutTime(read.stdout));
+    expect((await program.run("read", "to", "--from", "3")).stdout).toBe("a\n");
     await program.run("append", "large", "--format", "file", file("large", randomBytes(1_000_000)));
     const large = await program.run("read", "large", "--json");
     expect((await program.pipe(large.stdout, "append", "to", "--format", "records")).code).toBe(0);
+  });
+
+  test("store the lines of an open pipe up to one that the log refuses, and then end", async () => {
+    await new Timberline({ url: cluster.url }).log("typed").create({ contentType: "application/json" });
+    const run = program.start("append", "typed", "--format", "records");
+    run.child.stdin.write('{"json":1}\n{"json":2}\n{"data":"text"}\n{"json":3}\n{"base64":"?"}\n');
+    expect(await run.ended).toMatchObject({ code: 1, stderr: expect.stringContaining("Everything before") });
+    expect((await program.run("read", "typed")).stdout).toBe("1\n2\n");
   });
 
   test("take a part of a log", async () => {

@@ -4,17 +4,19 @@
  */
 import { sortedId } from "../../../client/appending.ts";
 import { OutcomeUnknownError } from "../../../client/errors.ts";
+import { isUnfit } from "../../../client/failure.ts";
 import { argument, command, log, name, option, whole } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError, exitCodes } from "../failure.ts";
 import {
   type AppendTarget,
   appendBatches,
+  type BatchPolicy,
   batchesOf,
   emptyTotal,
   type Total,
 } from "../files/append-batches.ts";
-import { countRecords, type Input, inputsOf, recordsIn } from "../files/inputs.ts";
+import { countRecords, type Input, InvalidInputError, inputsOf, recordsIn } from "../files/inputs.ts";
 import { type InputFormat, inputFormats } from "../files/records.ts";
 import {
   onInterrupt,
@@ -61,9 +63,11 @@ export const append = command({
     // Only a batch can carry a condition, so to close on a condition, the last batch must wait for the end of
     // the input.
     const closesOnCondition = terms.close === true && (terms.expectedSeq ?? terms.fencingToken) !== undefined;
-    const isLive = id === undefined && !closesOnCondition && inputs.some(({ isFile }) => !isFile);
+    const isLive = id === undefined && inputs.some(({ isFile }) => !isFile);
     const startedAt = performance.now();
-    let total = isLive ? await appendLive(inputs, format, target) : await appendFiles(inputs, format, target);
+    let total = isLive
+      ? await appendLive(inputs, format, target, closesOnCondition ? "when-full" : "at-once")
+      : await appendFiles(inputs, format, target);
     // No batch has closed the log if the input was live, or empty, or stored by an earlier run.
     if (terms.close === true && !total.closed) {
       if (closesOnCondition)
@@ -91,11 +95,11 @@ async function appendFiles(
   format: InputFormat,
   target: AppendTarget,
 ): Promise<Total> {
-  const expected = inputs.every(({ isFile }) => isFile) ? await countRecords(inputs, format) : null;
   const again = `\n  ${commandAgain(target.id)}`;
+  let expected: number | null = null;
   let total = emptyTotal;
   const send = async (progress: ProgressReporter): Promise<Total> => {
-    for await (const next of appendBatches(batchesOf(recordsIn(inputs, format), false), target)) {
+    for await (const next of appendBatches(batchesOf(recordsIn(inputs, format), "repeatable"), target)) {
       // Print the command up front, because a crash would leave no chance to do so.
       if (total === emptyTotal && next.records !== expected)
         say(`If this is interrupted, resume with:${again}`);
@@ -105,29 +109,33 @@ async function appendFiles(
     return total;
   };
   try {
+    if (inputs.every(({ isFile }) => isFile)) expected = await countRecords(inputs, format);
     return await resumable(
       () => withProgress("Appending", send),
       `No batch was partly stored. To resume:${again}`,
     );
   } catch (error) {
-    if (total !== emptyTotal || error instanceof OutcomeUnknownError)
-      say(`This did not finish. To resume:${again}`);
+    const unfinished = `This did not finish. To resume:${again}`;
+    if (total !== emptyTotal) say(`Appended ${rangeOf(total)}. ${unfinished}`);
+    else if (error instanceof OutcomeUnknownError) say(unfinished);
+    else if (isInvalid(error)) say("Appended nothing.");
     throw error;
   }
 }
 
-/** Appends records as they arrive, without waiting for a full batch. */
+/** Appends an input that can't be read again. If a line is invalid, all lines before it are stored. */
 async function appendLive(
   inputs: readonly Input[],
   format: InputFormat,
   target: AppendTarget,
+  policy: BatchPolicy,
 ): Promise<Total> {
   if (process.stdin.isTTY) say("Type one record per line. Press Ctrl-D to finish.");
   const stop = new AbortController();
   const release = onInterrupt(() => stop.abort());
   let total = emptyTotal;
   try {
-    const batches = batchesOf(recordsIn(inputs, format, stop.signal), true);
+    const batches = batchesOf(recordsIn(inputs, format, stop.signal), policy);
     for await (total of appendBatches(batches, target, true));
     return total;
   } catch (error) {
@@ -135,12 +143,18 @@ async function appendLive(
     // An interrupt only stops the input, and batches are sent one at a time, so the total is exact. Any other
     // error may come from the last batch.
     if (error === stop.signal.reason) throw new CliError(`Interrupted. ${appended}.`, exitCodes.interrupted);
-    if (total !== emptyTotal) say(`${appended}. The rest failed:`);
+    const rest = isInvalid(error)
+      ? "Everything before this error is stored, and nothing after it"
+      : "The rest failed";
+    if (total !== emptyTotal) say(`${appended}. ${rest}:`);
+    else if (isInvalid(error)) say(`${appended}.`);
     throw error;
   } finally {
     release();
   }
 }
+
+const isInvalid = (error: unknown): boolean => error instanceof InvalidInputError || isUnfit(error);
 
 /** The command that resumes this run. It keeps `npx`, because `timberline` may not be on the PATH. */
 function commandAgain(id: string): string {

@@ -6,10 +6,12 @@
 import { type AppendTerms, appendBatch, type BatchNumber } from "../../../client/appending.ts";
 import { type Connection, logPath } from "../../../client/connection.ts";
 import { isProblem } from "../../../client/errors.ts";
+import { isUnfit } from "../../../client/failure.ts";
 import type { LogDescription } from "../../../client/log-description.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX } from "../../../log/limits.ts";
 import { CliError } from "../failure.ts";
 import { say } from "../output.ts";
+import { InvalidInputError } from "./inputs.ts";
 import type { Outgoing } from "./records.ts";
 
 /**
@@ -53,7 +55,8 @@ interface Batch {
 
 /**
  * Appends batches in order, and yields the running total after each. Unless the input is live, every run
- * numbers its batches the same way. Throws the errors of `appendBatch`.
+ * numbers its batches the same way. Of a live input, all records before an invalid one are stored.
+ * Throws the errors of `appendBatch`.
  */
 export async function* appendBatches(
   batches: AsyncIterable<Batch>,
@@ -63,7 +66,7 @@ export async function* appendBatches(
   let total = emptyTotal;
   let batch = { id: target.id, epoch: 0, seq: 0 };
   let storedAt: number | undefined;
-  for await (const { records, isLast } of batches) {
+  const store = async ({ records, isLast }: Batch): Promise<Total> => {
     const expectedSeq = target.expectedSeq === undefined ? undefined : (total.end ?? target.expectedSeq);
     const terms = { expectedSeq, close: isLast ? target.close : undefined };
     const send = () => appendOnce({ records, isLast }, batch, { ...target, ...terms });
@@ -85,7 +88,28 @@ export async function* appendBatches(
       closed,
     };
     batch = { ...batch, seq: batch.seq + 1 };
-    yield total;
+    return total;
+  };
+  for await (const next of batches)
+    if (isLive) yield* storeUntilInvalid(next, store);
+    else yield await store(next);
+}
+
+/**
+ * Stores a batch up to its first invalid record, and then throws. The log refuses a whole batch for one such
+ * record, for example text in a JSON log. Bisecting finds it without a copy of the log's rules.
+ */
+async function* storeUntilInvalid(
+  { records, isLast }: Batch,
+  store: (batch: Batch) => Promise<Total>,
+): AsyncGenerator<Total> {
+  try {
+    yield await store({ records, isLast });
+  } catch (error) {
+    if (!isUnfit(error) || records.length === 1) throw error;
+    const half = Math.floor(records.length / 2);
+    yield* storeUntilInvalid({ records: records.slice(0, half), isLast: false }, store);
+    yield* storeUntilInvalid({ records: records.slice(half), isLast }, store);
   }
 }
 
@@ -133,12 +157,20 @@ function otherInput(id: string, where: string): CliError {
 }
 
 /**
- * Gathers records into full batches. The same records always give the same batches, so another run can send
- * them again. With `isLive`, no record waits for others that have not come yet.
+ * When a batch is sent:
+ *
+ * - `at-once`: no record waits for others that have not come yet.
+ * - `when-full`: when it is full, or the input ends or turns out to be invalid.
+ * - `repeatable`: only when it is full or the input ends, so that another run builds the same batches.
+ *   Suppose that line 1,500 is invalid, and we sent the 499 before it. The corrected input would have 1,000
+ *   records in that batch, and the log would refuse to resume.
  */
+export type BatchPolicy = "at-once" | "when-full" | "repeatable";
+
+/** Gathers records into batches. */
 export async function* batchesOf(
   chunks: AsyncIterable<readonly Outgoing[]>,
-  isLive: boolean,
+  policy: BatchPolicy,
 ): AsyncGenerator<Batch> {
   let records: string[] = [];
   let bytes = 0;
@@ -148,19 +180,25 @@ export async function* batchesOf(
     bytes = 0;
     return batch;
   };
-  for await (const chunk of chunks) {
-    for (const record of chunk) {
-      const isFull = records.length === BATCH_RECORDS_MAX || bytes + record.bytes > BATCH_BYTES_MAX;
-      if (isFull && records.length > 0) yield take(false);
-      if (record.gainsNewline)
-        say(
-          `A record of ${record.bytes} bytes has no room for a header, so \`timberline read\` ` +
-            "adds a newline to it.",
-        );
-      records.push(record.text);
-      bytes += record.bytes;
+  try {
+    for await (const chunk of chunks) {
+      for (const record of chunk) {
+        const isFull = records.length === BATCH_RECORDS_MAX || bytes + record.bytes > BATCH_BYTES_MAX;
+        if (isFull && records.length > 0) yield take(false);
+        if (record.gainsNewline)
+          say(
+            `A record of ${record.bytes} bytes has no room for a header, so \`timberline read\` ` +
+              "adds a newline to it.",
+          );
+        records.push(record.text);
+        bytes += record.bytes;
+      }
+      if (policy === "at-once" && records.length > 0) yield take(false);
     }
-    if (isLive && records.length > 0) yield take(false);
+  } catch (error) {
+    if (error instanceof InvalidInputError && policy !== "repeatable" && records.length > 0)
+      yield take(false);
+    throw error;
   }
   if (records.length > 0) yield take(true);
 }

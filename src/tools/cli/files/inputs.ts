@@ -37,7 +37,10 @@ export async function assertRegularFile(path: string): Promise<void> {
   );
 }
 
-/** The records of all inputs, in order. Throws a `CliError` that names the input, or the signal's reason. */
+/** A line or a file can't be a record. The message names the input. */
+export class InvalidInputError extends CliError {}
+
+/** The records of all inputs, in order. Throws `InvalidInputError`, or the signal's reason. */
 export async function* recordsIn(
   inputs: readonly Input[],
   format: InputFormat,
@@ -48,7 +51,7 @@ export async function* recordsIn(
       yield* inputRecords(chunksOf(input, signal), format);
     } catch (error) {
       signal?.throwIfAborted();
-      throw error instanceof CliError ? new CliError(`${input.name}: ${error.message}`) : error;
+      throw error instanceof CliError ? new InvalidInputError(`${input.name}: ${error.message}`) : error;
     }
   }
 }

@@ -61,7 +61,10 @@ const AS_LINES = " With --format lines each line is stored as it is.";
 /** The longest line that `read --json` can write. JSON may escape one byte as six, and headers add more. */
 export const WRITTEN_BYTES_MAX = 8 * RECORD_BYTES_MAX;
 
-/** The records of an input, chunk by chunk. Throws `CliError` for input that can't be a record. */
+/**
+ * The records of an input, chunk by chunk. Throws `CliError` for input that can't be a record, after it has
+ * yielded all earlier records.
+ */
 export async function* inputRecords(
   chunks: AsyncIterable<Buffer>,
   format: InputFormat,
@@ -72,7 +75,19 @@ export async function* inputRecords(
   }
   const encode = { lines: bytesRecord, json: jsonRecord, records: sameRecord }[format];
   for await (const lines of linesOf(chunks, format === "records" ? WRITTEN_BYTES_MAX : RECORD_BYTES_MAX))
-    yield (format === "lines" ? lines : jsonLines(lines)).map(encode);
+    yield* collected<Outgoing>((records) => {
+      for (const line of format === "lines" ? lines : jsonLines(lines)) records.push(encode(line));
+    });
+}
+
+/** Yields the items that `fill` adds. If it throws, the items that it has added come before the error. */
+function* collected<T>(fill: (items: T[]) => void): Generator<readonly T[]> {
+  const items: T[] = [];
+  try {
+    fill(items);
+  } finally {
+    yield items;
+  }
 }
 
 /**
@@ -227,8 +242,7 @@ export async function* linesOf(
     number += 1;
     return line;
   };
-  for await (const chunk of chunks) {
-    const lines: Line[] = [];
+  const split = (chunk: Buffer, lines: Line[]): void => {
     let start = 0;
     for (let at = chunk.indexOf(LINE_FEED); at !== -1; at = chunk.indexOf(LINE_FEED, start)) {
       take(chunk.subarray(start, at));
@@ -236,7 +250,7 @@ export async function* linesOf(
       start = at + 1;
     }
     if (start < chunk.length) take(chunk.subarray(start));
-    yield lines;
-  }
+  };
+  for await (const chunk of chunks) yield* collected<Line>((lines) => split(chunk, lines));
   if (length > 0) yield [end(false)];
 }
