@@ -9,6 +9,7 @@ import { COMPATIBILITY_DATE } from "../src/tools/local/manifest.ts";
 import { startRuntime } from "../src/tools/local/runtime.ts";
 import { median } from "./bench/statistics.ts";
 import { runProgram } from "./options.ts";
+import { packageBin } from "./package-bin.ts";
 
 const USAGE = `Usage: npx node scripts/bench-bundle.ts
 
@@ -30,7 +31,9 @@ const workers = {
 
 function bundled(cwd: string, ...flags: readonly string[]): string {
   const options = ["--dry-run", "--name=bench", `--compatibility-date=${COMPATIBILITY_DATE}`, "--outdir=out"];
-  execFileSync("wrangler", ["deploy", "worker.js", ...options, ...flags], { cwd });
+  execFileSync(process.execPath, [packageBin("wrangler"), "deploy", "worker.js", ...options, ...flags], {
+    cwd,
+  });
   return readFileSync(join(cwd, "out/worker.js"), "utf8");
 }
 

@@ -12,6 +12,7 @@ import { chmod, rm, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { bundleWorker } from "../src/tools/local/bundle.ts";
 import { buildDashboard } from "./build-dashboard.ts";
+import { packageBin } from "./package-bin.ts";
 
 process.chdir(fileURLToPath(new URL("..", import.meta.url)));
 
@@ -55,6 +56,8 @@ async function compile(
     exclude: exclude.map((path) => `../${path}`),
   };
   await writeFile(project, JSON.stringify(config));
-  execFileSync("tsc", ["-p", project, ...quickly], { stdio: "inherit" });
+  execFileSync(process.execPath, [packageBin("typescript", "tsc"), "-p", project, ...quickly], {
+    stdio: "inherit",
+  });
   await rm(project);
 }

@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { globSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { buildDashboard } from "./build-dashboard.ts";
+import { packageBin } from "./package-bin.ts";
 
 // The Worker imports the built dashboard.
 buildDashboard();
@@ -17,7 +18,9 @@ const waiting = [...globSync("tsconfig.*.json"), "test/workerd", "examples/proje
 async function checkUntilDone(): Promise<void> {
   for (const project of waiting) {
     const [status] = await once(
-      spawn("tsc", ["-p", project, "--singleThreaded"], { stdio: "inherit" }),
+      spawn(process.execPath, [packageBin("typescript", "tsc"), "-p", project, "--singleThreaded"], {
+        stdio: "inherit",
+      }),
       "close",
     );
     if (status === 0) continue;

@@ -21,7 +21,9 @@ const parts: Readonly<Record<string, () => string>> = {
 };
 
 function ofCommandLine(part: "commands" | "options"): string {
-  return execFileSync("node", ["scripts/reference/cli/commands.ts", part], { encoding: "utf8" }).trim();
+  return execFileSync(process.execPath, ["scripts/reference/cli/commands.ts", part], {
+    encoding: "utf8",
+  }).trim();
 }
 
 /** A part between its markers, which are comments. */

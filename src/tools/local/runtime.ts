@@ -173,7 +173,11 @@ const GUARD = fileURLToPath(new URL(`./guard${extname(import.meta.url)}`, import
  */
 export function guardRuntime() {
   const context = new AsyncLocalStorage<true>();
-  const guard = spawn(process.execPath, [GUARD], { stdio: ["pipe", "ignore", "ignore"], detached: true });
+  const guard = spawn(process.execPath, [GUARD], {
+    stdio: ["pipe", "ignore", "ignore"],
+    detached: true,
+    windowsHide: true,
+  });
   guard.unref();
   let current: number | undefined;
   const onSpawn = (message: unknown): void => {
