@@ -7,7 +7,7 @@
 //   expired. Reporting `unauthorized` would tell the caller that nothing was stored.
 
 import { aPathSegment, checkedJson, checkedValue } from "./arguments.ts";
-import { camelCased, isProblem, OutcomeUnknownError } from "./errors.ts";
+import { camelCased, isControlFlow, isProblem, OutcomeUnknownError } from "./errors.ts";
 import {
   type AttemptFailure,
   answerInTime,
@@ -236,6 +236,10 @@ export class Connection {
       // Until an answer comes, assume that the write happened.
       history.isUncertain ||= !isRead;
       const result = await this.#attempt(call, request, attempt, read);
+      if ("controlFlow" in result) {
+        history.isUncertain = isUncertain;
+        throw result.controlFlow;
+      }
       if ("value" in result || result.fate === "refused") this.#budget.answered();
       else if (!signal?.aborted) this.#budget.failed();
       if ("value" in result) return result.value;
@@ -266,7 +270,7 @@ export class Connection {
     request: RequestInit | DirectAttempt,
     attempt: number,
     read: (answer: BufferedResponse) => T,
-  ): Promise<{ readonly value: T } | AttemptFailure> {
+  ): Promise<{ readonly value: T } | { readonly controlFlow: unknown } | AttemptFailure> {
     const { method = "GET", path, query, body = "", signal } = call;
     const startedAt = performance.now();
     let answer: BufferedResponse | null = null;
@@ -280,6 +284,7 @@ export class Connection {
       this.saw(Number(answer.headers.get("Timberline-Index")) || 0);
       result = answer.ok ? { value: read(answer) } : failureIn(answer);
     } catch (error) {
+      if (isControlFlow(error)) return { controlFlow: error };
       result =
         answer === null
           ? unanswered(this.#requireRoot(), error, this.#isKnown)

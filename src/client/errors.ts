@@ -47,13 +47,23 @@ export function isProblem<Kind extends Problem["kind"]>(
 
 /**
  * Whether Timberline itself has refused a request, so that a retry won't help. A 4xx from a proxy, such as a
- * hotel's login page, does not count, because it may go away.
+ * hotel's login page, does not count, because it may go away. A framework's control flow does.
  */
 export function isRefusal(error: unknown): boolean {
+  if (isControlFlow(error)) return true;
   if (!(error instanceof TimberlineError) || error.problem.kind === "unexpected-answer") return false;
   const { status } = error.problem;
   // A 429 only means that the server is busy, so a later attempt may succeed.
   return status >= 400 && status < 500 && status !== 429;
+}
+
+/**
+ * Whether a framework has thrown this to steer a render, and must get it back unchanged. During a build,
+ * Next.js throws from `fetch` or `cookies()` to mark a page as dynamic. If we retried or wrapped that error,
+ * the build would fail. Such errors have a `digest` like `DYNAMIC_SERVER_USAGE` or `NEXT_REDIRECT;…`.
+ */
+export function isControlFlow(error: unknown): boolean {
+  return /^[A-Z]+_/.test(Object(error).digest);
 }
 
 /** Returns the problem in a parsed response body, or null if the body is not one. */

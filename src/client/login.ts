@@ -5,7 +5,7 @@
 
 import { byTimer } from "../isolate/timers.ts";
 import { fromBase64Url } from "./codec.ts";
-import { TimberlineError } from "./errors.ts";
+import { isControlFlow, TimberlineError } from "./errors.ts";
 import { Listeners } from "./in-worker.ts";
 import type { TokenSource } from "./options.ts";
 import { backoffMs, pause, unlessAborted } from "./pause.ts";
@@ -77,6 +77,7 @@ export class Login {
       } catch (error) {
         signal?.throwIfAborted();
         this.#throwIfEnded();
+        if (isControlFlow(error)) throw error;
         if (attempt === waitsMs.length) throw noToken(error);
         await pause(backoffMs(attempt), signal);
       }
