@@ -44,9 +44,11 @@ export class Session {
     this.save("package.json", manifest);
   }
 
-  /** The text with the address of this session's cluster. */
+  /** The text with the address of this session's cluster, which also stands in for a saved deployment. */
   here(text: string): string {
-    return text.replaceAll("127.0.0.1:8787", `127.0.0.1:${this.#port}`);
+    return text
+      .replaceAll("prod --url https://my-app.YOUR-NAME.workers.dev", "prod --url http://127.0.0.1:8787")
+      .replaceAll("127.0.0.1:8787", `127.0.0.1:${this.#port}`);
   }
 
   save(file: string, text: string): void {

@@ -1,7 +1,4 @@
-/** Decides which cluster a command talks to and with which token, and stores the user's named contexts. */
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
-import { homedir } from "node:os";
-import { dirname, join } from "node:path";
+/** Connects a command to its cluster, and tells the user where it writes and why it waits. */
 import type { ClusterStatus } from "../../client/cluster-status.ts";
 import { Connection } from "../../client/connection.ts";
 import { isProblem, type Problem } from "../../client/errors.ts";
@@ -9,9 +6,9 @@ import type { Attempt } from "../../client/options.ts";
 import { Timberline } from "../../client/timberline.ts";
 import { healthOf } from "../../wording/health.ts";
 import { lacksMajority } from "../../wording/members.ts";
-import { addressIn, readJson, replaceJson } from "../local/data-lock.ts";
+import { type ClusterAddress, clusterAddressOf, clusterLine } from "./address.ts";
 import { type GlobalOptions, globalOptions } from "./command.ts";
-import { CliError, sentenceOf } from "./failure.ts";
+import { sentenceOf } from "./failure.ts";
 import { say } from "./output.ts";
 
 /** The connections of a command to its cluster. */
@@ -25,8 +22,26 @@ export interface Client {
 /** Creates a client for the selected cluster, without sending a request. */
 export function connect(given: GlobalOptions = globalOptions): Client {
   const target = clusterAddressOf(given);
-  const options = { ...target, onAttempt: reportRetries(target) };
+  const options = {
+    ...target,
+    onAttempt: reportRetries(target),
+    fetch: announceWrites(clusterLine(given)),
+    // With a custom `fetch`, the client only opens sockets if it gets this too. Node 20 has none.
+    WebSocket: globalThis.WebSocket ?? null,
+  };
   return { target, timberline: new Timberline(options), connection: new Connection(options) };
+}
+
+/** A `fetch` that prints `line` before the first write, so that no command can forget to name its cluster. */
+function announceWrites(line: string | null): (url: string, init: RequestInit) => Promise<Response> {
+  let hasWritten = false;
+  return (url, init) => {
+    if (init.method !== "GET" && !hasWritten) {
+      hasWritten = true;
+      say(line);
+    }
+    return fetch(url, init);
+  };
 }
 
 /** Fetches the status without retries or messages. Returns null on any failure. */
@@ -75,110 +90,4 @@ function reportRetries(target: ClusterAddress): (attempt: Attempt) => void {
       say(`${repeated.problem.detail} Trying again.`);
     isReported = isTransient;
   };
-}
-
-/** Where `timberline dev` keeps its cluster, below the folder in which it is started. */
-export const LOCAL_DATA = ".timberline";
-
-/** The cluster that a command talks to. */
-export interface ClusterAddress {
-  readonly url: string;
-  readonly token: string | undefined;
-}
-
-/**
- * The target of a command. For the address and the token, options come first, then the environment, then the
- * current context.
- */
-export function clusterAddressOf({ url, context }: GlobalOptions): ClusterAddress {
-  const given = context === undefined ? url || process.env.TIMBERLINE_URL || undefined : undefined;
-  const name = given === undefined ? (context ?? readContexts().current) : null;
-  const chosen = name === null ? undefined : contextNamed(name);
-  const fromEnvironment = process.env.TIMBERLINE_TOKEN || undefined;
-  return {
-    // A getter, because `localUrl` throws for a stopped cluster, and not every command needs the address.
-    get url() {
-      return given ?? chosen?.url ?? localUrl();
-    },
-    // A context's token is sent only to that context's address.
-    token: context === undefined ? (fromEnvironment ?? chosen?.token) : (chosen?.token ?? fromEnvironment),
-  };
-}
-
-/**
- * The address of this project's `timberline dev` cluster, or the default local address if it has none. Throws
- * `CliError` if that cluster is stopped: another project's cluster may be using the port by now, and the
- * command would change the wrong logs.
- */
-function localUrl(): string {
-  for (const folder of new Set([process.cwd(), projectFolder()])) {
-    const data = join(folder, LOCAL_DATA);
-    const url = addressIn(data);
-    if (typeof url === "string") return url;
-    if (url === null)
-      throw new CliError(
-        `The cluster in ${data} is not running. \`timberline dev\` starts it. ` +
-          "To use another cluster, pass its --url.",
-      );
-  }
-  if (runsUnderCfAndVite(projectFolder()))
-    throw new CliError(
-      "This project runs on Vite's port. Start it with `cf dev`, and pass the address of its API, such as " +
-        "--url http://localhost:5173/api/log. Set TIMBERLINE_TOKEN to your local TIMBERLINE_ADMIN_TOKEN. " +
-        "`timberline context add` saves both.",
-    );
-  return "http://127.0.0.1:8787";
-}
-
-/** Vite picks its own port, so a cluster at the default address would belong to another project. */
-function runsUnderCfAndVite(folder: string): boolean {
-  const mentions = (file: string, text: string): boolean =>
-    existsSync(join(folder, file)) && readFileSync(join(folder, file), "utf8").includes(text);
-  return (
-    mentions("cloudflare.config.ts", "TimberlineNode") && mentions("package.json", "@cloudflare/vite-plugin")
-  );
-}
-
-/** The nearest folder with a package.json, or else the working directory. */
-export function projectFolder(): string {
-  let folder = process.cwd();
-  while (!existsSync(join(folder, "package.json")))
-    if (dirname(folder) === folder) return process.cwd();
-    else folder = dirname(folder);
-  return folder;
-}
-
-/** The targets that the user has saved under names. */
-export interface Contexts {
-  /** The default context, if there is one. */
-  readonly current: string | null;
-  readonly contexts: Readonly<Record<string, ClusterAddress>>;
-}
-
-/** The file of the contexts, in the usual folder for settings. */
-function contextsFile(): string {
-  const settings = process.env.XDG_CONFIG_HOME || join(homedir(), ".config");
-  return join(settings, "timberline", "config.json");
-}
-
-export function readContexts(): Contexts {
-  return readJson<Contexts>(contextsFile()) ?? { current: null, contexts: {} };
-}
-
-/** Saves the contexts. Only the owner can read the file, because it may contain tokens. */
-export function writeContexts(contexts: Contexts): void {
-  const file = contextsFile();
-  mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-  replaceJson(file, contexts, 0o600);
-}
-
-/** A context by its name. Throws `CliError` if there is none. */
-export function contextNamed(name: string): ClusterAddress {
-  const { contexts } = readContexts();
-  const context = Object.hasOwn(contexts, name) ? contexts[name] : undefined;
-  if (context !== undefined) return context;
-  const names = Object.keys(contexts);
-  const others =
-    names.length === 0 ? "`timberline context add` creates one." : `There are ${names.join(", ")}.`;
-  throw new CliError(`There is no context ${name}. ${others}`);
 }

@@ -10,6 +10,7 @@ import { styleText } from "node:util";
 import { Presets, SingleBar } from "cli-progress";
 import Table from "cli-table3";
 import { visible, visibleLines } from "../../wording/text.ts";
+import { clusterLine } from "./address.ts";
 import { globalOptions } from "./command.ts";
 import { CliError, exitCodes } from "./failure.ts";
 
@@ -140,9 +141,15 @@ export function quoted(word: string): string {
   return /^[\w./:=@%+,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
-/** Prints a warning and asks for confirmation. Throws `CliError` on a no, or if there is no terminal. */
+/** Names the command's cluster, and asks to confirm a change to it. Throws like `askToContinue`. */
 export async function askToConfirm(warning: string, yes: true | undefined): Promise<void> {
   if (yes === true) return;
+  say(clusterLine(globalOptions));
+  await askToContinue(warning);
+}
+
+/** Prints a warning and asks for confirmation. Throws `CliError` on a no, or if there is no terminal. */
+export async function askToContinue(warning: string): Promise<void> {
   if (!process.stdin.isTTY || process.stdin.readableEnded)
     throw new CliError(`${warning} Add --yes to confirm.`, exitCodes.wrongUsage);
   const reply = await ask(`${warning} Continue? (y/N) `);
@@ -151,6 +158,7 @@ export async function askToConfirm(warning: string, yes: true | undefined): Prom
 
 /** Asks for the name of the cluster, unless it is `given`. Throws `CliError` if the name is wrong. */
 export async function confirmByName(name: string, given: string | undefined): Promise<void> {
+  if (given === undefined) say(clusterLine(globalOptions));
   if (given === undefined && !process.stdin.isTTY)
     throw new CliError(`Nothing was done. Add --confirm ${name} to proceed.`, exitCodes.wrongUsage);
   if ((given ?? (await ask("Type the name of the cluster to continue: "))) !== name)

@@ -315,7 +315,8 @@ test("a context keeps an address with its token, for its owner alone, and sends 
     cluster.url,
     "--token-stdin",
   );
-  expect(added).toMatchObject({ code: 0, stdout: expect.stringMatching(/^\* +here .* yes$/m) });
+  expect(added).toMatchObject({ code: 0, stdout: expect.stringMatching(/^ +here .* yes$/m) });
+  expect((await bare.run("context", "use", "here")).stdout).toMatch(/^\* +here /m);
   const file = join(settings, "timberline", "config.json");
   expect(statSync(file).mode & 0o777).toBe(0o600);
   expect(readFileSync(file, "utf8")).toContain(secrets.TIMBERLINE_ADMIN_TOKEN);

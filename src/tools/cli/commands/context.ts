@@ -1,13 +1,13 @@
+import { type Contexts, contextNamed, readContexts, writeContexts } from "../address.ts";
 import { argument, command, commandSet, globalOptions, option, secretFrom } from "../command.ts";
-import { type Contexts, contextNamed, readContexts, writeContexts } from "../connect.ts";
 import { misuse } from "../failure.ts";
-import { printOutput, table } from "../output.ts";
+import { printOutput, quoted, say, table } from "../output.ts";
 
 const saved = argument("<name>", "a name from `context ls`");
 
 export const context = commandSet("Save the addresses and tokens of clusters, and switch between them.", {
   add: command({
-    about: "Save the cluster at --url and make it the default.",
+    about: "Save the cluster at --url, for use with --context.",
     example: "prod --url https://log.example --token-stdin < token.txt",
     takes: {
       name: argument("<name>", "a name of your choice"),
@@ -17,15 +17,14 @@ export const context = commandSet("Save the addresses and tokens of clusters, an
       const { url } = globalOptions;
       if (url === undefined) throw misuse("--url is missing. Pass the address of the cluster.");
       const token = await secretFrom(process.env.TIMBERLINE_TOKEN, stdin);
-      await save({
-        current: name,
-        contexts: { ...readContexts().contexts, [name]: { url, token } },
-      });
+      const { current, contexts } = readContexts();
+      await save({ current, contexts: { ...contexts, [name]: { url, token } } });
+      if (name !== current) say(`To use it, add --context ${quoted(name)} to a command.`);
     },
   }),
 
   use: command({
-    about: "Make a saved cluster the default.",
+    about: "Make a saved cluster the default, in all projects.",
     example: "prod",
     takes: { name: saved },
     async run({ name }) {

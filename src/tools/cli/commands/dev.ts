@@ -1,8 +1,8 @@
 import { InvalidArgumentError } from "commander";
 import { asksForToken } from "../../../protocol/auth/asks-for-token.ts";
 import { isLocalVariable, variableNames } from "../../local/variables.ts";
+import { clusterAddressOf, LOCAL_DATA, projectFolder } from "../address.ts";
 import { command, name, option, shardCount, whole } from "../command.ts";
-import { clusterAddressOf, LOCAL_DATA, projectFolder } from "../connect.ts";
 import { CliError, misuse } from "../failure.ts";
 import { say } from "../output.ts";
 import { ownDevCommand } from "../project.ts";

@@ -30,8 +30,9 @@ import {
 import { progressIn } from "../../../wording/splits.ts";
 import { percent, span } from "../../../wording/text.ts";
 import { manifest } from "../../local/manifest.ts";
+import { projectFolder } from "../address.ts";
 import { basePathOption, command, globalOptions, option, shardOption } from "../command.ts";
-import { type Client, connect, projectFolder } from "../connect.ts";
+import { type Client, connect } from "../connect.ts";
 import { CliError, exitCodes, sentenceOf } from "../failure.ts";
 import { printOutput, say, styled, table } from "../output.ts";
 import { comparisonChecks } from "./compare.ts";

@@ -13,6 +13,7 @@ import {
   tenantName,
 } from "../../../wording/settings.ts";
 import { formatTime } from "../../../wording/text.ts";
+import { clusterAddressOf } from "../address.ts";
 import {
   argument,
   command,
@@ -24,7 +25,7 @@ import {
   secretFrom,
   whole,
 } from "../command.ts";
-import { clusterAddressOf, connect } from "../connect.ts";
+import { connect } from "../connect.ts";
 import { CliError, misuse } from "../failure.ts";
 import { printOutput, say, table } from "../output.ts";
 

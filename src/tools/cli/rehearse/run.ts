@@ -10,7 +10,7 @@ import { trialObjects } from "../../rehearsal/protocol.ts";
 import { freeDay } from "../../strict/rules.ts";
 import { fullPriceOf, prices, type Work } from "../cost.ts";
 import { exitCodes } from "../failure.ts";
-import { askToConfirm, printOutput, say, table } from "../output.ts";
+import { askToContinue, printOutput, say, table } from "../output.ts";
 import { CHECKPOINT_APPENDS } from "./checkpoint.ts";
 import { CloudflareDeployment } from "./cloudflare.ts";
 import { OUTAGE_APPENDS } from "./pauses.ts";
@@ -74,7 +74,7 @@ async function agreed(deployment: CloudflareDeployment, options: RehearseOptions
   const account = await deployment.logIn();
   say(`This deploys the Worker ${deployment.name} to the account "${account}", and removes it at the end.`);
   say(estimateText(options));
-  await askToConfirm("The account will be billed for it.", options.yes);
+  if (!options.yes) await askToContinue("The account will be billed for it.");
   return deployment;
 }
 
