@@ -3,6 +3,7 @@ import { CommanderError } from "commander";
 import { exitCodeOf, exitCodes, sentenceOf } from "./failure.ts";
 import { say } from "./output.ts";
 import { makeProgram } from "./program.ts";
+import { useProxy } from "./proxy.ts";
 
 // EPIPE: a reader such as `head` has seen enough. Any other error, such as a full disk, is a failure.
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
@@ -12,6 +13,7 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
 });
 
 try {
+  await useProxy();
   await makeProgram().parseAsync();
 } catch (error) {
   // Commander has already said what was wrong with the command line.

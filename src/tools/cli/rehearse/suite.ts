@@ -53,8 +53,11 @@ export async function publicSuite(
 async function testFile(tool: string): Promise<string> {
   const suite = new URL(JSON.parse(await readFile(tool, "utf8")).module, pathToFileURL(tool));
   const options = new URL(`./suite-options${extname(import.meta.url)}`, import.meta.url);
+  const proxy = new URL(`../proxy${extname(import.meta.url)}`, import.meta.url);
   return `import { runConformanceTests } from ${JSON.stringify(suite)};
     import { prepareSuite } from ${JSON.stringify(options)};
+    import { useProxy } from ${JSON.stringify(proxy)};
+    await useProxy();
     runConformanceTests(prepareSuite());`;
 }
 
