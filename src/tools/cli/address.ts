@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
+import { isLoopback } from "../../protocol/http/origins.ts";
 import { addressIn, readJson, replaceJson } from "../local/data-lock.ts";
 import type { GlobalOptions } from "./command.ts";
 import { CliError } from "./failure.ts";
@@ -47,12 +48,7 @@ function choiceOf({ url, context }: GlobalOptions) {
 export function clusterLine(options: GlobalOptions): string | null {
   const { given, name } = choiceOf(options);
   if (name !== null) return `Cluster: ${name} (${contextNamed(name).url})`;
-  return given === undefined || isLocalUrl(given) ? null : `Cluster: ${given}`;
-}
-
-/** Whether a URL leads to this machine. */
-export function isLocalUrl(url: string): boolean {
-  return /^((.+\.)?localhost|127(\.\d+){3}|0\.0\.0\.0|\[::1\])$/.test(URL.parse(url)?.hostname ?? "");
+  return given === undefined || isLoopback(given) ? null : `Cluster: ${given}`;
 }
 
 /**

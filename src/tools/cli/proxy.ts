@@ -3,7 +3,7 @@
  * these variables by default, and Node 20 has no way to use them.
  */
 import type { Dispatcher } from "undici";
-import { isLocalUrl } from "./address.ts";
+import { isLoopback } from "../../protocol/http/origins.ts";
 import { describeError } from "./failure.ts";
 
 /** How long a proxy may take to open a tunnel. It must be less than the client waits for an answer. */
@@ -28,7 +28,7 @@ export async function useProxy(): Promise<void> {
   let remote: Dispatcher | undefined;
   setGlobalDispatcher(
     new Agent().compose((direct) => (request, handler) => {
-      if (isLocalUrl(String(request.origin))) return direct(request, handler);
+      if (isLoopback(String(request.origin))) return direct(request, handler);
       remote ??= createAgent();
       return remote.dispatch(request, handler);
     }),
