@@ -32,8 +32,8 @@ export const clusterMutants: readonly Mutant[] = [
   {
     name: "whole path: the client forgets an attempt that got no answer",
     file: "src/client/connection.ts",
-    original: "history.isUncertain = isUncertain;",
-    fault: "history.isUncertain = false;",
+    original: 'if (fate !== "unknown") history.isUncertain = isUncertain;',
+    fault: 'if (fate !== "unknown") history.isUncertain = false;',
   },
   {
     name: "whole path: a producer forgets the batches of a broken session",

@@ -5,6 +5,7 @@ import { callRateMutants } from "./call-rate-mutants.ts";
 import { callerMutants } from "./caller-mutants.ts";
 import { catchUpMutants } from "./catch-up-mutants.ts";
 import { comparisonMutants } from "./comparison-mutants.ts";
+import { controlFlowMutants } from "./control-flow-mutants.ts";
 import { cursorMutants } from "./cursor-mutants.ts";
 import { deploymentMutants } from "./deployment-mutants.ts";
 import { diskMutants } from "./disk-mutants.ts";
@@ -31,6 +32,7 @@ import { waitingMutants } from "./waiting-mutants.ts";
 
 export const testedMutants: readonly TestedMutant[] = [
   ...cursorMutants,
+  ...controlFlowMutants,
   ...fairnessMutants,
   ...expiryMutants,
   ...sicknessMutants,
