@@ -7,6 +7,12 @@ export const BATCH_BYTES_MAX = 1_048_576;
 /** The maximum number of records in a batch. */
 export const BATCH_RECORDS_MAX = 1_000;
 
+/** The maximum size of a body on the route `ingest`, after unpacking. */
+export const INGEST_BYTES_MAX = 8_388_608;
+
+/** The maximum number of records in such a body. */
+export const INGEST_RECORDS_MAX = 50_000;
+
 /** The maximum size of an application's snapshot, which is encoded as one record. */
 export const APP_SNAPSHOT_BYTES_MAX = RECORD_BYTES_MAX;
 

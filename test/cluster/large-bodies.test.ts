@@ -1,4 +1,5 @@
 import { connect } from "node:net";
+import { gzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { useCluster } from "./local-cluster.ts";
 
@@ -52,4 +53,28 @@ describe.each([
       expect(await sendAll("POST", path, isChunked, "another")).toBe(401);
     },
   );
+});
+
+describe("the runtime's zlib", () => {
+  const member = gzipSync("a\nb\n");
+  const lines = (mebibytes: number) => gzipSync(Buffer.alloc(mebibytes * 1_048_576, "\n"));
+
+  test.each([
+    ["several members", [member, member], { stored: 4 }],
+    ["a body at the limit", [lines(8)], { stored: 0 }],
+    ["a body just over the limit", [lines(8), gzipSync("a")], { status: 413 }],
+    // If this were unpacked to its end, the answer would be 400.
+    ["a bomb of 4 GiB with a broken end", [...Array(256).fill(lines(16)), Buffer.from("no")], { status: 413 }],
+    ["a member that is cut off", [member, member.subarray(0, -1)], { status: 400 }],
+    ["a wrong checksum", [member.with(-5, 0)], { status: 400 }],
+    ["a zero between members", [member, Buffer.alloc(1), member], { status: 400 }],
+    ["plain text", [Buffer.from("a\nb\n")], { status: 400 }],
+  ])("handles %s", async (_, parts, expected) => {
+    const answer = await fetch(`${cluster.url}/v1/logs/packed/ingest`, {
+      method: "POST",
+      headers: { Authorization: "Bearer secret", "Content-Encoding": "gzip" },
+      body: Buffer.concat(parts),
+    });
+    expect(await answer.json()).toMatchObject(expected);
+  });
 });

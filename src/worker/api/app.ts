@@ -21,6 +21,7 @@ import * as splits from "./cluster/splits.ts";
 import * as status from "./cluster/status.ts";
 import * as tenants from "./cluster/tenants.ts";
 import * as consumers from "./consumers.ts";
+import { ingestRecords } from "./ingest/route.ts";
 import type { LayerApi } from "./layer-api.ts";
 import * as appSnapshot from "./logs/app-snapshot.ts";
 import { appendRecords } from "./logs/append.ts";
@@ -53,6 +54,7 @@ const modules = (layer: LayerApi) => [
     deleteSnapshot: `delete ${LOG}/snapshot`,
   }),
   routesIn({ appendRecords }, "records", { appendRecords: `post ${LOG}/records` }),
+  routesIn({ ingestRecords }, "records", { ingestRecords: `post ${LOG}/ingest` }),
   routesIn({ readRecords }, "records", { readRecords: `get ${LOG}/records` }),
   routesIn(exporting, "records", { exportRecords: `get ${LOG}/export` }),
   routesIn(openSession, "records", { openSession: "get /v1/sessions" }),
@@ -149,7 +151,7 @@ function candidates(path: string): readonly string[] {
 /** Encodes the slashes in a log's name as %2F, which is easy to forget. */
 function escaped(path: string): string {
   const parts =
-    /^(.*\/logs\/)(.+?)(\/(?:records|trim|close|fence|snapshot|calls|state|consumers(?:\/[^/]*)?))?$/.exec(
+    /^(.*\/logs\/)(.+?)(\/(?:records|ingest|trim|close|fence|snapshot|calls|state|consumers(?:\/[^/]*)?))?$/.exec(
       path,
     );
   if (parts === null) return path;

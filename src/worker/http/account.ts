@@ -18,6 +18,10 @@ export interface MemoryAccount {
   /** Pays for bytes that have arrived. */
   payForBody(bytes: number): void;
   payForAnswer(bytes: number): void;
+  /** Pays for the records of a body that may have very many. */
+  payForRecords(count: number): void;
+  /** Throws the problem `too-many-requests` if a new request would now be refused. */
+  assertWithinQuota(): void;
   /** Waits until the tenant is within its time quota. */
   throttle(): Promise<void>;
   /**

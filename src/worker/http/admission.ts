@@ -66,6 +66,10 @@ export class Admission {
     accounts.set(raw, {
       payForBody: (bytes) => charge(limiters, sender, bytes * costMs.byteTaken),
       payForAnswer: (bytes) => charge(limiters, sender, bytes * costMs.byteSent),
+      payForRecords: (count) => charge(limiters, sender, count * costMs.value),
+      assertWithinQuota() {
+        if (limiters.tenants.waitMs(sender) > WAIT_MS_MAX) throw overTimeQuota();
+      },
       async throttle() {
         const ownMs = address === undefined ? 0 : limiters.addresses.waitMs({ tenant: address });
         const waitMs = Math.max(ownMs, limiters.tenants.waitMs(sender));
@@ -104,9 +108,12 @@ export class Admission {
 
   async #refuse(): Promise<never> {
     await this.#api.world.sleep(REFUSAL_MS);
-    throw new ProblemError("too-many-requests", "This user or tenant sends more than its quota allows.");
+    throw overTimeQuota();
   }
 }
+
+const overTimeQuota = (): ProblemError =>
+  new ProblemError("too-many-requests", "This user or tenant sends more than its quota allows.");
 
 /**
  * Charges the sender. Once an address is being refused, its requests in flight are charged to it alone.

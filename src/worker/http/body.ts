@@ -38,19 +38,30 @@ export function ownBody(text: string, bytesMax: number): Uint8Array {
  * `invalid-request` (cut off).
  */
 export async function readBody(request: Request, bytesMax: number): Promise<Uint8Array> {
-  const { headers } = request;
-  const encoding = headers.get("Content-Encoding");
-  if (encoding !== null && encoding.toLowerCase() !== "identity") {
-    throw new ProblemError("unsupported-media-type", "Compressed bodies are not accepted.");
+  if (encodingOf(request) !== "identity") {
+    const detail = "This route accepts no compressed body. POST /v1/logs/{log}/ingest accepts gzip.";
+    throw new ProblemError("unsupported-media-type", detail);
   }
+  const body = await readAsSent(request, bytesMax);
+  if (body.length > SMALL_BYTES) workingSets.get(request)?.add(bytesInFlight(body));
+  return body;
+}
+
+export const encodingOf = ({ headers }: Request): string =>
+  headers.get("Content-Encoding")?.toLowerCase() ?? "identity";
+
+/** The size of two more copies, which exist while a request waits for a node: the batch, and its call. */
+export const bytesInFlight = (body: Uint8Array): number => 2 * Math.min(body.length, BATCH_BYTES_MAX);
+
+/** Like `readBody`, but ignores the body's encoding, and does not count `bytesInFlight`. */
+export async function readAsSent(request: Request, bytesMax: number): Promise<Uint8Array> {
+  const { headers } = request;
   const own = ownBodies.get(request);
   const declared = own?.length ?? headers.get("Content-Length");
   if (Number(declared) > bytesMax) throw tooLarge(bytesMax);
   const body =
     own ?? (await inTime(isReadAtOnce(request) ? readAtOnce(request) : readAsItArrives(request, bytesMax)));
   if (declared !== null && body.length !== Number(declared)) throw cutOff();
-  // Count two more copies, which exist while the request waits for a node: the batch, and the encoded call.
-  if (body.length > SMALL_BYTES) workingSets.get(request)?.add(2 * Math.min(body.length, BATCH_BYTES_MAX));
   return body;
 }
 

@@ -33,7 +33,7 @@ export const requestHeaders: readonly string[] = [
 export const problemHeaders: readonly string[] = ["Allow", "Retry-After", "WWW-Authenticate"];
 
 export const nativeCors: CorsPolicy = {
-  allowHeaders: [...requestHeaders, "Idempotency-Key", "If-Match", "Producer-Nonce"],
+  allowHeaders: [...requestHeaders, "Content-Encoding", "Idempotency-Key", "If-Match", "Producer-Nonce"],
   exposeHeaders: [
     ...problemHeaders,
     "Timberline-Incarnation",

@@ -1,0 +1,141 @@
+// Appends the batches of one body, one at a time (decision 78).
+
+import { viewOf } from "../../../base/bytes.ts";
+import { JSON_TYPE } from "../../../log/decide-append.ts";
+import { fingerprintOf } from "../../../log/fingerprint.ts";
+import { isRefused, type OutcomeOf, type Refusal } from "../../../log/outcome.ts";
+import { appendCommand } from "../../../log/state.ts";
+import type { AppendCommand, ProducerTuple } from "../../../log/types.ts";
+import { internalProblem, ProblemError } from "../../../protocol/http/problem.ts";
+import type { RequestContext } from "../../../routing/context.ts";
+import { refusalProblem } from "../../../routing/refusal.ts";
+import { refusalWithoutAdmin } from "../logs/append.ts";
+import { encodeBatch, lineAt, type Span, type Syntax } from "./records.ts";
+
+/** A checked body, and where it goes. */
+interface Upload {
+  readonly log: string;
+  readonly body: Uint8Array;
+  readonly syntax: Syntax;
+  readonly batches: readonly (readonly Span[])[];
+  readonly key: string | undefined;
+  readonly mayCreate: boolean;
+  /** The time limit of each batch, in ms. */
+  readonly timeoutMs: number;
+}
+
+export class Ingestion {
+  readonly #ctx: RequestContext;
+  readonly #upload: Upload;
+  readonly #producer: Omit<ProducerTuple, "seq"> | null;
+  readonly #firstNonJson: Span | undefined;
+  /**
+   * Each batch states the type of the whole body. So a log of JSON refuses the first batch even if only the
+   * last line is text, and we need not look the log up.
+   */
+  #contentType: string | null;
+  /** How many batches are known to be stored. */
+  #done = 0;
+
+  constructor(ctx: RequestContext, upload: Upload) {
+    this.#ctx = ctx;
+    this.#upload = upload;
+    this.#producer = producerOf(upload);
+    this.#firstNonJson = upload.batches.find((spans) => spans.some(isNotJson))?.find(isNotJson);
+    this.#contentType = this.#firstNonJson ? null : JSON_TYPE;
+  }
+
+  /** Stores all batches. Throws the problem of the batch that failed, with the member `stored`. */
+  async run(): Promise<{ readonly stored: number; readonly duplicates: number }> {
+    const { batches } = this.#upload;
+    let added = 0;
+    try {
+      for (let spans = batches[0]; spans; spans = batches[this.#done]) {
+        const outcome = await this.#append(spans);
+        const result = isRefused(outcome) ? outcome.refusal : outcome;
+        if ("reason" in result && result.reason !== "batch-trimmed") throw this.#explain(result);
+        if (outcome.kind === "appended" && !outcome.duplicate) added += spans.length;
+        // A retry continues after the newest batch that the log has.
+        this.#done = (result.producerSeq ?? this.#done) + 1;
+      }
+    } catch (error) {
+      throw withProgress(error instanceof ProblemError ? error : internalProblem(error), this.#stored);
+    }
+    return { stored: this.#stored, duplicates: this.#stored - added };
+  }
+
+  get #stored(): number {
+    return this.#upload.batches.slice(0, this.#done).reduce((sum, { length }) => sum + length, 0);
+  }
+
+  async #append(spans: readonly Span[]): Promise<OutcomeOf<AppendCommand>> {
+    const { log, body, syntax, mayCreate } = this.#upload;
+    const command = appendCommand(log, encodeBatch(body, spans), {
+      contentType: this.#contentType,
+      producer: this.#producer && { ...this.#producer, seq: this.#done },
+      ...(mayCreate && { creates: "untyped" }),
+    });
+    const outcome = await this.#send(command);
+    const hasOtherType = isRefused(outcome) && outcome.refusal.reason === "content-type-mismatch";
+    if (!hasOtherType || syntax === "json" || this.#contentType === null) return outcome;
+    // A log of text takes any lines, also if all of this body's happen to be JSON.
+    this.#contentType = null;
+    return this.#send({ ...command, contentType: null });
+  }
+
+  /**
+   * A batch carries the request's start time, so that it can't end up in a log that was recreated since.
+   *
+   * A key's later batches can't do that: they would seem older than their own batch 0, and a recreated or
+   * old log would refuse them (`predatesProducer`). They don't need to, because a new log lacks that batch 0.
+   */
+  #send(command: AppendCommand): Promise<OutcomeOf<AppendCommand>> {
+    const { api, call, shard } = this.#ctx;
+    const now = api.world.now();
+    const beganAt = this.#producer !== null && this.#done > 0 ? now : call.beganAt;
+    // This renews the permit for the body, which would otherwise expire while we still hold it.
+    call.workingSet?.add(0);
+    return api.shards.command({ ...call, beganAt, deadline: now + this.#upload.timeoutMs }, shard, command);
+  }
+
+  #explain(refusal: Refusal): ProblemError {
+    const { log, body, batches, mayCreate } = this.#upload;
+    switch (refusal.reason) {
+      case "stale-producer-epoch":
+        return new ProblemError("batch-mismatch", "This key was already used for a different body.");
+      case "producer-sequence-gap":
+        return refusalProblem({ reason: "overtaken" }, log);
+      case "content-type-mismatch": {
+        const line = lineAt(body, (this.#firstNonJson ?? batches[0]?.[0])?.start ?? 0);
+        const what = this.#firstNonJson ? "is not a JSON object or array" : "was sent as JSON";
+        const detail = `Line ${line} ${what}, but the log has the media type ${refusal.contentType}.`;
+        const members = { line, content_type: refusal.contentType };
+        return new ProblemError(refusal.reason, detail, { members });
+      }
+      default:
+        return mayCreate ? refusalProblem(refusal, log) : refusalWithoutAdmin(refusal, log);
+    }
+  }
+}
+
+const isNotJson = ({ format }: Span): boolean => format !== "json";
+
+/**
+ * The producer of a key. Its fingerprint covers all that the cuts depend on. This must never change.
+ *
+ * The nonce comes from the fingerprint, because a trimmed batch has lost its own. Suppose that a key is
+ * reused for another, shorter body. Its batches would all be `batch-trimmed`, and we would report them as
+ * stored. But the log compares the nonce with that of the producer's last batch, which it still knows.
+ */
+function producerOf({ key, body, syntax }: Upload): Omit<ProducerTuple, "seq"> | null {
+  if (key === undefined) return null;
+  const fingerprint = fingerprintOf(new TextEncoder().encode(`${syntax} ${fingerprintOf(body)}`));
+  const hash = viewOf(Uint8Array.from(atob(fingerprint), (byte) => byte.charCodeAt(0)));
+  return { id: key, epoch: 0, fingerprint, nonce: Number(BigInt.asUintN(53, hash.getBigUint64(0))) };
+}
+
+function withProgress({ kind, message, options }: ProblemError, stored: number): ProblemError {
+  const detail =
+    stored === 0 ? message : `At least ${stored} records were stored. Then a batch failed: ${message}`;
+  return new ProblemError(kind, detail, { ...options, members: { ...options.members, stored } });
+}

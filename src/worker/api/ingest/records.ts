@@ -1,0 +1,187 @@
+// Finds the records in a body without an envelope, and cuts them into batches. Nothing is decoded or copied
+// until a batch is encoded.
+//
+// The same body must give the same batches in every version. Suppose that a request with a key stores its
+// batch 0, and is retried after a deployment. If batch 1 now began elsewhere, lines would be lost or doubled.
+
+import { viewOf } from "../../../base/bytes.ts";
+import { isUtf8Range } from "../../../base/utf8.ts";
+import {
+  BATCH_BYTES_MAX,
+  BATCH_RECORDS_MAX,
+  INGEST_RECORDS_MAX,
+  RECORD_BYTES_MAX,
+} from "../../../log/limits.ts";
+import { BatchWriter, type RecordFormat } from "../../../log/records.ts";
+import type { Batch } from "../../../log/types.ts";
+import {
+  blanksEnd,
+  CLOSE_ARRAY,
+  JSON_DEPTH_MAX,
+  NONE,
+  OPEN_ARRAY,
+  OPEN_OBJECT,
+  partsEnd,
+  UNSCANNABLE,
+  valueEnd,
+} from "../../../protocol/http/json-scanner.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
+
+/** How a body is read: as JSON, or as lines of any kind. */
+export type Syntax = "json" | "lines";
+
+/** A record, as a range of the body. */
+export interface Span {
+  readonly format: RecordFormat;
+  readonly start: number;
+  readonly end: number;
+}
+
+/** An upper bound on the memory of a `Span` in a list, in bytes. */
+export const SPAN_BYTES = 64;
+
+const LF = 0x0a;
+const CR = 0x0d;
+
+/** Checks a whole body, and returns its batches. Throws the problems `invalid-body` and `too-large`. */
+export function batchesIn(body: Uint8Array, syntax: Syntax): readonly (readonly Span[])[] {
+  const scanner = new BodyScanner(body);
+  const hasByteOrderMark = body[0] === 0xef && body[1] === 0xbb && body[2] === 0xbf;
+  scanner[syntax](hasByteOrderMark ? 3 : 0);
+  return scanner.batches;
+}
+
+export function encodeBatch(body: Uint8Array, spans: readonly Span[]): Batch {
+  const bytes = spans.reduce((sum, { start, end }) => sum + end - start, 0);
+  const batch = new BatchWriter(spans.length, bytes);
+  for (const { format, start, end } of spans) batch.add(format, [], body, start, end);
+  return batch.finish();
+}
+
+/** The number of the line that has this position, from 1. */
+export function lineAt(body: Uint8Array, position: number): number {
+  let line = 1;
+  for (let at = 0; at < position; at += 1) if (body[at] === LF) line += 1;
+  return line;
+}
+
+class BodyScanner {
+  readonly batches: Span[][] = [];
+  readonly #body: Uint8Array;
+  readonly #view: DataView;
+  #count = 0;
+  /** The size of the records in the last batch. */
+  #batchBytes = 0;
+
+  constructor(body: Uint8Array) {
+    this.#body = body;
+    this.#view = viewOf(body);
+  }
+
+  /** Takes each line that is not empty. */
+  lines(from: number): void {
+    const body = this.#body;
+    for (let start = from; start < body.length; ) {
+      const lineEnd = this.#lineEnd(start);
+      const end = lineEnd < body.length && body[lineEnd - 1] === CR ? lineEnd - 1 : lineEnd;
+      if (end > start) this.#add(this.#lineRecord(start, end));
+      start = lineEnd + 1;
+    }
+  }
+
+  /** Takes one value, or one on each line. A whole value on the first line can't begin a longer one. */
+  json(from: number): void {
+    const body = this.#body;
+    const start = blanksEnd(body, from);
+    if (start === body.length) return;
+    const lineEnd = this.#lineEnd(start);
+    const hasMoreLines = blanksEnd(body, lineEnd) < body.length;
+    if (hasMoreLines && this.#onlyValueEnd(start, lineEnd) !== NONE) this.#jsonLines(start);
+    else this.#oneValue(start);
+  }
+
+  #jsonLines(from: number): void {
+    for (let start = from; start < this.#body.length; ) {
+      const lineEnd = this.#lineEnd(start);
+      this.#addValue(start, this.#onlyValueEnd(start, lineEnd));
+      start = blanksEnd(this.#body, lineEnd);
+    }
+  }
+
+  #oneValue(start: number): void {
+    const body = this.#body;
+    let lastEnd = start;
+    const take = (at: number): number => {
+      lastEnd = valueEnd(body, at, JSON_DEPTH_MAX);
+      this.#addValue(at, lastEnd);
+      return lastEnd;
+    };
+    const end = body[start] === OPEN_ARRAY ? partsEnd(body, start, CLOSE_ARRAY, take) : take(start);
+    if (end === NONE) throw this.#notJson(lastEnd);
+    const rest = blanksEnd(body, end);
+    if (rest < body.length) throw this.#notJson(rest);
+  }
+
+  #lineRecord(start: number, end: number): Span {
+    const body = this.#body;
+    if (!isUtf8Range(this.#view, start, end)) return { format: "binary", start, end };
+    let first = start;
+    while (first < end - 1 && (body[first] === 0x20 || body[first] === 0x09)) first += 1;
+    const mayBeJson = body[first] === OPEN_OBJECT || body[first] === OPEN_ARRAY;
+    const last = mayBeJson ? this.#onlyValueEnd(first, end) : NONE;
+    return last === NONE ? { format: "text", start, end } : { format: "json", start: first, end: last };
+  }
+
+  /** The position of the next line feed, or the end of the body. */
+  #lineEnd(start: number): number {
+    // A body can have millions of empty lines, and a search for each would be slow.
+    const at = this.#body[start] === LF ? start : this.#body.indexOf(LF, start);
+    return at === -1 ? this.#body.length : at;
+  }
+
+  /** The end of the value at `start`, or `NONE` unless only blanks follow it up to `lineEnd`. */
+  #onlyValueEnd(start: number, lineEnd: number): number {
+    const line = this.#body.subarray(start, lineEnd);
+    const end = valueEnd(line, 0, JSON_DEPTH_MAX);
+    return end === line.length || (end !== NONE && blanksEnd(line, end) === line.length) ? start + end : NONE;
+  }
+
+  #addValue(start: number, end: number): void {
+    if (end === NONE || !isUtf8Range(this.#view, start, end)) throw this.#notJson(start);
+    this.#add({ format: "json", start, end });
+  }
+
+  #add(span: Span): void {
+    const bytes = span.end - span.start;
+    if (bytes > RECORD_BYTES_MAX) {
+      const what = `has a record of ${bytes} bytes, but the limit is ${RECORD_BYTES_MAX}`;
+      throw this.#problem("too-large", span.start, what, { bytes, bytes_max: RECORD_BYTES_MAX });
+    }
+    if (this.#count === INGEST_RECORDS_MAX) {
+      const what = `goes beyond the limit of ${INGEST_RECORDS_MAX} records in a body`;
+      throw this.#problem("too-large", span.start, what, { records_max: INGEST_RECORDS_MAX });
+    }
+    this.#count += 1;
+    this.#batchBytes += bytes;
+    const batch = this.batches.at(-1);
+    if (batch && batch.length < BATCH_RECORDS_MAX && this.#batchBytes <= BATCH_BYTES_MAX) batch.push(span);
+    else {
+      this.batches.push([span]);
+      this.#batchBytes = bytes;
+    }
+  }
+
+  #notJson(position: number): ProblemError {
+    const what =
+      `has a value that is not valid JSON, ${UNSCANNABLE}. An application/json body is one value, or has ` +
+      "one on each line. To store lines of any kind, send another Content-Type, such as text/plain";
+    return this.#problem("invalid-body", position, what);
+  }
+
+  #problem(kind: ProblemError["kind"], position: number, what: string, members = {}): ProblemError {
+    const line = lineAt(this.#body, position);
+    return new ProblemError(kind, `Line ${line} ${what}.`, {
+      members: { line, record: this.#count, ...members },
+    });
+  }
+}

@@ -1,0 +1,97 @@
+import { INGEST_BYTES_MAX, INGEST_RECORDS_MAX } from "../../../log/limits.ts";
+import { allows } from "../../../protocol/auth/grant.ts";
+import { mediaTypes, parseMediaType } from "../../../protocol/http/media-type.ts";
+import { deadlineQuery, idempotencyKey, logParams, TIMEOUT_MS } from "../../../protocol/http/parameters.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { accounts, workingSets } from "../../http/account.ts";
+import { binary, json, noWrite, route } from "../../http/api-route.ts";
+import { bytesInFlight } from "../../http/body.ts";
+import { readUnpacked } from "../../http/gzip.ts";
+import { Ingestion } from "./ingestion.ts";
+import { batchesIn, SPAN_BYTES } from "./records.ts";
+
+const ingestQuery = z.strictObject({
+  timeout_ms: deadlineQuery.timeout_ms.meta({
+    description: "The time limit of each batch in ms, including retries after a change of leader.",
+    default: TIMEOUT_MS,
+  }),
+});
+
+const ingestHeaders = z.object({
+  "idempotency-key": idempotencyKey.meta({
+    type: "string",
+    description:
+      "Stores each record once, however often you send the body. Another body under the same key is refused.",
+  }),
+  "content-encoding": z.string().optional().describe("`gzip`, if the body is compressed."),
+});
+
+const ingestOutput = z
+  .object({
+    stored: z.int().min(0).describe("The number of records in the body. All of them are committed."),
+    duplicates: z.int().min(0).describe("How many of them an earlier attempt with this key had stored."),
+  })
+  .meta({ ...z.named("Ingested"), example: { stored: 1, duplicates: 0 } });
+
+/** `POST …/logs/{log}/ingest`. */
+export const ingestRecords = route({
+  summary: "Append lines or plain JSON",
+  description:
+    `Takes a body without an envelope, of up to ${INGEST_BYTES_MAX / 1_048_576} MiB and ` +
+    `${INGEST_RECORDS_MAX} records after unpacking. The whole body is checked first: if a record is ` +
+    "refused, the problem names its `line`, and nothing is stored. Then it is appended in batches, which " +
+    "is not atomic. If a batch fails, the problem describes that batch, and `stored` says how many " +
+    "records were at least stored before it. A new name gets a log without a type, if the token also " +
+    "allows `admin`.",
+  allows: "append",
+  problems: [
+    ...noWrite,
+    "log-closed",
+    "content-type-mismatch",
+    "batch-mismatch",
+    "too-large",
+    "storage-full",
+    "quota-exceeded",
+    "handler-behind",
+  ],
+  params: logParams,
+  query: ingestQuery,
+  headers: ingestHeaders,
+  content: {
+    required: true,
+    content: {
+      [mediaTypes.json]: {
+        schema: z.unknown().meta({
+          description:
+            "One value, or one on each line. If the only value is an array, each element is a record.",
+          example: { level: "info" },
+        }),
+      },
+      "*/*": binary(
+        "Any other type, or none: each line that is not empty is a record. A JSON object or array is " +
+          "stored as JSON. Any other line is text, or bytes if it is not UTF-8.",
+      ),
+    },
+  },
+  responses: { 200: json("All records are committed.", ingestOutput) },
+  async handle({ c, params: { log }, query, headers, grant, context }) {
+    const { raw } = c.req;
+    const body = await readUnpacked(raw, INGEST_BYTES_MAX);
+    const { essence } = parseMediaType(raw.headers.get("Content-Type"));
+    const syntax = essence === mediaTypes.json ? "json" : "lines";
+    const batches = batchesIn(body, syntax);
+    const count = batches.reduce((sum, { length }) => sum + length, 0);
+    accounts.get(raw)?.payForRecords(count);
+    workingSets.get(raw)?.add(count * SPAN_BYTES + bytesInFlight(body));
+    const ingestion = new Ingestion(await context(), {
+      log,
+      body,
+      syntax,
+      batches,
+      key: headers["idempotency-key"],
+      mayCreate: allows(grant, "admin", log),
+      timeoutMs: query.timeout_ms,
+    });
+    return c.json(await ingestion.run());
+  },
+});
