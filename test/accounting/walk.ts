@@ -2,6 +2,7 @@
  * Makes requests for all operations of the OpenAPI document, so that a new route or parameter is covered by
  * itself.
  */
+import { gzipSync } from "node:zlib";
 import { SignJWT } from "jose";
 import { script } from "../../dist/dashboard/files.js";
 import { pack } from "../../src/base/packed.ts";
@@ -148,7 +149,11 @@ export function probesOf(
   const accepts = Object.keys(responses[200]?.content ?? { "*/*": {} }).map((Accept) => ({
     headers: { Accept },
   }));
-  const forms: readonly Pick<Probe, "headers" | "body">[] = bodies.length > 0 ? bodies : accepts;
+  const packed = parameters
+    .filter(({ name }) => name === "content-encoding")
+    .map(() => ({ body: new Uint8Array(gzipSync(text)), headers: { "Content-Encoding": "gzip" } }));
+  const forms: readonly Pick<Probe, "headers" | "body">[] =
+    bodies.length > 0 ? [...bodies, ...packed] : accepts;
   // The first and the last type differ most: JSON, and events or any bytes. All types with each change would
   // take too long.
   const ends = forms.filter((_, at) => at === 0 || at === forms.length - 1);

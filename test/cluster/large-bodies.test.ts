@@ -32,6 +32,7 @@ describe.each([
 ])("a body of 12 MiB, %s,", (_, isChunked) => {
   test.each([
     ["PUT", "/v1/logs/a", 413],
+    ["POST", "/v1/logs/a/ingest", 413],
     ["POST", "/v1/logs/a/trim", 413],
     ["POST", "/v1/logs/a/fence", 413],
     ["PUT", "/v1/logs/a/consumers/b", 413],
@@ -64,7 +65,11 @@ describe("the runtime's zlib", () => {
     ["a body at the limit", [lines(8)], { stored: 0 }],
     ["a body just over the limit", [lines(8), gzipSync("a")], { status: 413 }],
     // If this were unpacked to its end, the answer would be 400.
-    ["a bomb of 4 GiB with a broken end", [...Array(256).fill(lines(16)), Buffer.from("no")], { status: 413 }],
+    [
+      "a bomb of 4 GiB with a broken end",
+      [...Array(256).fill(lines(16)), Buffer.from("no")],
+      { status: 413 },
+    ],
     ["a member that is cut off", [member, member.subarray(0, -1)], { status: 400 }],
     ["a wrong checksum", [member.with(-5, 0)], { status: 400 }],
     ["a zero between members", [member, Buffer.alloc(1), member], { status: 400 }],

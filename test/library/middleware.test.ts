@@ -1,6 +1,8 @@
 /** Every kind of response, behind each of Hono's built-in middlewares, in the real runtime. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { gzipSync } from "node:zlib";
 import { sign } from "hono/jwt";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { checksOf } from "../../src/tools/cli/commands/status.ts";
@@ -108,6 +110,12 @@ describe.each([...builtIn.filter((name) => name !== "compress"), "excepted"])("b
     const backup = await send("/v1/cluster/backup");
     expect(await backup.text()).toContain("first");
     for (const { headers } of [read, backup]) expect(`${headers.get("ETag")}`).not.toMatch(/[\da-f]{40}/);
+  });
+
+  test("a compressed body is ingested", async () => {
+    const init = { method: "POST", body: new Uint8Array(gzipSync("a\nb")) };
+    const answer = await send(`/v1/logs/${name}-lines/ingest`, { "Content-Encoding": "gzip" }, init);
+    expect(await answer.json()).toMatchObject({ stored: 2 });
   });
 
   test("a version works as a condition, a deletion is a 204, and a problem keeps its type", async () => {

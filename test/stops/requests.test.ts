@@ -103,8 +103,9 @@ async function* requests(): AsyncGenerator<readonly [string, Probe]> {
     await arrange(prepare, "POST", `logs/${log}/records?create=untyped`, { records: [{ json: 1 }] });
     const caller = disruptive.test(operationId) || /^.v1.(logs|stream)/.test(path) ? signed : admin;
     const ofBilling = { ...operation, path: path.replace("{handler}", "billing") };
-    const [probe] = probesOf(ofBilling, { log, caller, text: "1" });
+    const [probe, ...others] = probesOf(ofBilling, { log, caller, text: "1" });
     if (probe !== undefined) yield [operationId, probe];
+    for (const other of others) if ("Content-Encoding" in other.headers) yield ["gzip", other];
   }
   for (const name of ["append", "page", "producer", "call"]) yield [name, get(`/own/${name}`)];
   yield ["events", get("/v1/logs/town/records?from=0", { ...signed, Accept: "text/event-stream" })];
@@ -126,6 +127,7 @@ async function answersOf(host: Host): Promise<Record<string, unknown>> {
 test("an isolate whose requests were stopped at every new point answers like any other", async () => {
   const expected = await answersOf("healthy");
   expect(expected).toMatchObject({ appendRecords: 200, callHandler: 200, readyz: 200, producer: 200 });
+  expect(expected).toMatchObject({ ingestRecords: 200, gzip: 200 });
 
   let stops = 0;
   for await (const [, probe] of requests()) stops = Number(await (await send("stopping", probe)).text());

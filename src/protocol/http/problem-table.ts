@@ -2,7 +2,8 @@
 // reference.
 //
 // "Nothing was written" and "Nothing happened" are promises, on which callers base their retries. Never use
-// such a problem for a write that may have taken effect. Use `outcome-unknown` instead.
+// such a problem for a write that may have taken effect. Use `outcome-unknown` instead. On the route
+// `ingest`, a problem describes one batch, and its member `stored` counts the records before it.
 
 /** One kind of problem, as it is documented at its `type`. */
 export interface ProblemDefinition {
@@ -212,7 +213,7 @@ export const logProblems = {
       "The log has a different batch under this idempotency key, or under this number of the producer. " +
       "That batch has the positions from `start` up to `end`, and was stored at `timestamp`. A retry " +
       "must repeat its records byte for byte. Use a new key or number only if you want both batches. " +
-      "Nothing was written.",
+      "On the route `ingest`, the key belongs to another body, and there are no positions. Nothing was written.",
   },
   "batch-trimmed": {
     status: 410,
@@ -414,7 +415,9 @@ export const problemTable = {
   "unsupported-media-type": {
     status: 415,
     title: "The body's media type or encoding is not accepted",
-    description: "JSON must be UTF-8, and bodies must not be compressed. Nothing was written.",
+    description:
+      "JSON must be UTF-8. Only the route `ingest` accepts a compressed body, and only gzip. Nothing was " +
+      "written.",
   },
   internal: {
     status: 500,

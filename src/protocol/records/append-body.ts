@@ -61,13 +61,28 @@ export async function readBatch(
   if (essence === mediaTypes.framed) return framedBatch(nonEmpty(await readBody(FRAMED_BODY_BYTES_MAX)));
   const isNdjson = essence === mediaTypes.ndjson;
   if (!isNdjson && essence !== mediaTypes.json)
-    return packBatch([bytesRecord(nonEmpty(await readBody(RECORD_BYTES_MAX)))]);
+    return packBatch([bytesRecord(nonEmpty(await readBody(RECORD_BYTES_MAX).catch(suggestIngest)))]);
   if (charset !== null && charset !== "utf-8")
     throw new ProblemError("unsupported-media-type", "JSON must be UTF-8.");
   const bytes = nonEmpty(await readBody(JSON_BODY_BYTES_MAX));
-  const text = decodeText(bytes);
-  if (isNdjson) return takeLines(bytes) ?? packBatch(ndjsonBatch(text));
-  return onlyRecords(bytes) ?? packBatch(jsonBatch(text));
+  let text = "";
+  try {
+    text = decodeText(bytes);
+    if (isNdjson) return takeLines(bytes) ?? packBatch(ndjsonBatch(text));
+    return onlyRecords(bytes) ?? packBatch(jsonBatch(text));
+  } catch (error) {
+    if (envelopePattern.test(text)) throw error;
+    return suggestIngest(error);
+  }
+}
+
+/** The start of a body whose sender has meant this route. */
+const envelopePattern = /^\s*\{\s*"records"\s*:\s*\[/;
+
+/** Rethrows an error. If it is about the body's shape or size, it then names the more lenient route. */
+function suggestIngest(error: unknown): never {
+  if (!(error instanceof ProblemError) || !["invalid-body", "too-large"].includes(error.kind)) throw error;
+  throw hinted(error, "For plain JSON or many lines, use POST /v1/logs/{log}/ingest.");
 }
 
 /** Reads a body that is one record in JSON. Throws as `readBatch`, but leaves its size to `withinLimits`. */
@@ -208,7 +223,7 @@ function unknownKeys(issue: Issue): readonly string[] {
 }
 
 function hinted({ kind, message, options }: ProblemError, hint: string): ProblemError {
-  return new ProblemError(kind, `${message} ${hint}`, options);
+  return new ProblemError(kind, `${message}${message.endsWith(".") ? "" : "."} ${hint}`, options);
 }
 
 const LENGTH_BYTES = 4;

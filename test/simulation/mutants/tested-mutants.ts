@@ -12,6 +12,7 @@ import { diskMutants } from "./disk-mutants.ts";
 import { fairnessMutants } from "./fairness-mutants.ts";
 import { testedCleanupMutants } from "./forgetting-mutants.ts";
 import { gapMutants } from "./gap-mutants.ts";
+import { ingestMutants } from "./ingest-mutants.ts";
 import { keyMutants } from "./key-mutants.ts";
 import { layerMutants } from "./layer-mutants.ts";
 import { mixedCodeMutants } from "./mixed-code-mutants.ts";
@@ -432,6 +433,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...outageMutants,
   ...backupMutants,
   ...restoreMutants,
+  ...ingestMutants,
   ...keyMutants,
   ...callerMutants,
   ...shareMutants,

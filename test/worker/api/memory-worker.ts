@@ -152,6 +152,7 @@ function* acts(): Generator<readonly [string, () => unknown]> {
       () => send("POST", records, "application/x-ndjson", `{"json":${shape(8 * mebibyte - 100)}}`),
     ];
     yield [`${name} in a stream`, () => send("POST", "/v1/stream/a", json, shape(8 * mebibyte - 100))];
+    yield [`${name} ingested`, () => send("POST", "/v1/logs/b/ingest", json, shape(8 * mebibyte - 100))];
     yield [`${name} as a message`, () => parseMessage(shape(2 * mebibyte - 100))];
     yield [
       `${name} in a live reader`,

@@ -41,6 +41,7 @@ describe("without a secret", () => {
     ["HEAD", "/v1/logs/a"],
     ["DELETE", "/v1/logs/a"],
     ["POST", "/v1/logs/a/records"],
+    ["POST", "/v1/logs/a/ingest"],
     ["GET", "/v1/logs/a/records"],
     ["POST", "/v1/logs/a/trim"],
     ["POST", "/v1/logs/a/close"],

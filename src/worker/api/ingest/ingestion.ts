@@ -24,6 +24,9 @@ interface Upload {
   readonly timeoutMs: number;
 }
 
+/** How long a batch waits after `too-many-requests`, in ms. A tenant's appends refill within this time. */
+const PAUSE_MS = 1_000;
+
 export class Ingestion {
   readonly #ctx: RequestContext;
   readonly #upload: Upload;
@@ -89,13 +92,24 @@ export class Ingestion {
    * A key's later batches can't do that: they would seem older than their own batch 0, and a recreated or
    * old log would refuse them (`predatesProducer`). They don't need to, because a new log lacks that batch 0.
    */
-  #send(command: AppendCommand): Promise<OutcomeOf<AppendCommand>> {
+  async #send(command: AppendCommand): Promise<OutcomeOf<AppendCommand>> {
     const { api, call, shard } = this.#ctx;
     const now = api.world.now();
     const beganAt = this.#producer !== null && this.#done > 0 ? now : call.beganAt;
-    // This renews the permit for the body, which would otherwise expire while we still hold it.
-    call.workingSet?.add(0);
-    return api.shards.command({ ...call, beganAt, deadline: now + this.#upload.timeoutMs }, shard, command);
+    const deadline = now + this.#upload.timeoutMs;
+    for (;;) {
+      // This renews the permit for the body, which would otherwise expire while we still hold it.
+      call.workingSet?.add(0);
+      try {
+        return await api.shards.command({ ...call, beganAt, deadline }, shard, command);
+      } catch (error) {
+        // Suppose that a tenant may append five times a second, and sends ten batches without a key. If we
+        // gave up here, each retry would store the first five again, and never the rest.
+        const isThrottled = error instanceof ProblemError && error.kind === "too-many-requests";
+        if (!isThrottled || this.#done === 0 || api.world.now() + PAUSE_MS >= deadline) throw error;
+        await api.world.sleep(PAUSE_MS);
+      }
+    }
   }
 
   #explain(refusal: Refusal): ProblemError {

@@ -135,7 +135,7 @@ describe("an append", () => {
     };
     for (const [type, body] of Object.entries(types))
       expect(await api.append("a", body, { "Content-Type": type })).toMatchObject(
-        problem(400, "invalid-body", { detail, record: 1 }),
+        problem(400, "invalid-body", { detail: expect.stringContaining(detail), record: 1 }),
       );
     expect((await api.append("a", '{"records":[{"data":"a"}],"records":[]}')).status).toBe(400);
     expect((await api.read("a")).json.records).toEqual([]);

@@ -68,6 +68,7 @@ describe("the OpenAPI document", () => {
       "delete /logs/{log}",
       "get /logs",
       "post /logs/{log}/records",
+      "post /logs/{log}/ingest",
       "get /logs/{log}/records",
       "get /logs/{log}/export",
       "post /logs/{log}/trim",
