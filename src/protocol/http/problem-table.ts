@@ -213,7 +213,8 @@ export const logProblems = {
       "The log has a different batch under this idempotency key, or under this number of the producer. " +
       "That batch has the positions from `start` up to `end`, and was stored at `timestamp`. A retry " +
       "must repeat its records byte for byte. Use a new key or number only if you want both batches. " +
-      "On the route `ingest`, the key belongs to another body, and there are no positions. Nothing was written.",
+      "On the route `ingest`, the key belongs to another body, and there are no positions. " +
+      "Nothing was written.",
   },
   "batch-trimmed": {
     status: 410,

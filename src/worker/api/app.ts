@@ -148,12 +148,12 @@ function candidates(path: string): readonly string[] {
   return [bare, bare.toLowerCase(), versioned, escaped(bare), escaped(versioned)];
 }
 
+const logPathPattern =
+  /^(.*\/logs\/)(.+?)(\/(?:records|ingest|trim|close|fence|snapshot|calls|state|consumers(?:\/[^/]*)?))?$/;
+
 /** Encodes the slashes in a log's name as %2F, which is easy to forget. */
 function escaped(path: string): string {
-  const parts =
-    /^(.*\/logs\/)(.+?)(\/(?:records|ingest|trim|close|fence|snapshot|calls|state|consumers(?:\/[^/]*)?))?$/.exec(
-      path,
-    );
+  const parts = logPathPattern.exec(path);
   if (parts === null) return path;
   const [, before = "", name = "", after = ""] = parts;
   return `${before}${name.replaceAll("/", "%2F")}${after}`;

@@ -10,14 +10,14 @@ import { internalProblem, ProblemError } from "../../../protocol/http/problem.ts
 import type { RequestContext } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
 import { refusalWithoutAdmin } from "../logs/append.ts";
-import { encodeBatch, lineAt, type Span, type Syntax } from "./records.ts";
+import { encodeSpans, lineAt, type RecordSpan, type Syntax } from "./records.ts";
 
 /** A checked body, and where it goes. */
 interface Upload {
   readonly log: string;
   readonly body: Uint8Array;
   readonly syntax: Syntax;
-  readonly batches: readonly (readonly Span[])[];
+  readonly batches: readonly (readonly RecordSpan[])[];
   readonly key: string | undefined;
   readonly mayCreate: boolean;
   /** The time limit of each batch, in ms. */
@@ -31,7 +31,7 @@ export class Ingestion {
   readonly #ctx: RequestContext;
   readonly #upload: Upload;
   readonly #producer: Omit<ProducerTuple, "seq"> | null;
-  readonly #firstNonJson: Span | undefined;
+  readonly #firstNonJson: RecordSpan | undefined;
   /**
    * Each batch states the type of the whole body. So a log of JSON refuses the first batch even if only the
    * last line is text, and we need not look the log up.
@@ -71,9 +71,9 @@ export class Ingestion {
     return this.#upload.batches.slice(0, this.#done).reduce((sum, { length }) => sum + length, 0);
   }
 
-  async #append(spans: readonly Span[]): Promise<OutcomeOf<AppendCommand>> {
+  async #append(spans: readonly RecordSpan[]): Promise<OutcomeOf<AppendCommand>> {
     const { log, body, syntax, mayCreate } = this.#upload;
-    const command = appendCommand(log, encodeBatch(body, spans), {
+    const command = appendCommand(log, encodeSpans(body, spans), {
       contentType: this.#contentType,
       producer: this.#producer && { ...this.#producer, seq: this.#done },
       ...(mayCreate && { creates: "untyped" }),
@@ -132,7 +132,7 @@ export class Ingestion {
   }
 }
 
-const isNotJson = ({ format }: Span): boolean => format !== "json";
+const isNotJson = ({ format }: RecordSpan): boolean => format !== "json";
 
 /**
  * The producer of a key. Its fingerprint covers all that the cuts depend on. This must never change.

@@ -31,27 +31,27 @@ import { ProblemError } from "../../../protocol/http/problem.ts";
 export type Syntax = "json" | "lines";
 
 /** A record, as a range of the body. */
-export interface Span {
+export interface RecordSpan {
   readonly format: RecordFormat;
   readonly start: number;
   readonly end: number;
 }
 
-/** An upper bound on the memory of a `Span` in a list, in bytes. */
+/** An upper bound on the memory of a `RecordSpan` in a list, in bytes. */
 export const SPAN_BYTES = 64;
 
 const LF = 0x0a;
 const CR = 0x0d;
 
 /** Checks a whole body, and returns its batches. Throws the problems `invalid-body` and `too-large`. */
-export function batchesIn(body: Uint8Array, syntax: Syntax): readonly (readonly Span[])[] {
+export function batchesIn(body: Uint8Array, syntax: Syntax): readonly (readonly RecordSpan[])[] {
   const scanner = new BodyScanner(body);
   const hasByteOrderMark = body[0] === 0xef && body[1] === 0xbb && body[2] === 0xbf;
   scanner[syntax](hasByteOrderMark ? 3 : 0);
   return scanner.batches;
 }
 
-export function encodeBatch(body: Uint8Array, spans: readonly Span[]): Batch {
+export function encodeSpans(body: Uint8Array, spans: readonly RecordSpan[]): Batch {
   const bytes = spans.reduce((sum, { start, end }) => sum + end - start, 0);
   const batch = new BatchWriter(spans.length, bytes);
   for (const { format, start, end } of spans) batch.add(format, [], body, start, end);
@@ -66,7 +66,7 @@ export function lineAt(body: Uint8Array, position: number): number {
 }
 
 class BodyScanner {
-  readonly batches: Span[][] = [];
+  readonly batches: RecordSpan[][] = [];
   readonly #body: Uint8Array;
   readonly #view: DataView;
   #count = 0;
@@ -122,7 +122,7 @@ class BodyScanner {
     if (rest < body.length) throw this.#notJson(rest);
   }
 
-  #lineRecord(start: number, end: number): Span {
+  #lineRecord(start: number, end: number): RecordSpan {
     const body = this.#body;
     if (!isUtf8Range(this.#view, start, end)) return { format: "binary", start, end };
     let first = start;
@@ -151,7 +151,7 @@ class BodyScanner {
     this.#add({ format: "json", start, end });
   }
 
-  #add(span: Span): void {
+  #add(span: RecordSpan): void {
     const bytes = span.end - span.start;
     if (bytes > RECORD_BYTES_MAX) {
       const what = `has a record of ${bytes} bytes, but the limit is ${RECORD_BYTES_MAX}`;
