@@ -13,7 +13,7 @@ export const ingestMutants: readonly TestedMutant[] = [
     original: "? now : call.beganAt",
     fault: "? call.beganAt : call.beganAt",
     tests: retries,
-    named: "week old.*crash after batch 0",
+    named: "week old.*crash after batch 1",
   },
   {
     name: "ingest: batches without a key have their own start time",
