@@ -15,7 +15,9 @@ interface Zlib {
 }
 
 /** Loaded while the isolate starts (decision 71). A Worker with an old compatibility date has none. */
-const zlib: Zlib | undefined = Reflect.get(globalThis, "process")?.getBuiltinModule?.("node:zlib");
+const zlib = Reflect.get(globalThis, "process")?.getBuiltinModule?.("node:zlib") as unknown as
+  | Zlib
+  | undefined;
 
 /** Room for what gzip adds to data that it can't compress, in bytes. */
 const OVERHEAD_BYTES = 65_536;
