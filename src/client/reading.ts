@@ -16,7 +16,7 @@ import { streamOf } from "./stream-of.ts";
 
 /**
  * A position in a log: a sequence number, either end of the log, the last N records, or a time (a `Date`, or
- * milliseconds since the epoch).
+ * milliseconds since the epoch). A time from 10⁹ to 10¹¹ looks like seconds, and is refused.
  *
  * To resume after a page, pass `{ seq: page.next, epoch: page.epoch }`. The read then throws
  * `history-changed` if a restore has removed your last record. A plain number is not checked.

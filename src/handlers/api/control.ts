@@ -2,6 +2,7 @@
 // so each change goes to all leaders: see `operations.ts`.
 
 import { firstSlotOf } from "../../log/slot.ts";
+import { LOOKS_LIKE_SECONDS, looksLikeSeconds } from "../../protocol/http/instant.ts";
 import { logName, naturalParameter } from "../../protocol/http/parameters.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { leftMs, type RequestContext } from "../../routing/context.ts";
@@ -66,6 +67,7 @@ const rangeFields = (natural: z.ZodType<number>) => ({
   }),
   seq: natural.optional().describe("Begin at this sequence number. Requires `log`."),
   timestamp: natural
+    .refine((time) => !looksLikeSeconds(time), LOOKS_LIKE_SECONDS)
     .optional()
     .describe("Begin at this time, in ms since the epoch. The default is the earliest record."),
 });

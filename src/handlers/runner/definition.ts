@@ -21,6 +21,7 @@ import type { LogRecord, RecordInput } from "../../client/codec.ts";
 import { type LogDefinition, type LogFamily, paramIn } from "../../client/log-definition.ts";
 import { type Duration, toMs } from "../../client/options.ts";
 import { BATCH_RECORDS_MAX } from "../../log/limits.ts";
+import { LOOKS_LIKE_SECONDS, looksLikeSeconds } from "../../protocol/http/instant.ts";
 import type { WorkerDeclaration } from "../isolate/declarations.ts";
 import { handlerNamePattern } from "../rules/state.ts";
 import { checkExposure, DEFAULT_CALL_BYTES, type Exposure } from "./expose.ts";
@@ -301,6 +302,7 @@ export function define(
   // Reject `new Date()`. At the top level of a Worker the clock is 0, so it would mean 1970 instead of now.
   const isDate = from instanceof Date && from.getTime() > 0;
   check(isDate || from === "earliest" || from === "tail", 'from must be "earliest", "tail" or a fixed Date');
+  check(!looksLikeSeconds(Number(from)), `the time of from ${LOOKS_LIKE_SECONDS}`);
   check(onFailure === "dead-letter" || onFailure === "stop", 'onFailure must be "dead-letter" or "stop"');
   const { expose = {}, version = 0, migrations = {} } = options;
   const batchSize = options.maxBatchSize ?? (form === "batch" ? 100 : BATCH_RECORDS_MAX);

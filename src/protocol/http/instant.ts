@@ -17,3 +17,12 @@ function dateTimeOf(text: string): number {
   const isDay = new Date(date).getUTCDate() === Number(date.slice(-2));
   return isDay ? Date.parse(text) : Number.NaN;
 }
+
+/**
+ * Whether a time that should be in ms since the epoch is probably in seconds. As seconds, these numbers are
+ * the years 2001 to 5138. As ms they end in 1973, so "from an hour ago" would silently mean every record.
+ */
+export const looksLikeSeconds = (time: number): boolean => time >= 1e9 && time <= 1e11;
+
+/** What to say about such a time, after its name. */
+export const LOOKS_LIKE_SECONDS = "looks like seconds, but must be in milliseconds since 1970";

@@ -3,6 +3,7 @@
 
 import { BATCH_RECORDS_MAX } from "../../log/limits.ts";
 import type { ProducerTuple } from "../../log/types.ts";
+import { LOOKS_LIKE_SECONDS, looksLikeSeconds } from "../http/instant.ts";
 import { plainMessages } from "../http/issue-messages.ts";
 import { isLogName } from "../http/log-name.ts";
 import { fencingToken, logName, producerId } from "../http/parameters.ts";
@@ -30,7 +31,7 @@ const start = z
     z.enum(["earliest", "tail", "snapshot"]),
     z.strictObject({ seq: natural, epoch: natural }),
     z.strictObject({ last: natural.min(1) }),
-    z.strictObject({ time: natural }),
+    z.strictObject({ time: natural.refine((time) => !looksLikeSeconds(time), LOOKS_LIKE_SECONDS) }),
   ])
   .transform((from): PageStart => {
     if (typeof from === "number") return { at: "seq", seq: from };

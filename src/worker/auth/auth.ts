@@ -16,6 +16,7 @@ import {
   type Grant,
   type Permissions,
 } from "../../protocol/auth/grant.ts";
+import { LOOKS_LIKE_SECONDS, looksLikeSeconds } from "../../protocol/http/instant.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { type Env, isOpen } from "../../protocol/platform/env.ts";
 import { keysUrlOf } from "../../protocol/platform/variables.ts";
@@ -89,6 +90,8 @@ function grantBySite(permissions: Permissions | null): Grant {
         "the secret TIMBERLINE_ADMIN_TOKEN.",
     );
   const { actions, prefix, subject, expiresAt = null, limits, callRate } = permissions;
+  if (expiresAt !== null && looksLikeSeconds(expiresAt))
+    throw new ProblemError("misconfigured", `The \`expiresAt\` of \`authorize\` ${LOOKS_LIKE_SECONDS}.`);
   const grant = { actions, prefix, subject, expiresAt, ...(callRate && { callRate: rateBySite(callRate) }) };
   if (limits === undefined) return grant;
   const { appendsPerSecond = null, bytes = null, logs = null } = limits;

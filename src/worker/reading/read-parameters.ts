@@ -1,4 +1,4 @@
-import { instantOf } from "../../protocol/http/instant.ts";
+import { instantOf, LOOKS_LIKE_SECONDS, looksLikeSeconds } from "../../protocol/http/instant.ts";
 import { consistencyQuery, naturalParameter } from "../../protocol/http/parameters.ts";
 import { parsePosition } from "../../protocol/http/position.ts";
 import * as z from "../../protocol/http/zod.ts";
@@ -126,6 +126,7 @@ function seqStart(text: string): PageStart | string {
 
 /** Parses a time. Returns an error message if it is invalid. */
 function timeStart(text: string): PageStart | string {
+  if (looksLikeSeconds(Number(text))) return LOOKS_LIKE_SECONDS;
   const timestamp = instantOf(text);
   if (timestamp !== null) return { at: "time", timestamp };
   return (

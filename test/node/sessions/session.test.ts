@@ -245,6 +245,12 @@ describe("a live reader", () => {
     expect(wire.saved?.readers).toMatchObject([{ id: 1, next: 3, credit }]);
   });
 
+  test("is refused if its time is in seconds", async () => {
+    await say(follow(0, { from: { time: 1_798_761_600 } }));
+    const detail = expect.stringContaining("looks like seconds");
+    expect(wire.said.at(-1)).toMatchObject({ kind: "error", reader: 0, problem: { status: 400, detail } });
+  });
+
   test("begins where it is told to", async () => {
     scene.run(appendTo("a", { count: 5 }));
     await say(
