@@ -13,7 +13,7 @@ import { LRUCache } from "lru-cache";
 import { CodecError } from "../base/packed.ts";
 import { Rebuildable } from "../base/rebuildable.ts";
 import { softInvariants } from "../base/soft-invariant.ts";
-import { Alarm } from "../isolate/timers.ts";
+import { Alarm, byTimer } from "../isolate/timers.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import { type NodeVars, optionsFrom } from "../protocol/platform/node-options.ts";
 import { accountLimitIn } from "../protocol/transport/account-limit.ts";
@@ -45,6 +45,9 @@ import { Sockets } from "./sessions/sockets.ts";
  * platform maintenance, that only wastes one write.
  */
 const ALARM_LOST_AFTER_MS = 2_000;
+
+/** A halted node restarts by itself after this long, in case the request that halted it was stopped. */
+const HALT_MS_MAX = 10_000;
 
 /**
  * The ids of objects whose last instance stopped because its database was full. There was no space to store
@@ -100,6 +103,8 @@ export class NodeObject extends DurableObject<NodeEnv> {
   readonly #host: ObjectHost;
   /** Set while this instance waits for its last writes before it ends. */
   #isEnding = false;
+  /** Set after a simulated crash that keeps the node down. The instance is then ending too. */
+  #isHalted = false;
   readonly #startedAt = Date.now();
   readonly #counters = new ObjectCounters(() => Date.now());
 
@@ -193,6 +198,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
   override async fetch(request: Request): Promise<Response> {
     const path = ownPath(request, this.#origin);
     if (path === null) return refuseOutsider();
+    if (this.#isHalted && path !== paths.abort) return new Response(null, { status: 503 });
     this.#counters.requests += 1;
     this.#host.beginEvent();
     try {
@@ -206,6 +212,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
 
   /** If this throws, the object restarts and the platform retries the alarm. */
   override async alarm(info?: AlarmInvocationInfo): Promise<void> {
+    if (this.#isHalted) return;
     // Deadlines run before `fired`. Otherwise one could set an alarm for the tick that is about to run.
     this.#host.beginEvent();
     this.#alarm.fired(info?.scheduledTime);
@@ -253,7 +260,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
       case paths.erase:
         return this.#erase();
       case paths.abort:
-        return this.#abort(new URL(request.url).searchParams.has("erase"));
+        return this.#abort(new URL(request.url).searchParams);
       case CLASS_PATH:
         return new Response(NODE_CLASS);
       default:
@@ -382,10 +389,15 @@ export class NodeObject extends DurableObject<NodeEnv> {
     return new Response(null);
   }
 
-  async #abort(erases: boolean): Promise<Response> {
+  async #abort(query: URLSearchParams): Promise<Response> {
     if (this.env.TIMBERLINE_LOCAL !== "on") return new Response(null, { status: 404 });
-    if (erases) return this.#erase();
-    this.ctx.abort("a crash was asked for");
+    if (query.has("erase")) return this.#erase();
+    const restart = (): void => this.ctx.abort("a crash was asked for");
+    if (query.has("halt")) {
+      this.#isEnding = true;
+      this.#isHalted = true;
+      byTimer(HALT_MS_MAX, restart);
+    } else restart();
     return new Response(null);
   }
 

@@ -60,7 +60,7 @@ export function objectNodes(env: NodesEnv): Nodes {
     bootstrapRecord: (address, update) => askBootstrapRecord(namespace, address, update),
     socket: (address, opening, timeoutMs, slow) =>
       openSocket(namespace, address, opening, timeoutMs, reportingSlow(slow)),
-    abort: (address, erase) => requestAbort(namespace, address, erase),
+    abort: (address, kind) => requestAbort(namespace, address, kind),
   };
 }
 

@@ -6,7 +6,7 @@ import type { SchemaVersion } from "../log/types.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { GeoLocation } from "../protocol/platform/regions.ts";
 import type { AnswerOf } from "../protocol/transport/answers.ts";
-import type { BootstrapRecord } from "../protocol/transport/calls.ts";
+import type { BootstrapRecord, CrashKind } from "../protocol/transport/calls.ts";
 import type { NodeAddress, Reply, Request, RequestHeader } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import type { Identity } from "../raft/configuration.ts";
@@ -89,6 +89,6 @@ export interface Nodes {
    * Opens a WebSocket to a node. `opening` describes its purpose. The status is 101 if the node accepts it.
    */
   socket(address: NodeAddress, opening: string, timeoutMs: number, slow: SlowCall): Promise<Response>;
-  /** Crashes a node of a local cluster. With `erase`, the node also loses its storage. */
-  abort(address: NodeAddress, erase: boolean): Promise<void>;
+  /** Crashes a node of a local cluster. */
+  abort(address: NodeAddress, kind: CrashKind): Promise<void>;
 }

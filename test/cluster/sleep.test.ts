@@ -78,6 +78,7 @@ test("people who crash its leader see an election in the answer and in the log, 
   expect(body).toMatchObject({ crashed: leader, leader: expect.any(Number) });
   const next = body as ClusterStatus;
   expect(next.term).toBeGreaterThan(term);
+  expect(next.leader).not.toBe(leader);
   await expect
     .poll(() => logged.filter((line) => line.startsWith("Node ")))
     .toEqual([

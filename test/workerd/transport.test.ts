@@ -170,7 +170,7 @@ it("a node that is erased in a crash has neither an identity nor an alarm", asyn
   const member = (await new TestCluster(1).bootstrap()).member(1);
   await requestAbort(env.TIMBERLINE_NODES, member);
   expect(await nodeStatus(env.TIMBERLINE_NODES, member)).not.toBeNull();
-  await requestAbort(env.TIMBERLINE_NODES, member, true);
+  await requestAbort(env.TIMBERLINE_NODES, member, "erase");
   expect(await nodeStatus(env.TIMBERLINE_NODES, member)).toBeNull();
   const { stub } = linkOf(env.TIMBERLINE_NODES, member);
   expect(await runInDurableObject(stub, (_, { storage }) => storage.getAlarm())).toBeNull();

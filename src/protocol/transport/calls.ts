@@ -250,14 +250,20 @@ export async function openSocket(
   return response.status === 101 ? new Response(null, response) : response;
 }
 
-/** Simulates a crash of a node, on local clusters only. With `erase`, the node also loses its storage. */
+/**
+ * What a node does after a simulated crash. With `erase`, it restarts without its storage. With `halt`, it
+ * stays down until the next crash restarts it.
+ */
+export type CrashKind = "restart" | "erase" | "halt";
+
+/** Simulates a crash of a node, on local clusters only. */
 export async function requestAbort(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
-  erase = false,
+  kind: CrashKind = "restart",
 ): Promise<void> {
-  const path = erase ? `${paths.abort}?erase` : paths.abort;
-  // The object dies before it can answer.
+  const path = `${paths.abort}?${kind}`;
+  // The object may die before it can answer.
   await post(openLink(nodes, address), path, { body: "" }, GRACE_MS, parse).catch(nullIfUnreachable);
 }
 

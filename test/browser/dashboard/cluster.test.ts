@@ -63,7 +63,7 @@ async function crashLeader(): Promise<void> {
 test("an election is seen as it happens", async () => {
   await client.log("a").create();
   await crashLeader();
-  await opened.page.getByText(/^\S+ Node \d leads (now|again), in term \d+\.$/).waitFor();
+  await opened.page.getByText(/^\S+ Node \d leads now, in term \d+\.$/).waitFor();
   await opened.page.getByText("All is well").waitFor();
   await expectSound(opened);
 });

@@ -4,7 +4,7 @@ import type { Node } from "../../../src/node/node.ts";
 import { PING_TEXT } from "../../../src/protocol/sessions/messages.ts";
 import { decodeOpening, type SocketOpening } from "../../../src/protocol/sessions/protocol.ts";
 import { type AnswerOf, answerTo } from "../../../src/protocol/transport/answers.ts";
-import type { BootstrapRecord } from "../../../src/protocol/transport/calls.ts";
+import type { BootstrapRecord, CrashKind } from "../../../src/protocol/transport/calls.ts";
 import type { FailureReason } from "../../../src/protocol/transport/failures.ts";
 import type { NodeAddress, Reply, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
@@ -173,9 +173,10 @@ export class ScriptedNodes implements Nodes {
     return response;
   }
 
-  async abort(to: NodeAddress, erase: boolean): Promise<void> {
+  async abort(to: NodeAddress, kind: CrashKind): Promise<void> {
+    if (kind === "halt") return this.cluster.stop(nameOf(to));
     this.aborted.push(to.id);
-    if (erase) this.cluster.wipe(nameOf(to));
+    if (kind === "erase") this.cluster.wipe(nameOf(to));
     else this.cluster.restart(nameOf(to));
   }
 

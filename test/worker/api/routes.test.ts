@@ -210,17 +210,27 @@ describe("a local crash", () => {
     expect(deployed.nodes.aborted).toEqual([]);
   });
 
-  test("hits the leader, if asked to, and waits for the next one", async () => {
+  test("of the leader always lets another node take over, and the crashed one returns", async () => {
     await api.send("PUT", "/v1/logs/a");
-    api.cluster.makeLeader(3);
-    const crash = () => api.send("POST", "/v1/local/nodes/leader/abort");
-    expect((await crash()).json).toEqual({ crashed: 3, leader: api.cluster.leader(), term: 3 });
-    expect(api.nodes.aborted).toEqual([3]);
+    for (let round = 0; round < 12; round += 1) {
+      const crashed = api.cluster.leader();
+      const { json } = await api.send("POST", "/v1/local/nodes/leader/abort");
+      expect(json).toEqual({ crashed, leader: api.cluster.leader(), term: expect.any(Number) });
+      expect(json.leader).not.toBe(crashed);
+      expect(api.nodes.aborted.splice(0)).toEqual([crashed]);
+    }
+  });
+
+  test("of the only node lets it lead again", async () => {
+    const alone = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_REGIONS: "wnam" });
+    await alone.send("PUT", "/v1/logs/a");
+    const { json } = await alone.send("POST", "/v1/local/nodes/leader/abort");
+    expect(json).toEqual({ crashed: 1, leader: 1, term: 2 });
   });
 
   test("fails if no next leader is elected, or if there is no leader to crash", async () => {
     await api.send("PUT", "/v1/logs/a");
-    api.cluster.network.passes = () => api.nodes.aborted.length === 0;
+    api.cluster.network.passes = () => api.cluster.machine(1).isUp && api.nodes.aborted.length === 0;
     const crash = () => api.send("POST", "/v1/local/nodes/leader/abort");
     expect(await crash()).toMatchObject(problem(503, "no-leader"));
     expect(await crash()).toMatchObject(problem(503, "no-leader"));

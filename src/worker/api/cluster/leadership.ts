@@ -90,8 +90,8 @@ const ONLY_LOCAL =
 /**
  * `POST /v1/local/nodes/{id}/abort`: crashes a node, in the shard of `?shard=`. Only a local cluster has this
  * route, and the OpenAPI document leaves it out. With `?erase=true` the node also loses its storage. The id
- * `leader` is for people who want to see the others take over: the answer and the Worker's log then name the
- * next leader.
+ * `leader` is for people who want to see the others take over: the node stays down until they have, and the
+ * answer and the Worker's log name the next leader.
  */
 export const abortNode: Route = (routes, api, { method, path }) => {
   const params = z.object({ id: nodeId.or(z.literal("leader")) });
@@ -108,10 +108,20 @@ export const abortNode: Route = (routes, api, { method, path }) => {
     if (node === undefined) throw new ProblemError("no-leader", "There is no leader now.");
     const member = membersFound(status, ctx.shard).find((candidate) => candidate.id === node);
     if (member === undefined) throw nodeNotFound(ctx.shard.name, node);
-    await ctx.call.nodes.abort(member, erase !== undefined);
-    if (id !== "leader" || status.leader === null) return c.body(null, 204);
+    const { nodes } = ctx.call;
+    const kind = erase === undefined ? "restart" : "erase";
+    if (id !== "leader" || status.leader === null) {
+      await nodes.abort(member, kind);
+      return c.body(null, 204);
+    }
+    // A leader that restarts campaigns at once, and wins before the others miss it (decision 31). So it stays
+    // down, unless the others are no majority without it.
+    const halts = kind === "restart" && status.leader.configuration.voters.length > 2;
+    await nodes.abort(member, halts ? "halt" : kind);
     console.log(`Node ${node}, the leader, crashed.`);
-    const { identity, currentTerm: term } = await successor(ctx, status.leader.currentTerm);
+    const { identity, currentTerm: term } = await successor(ctx, status.leader.currentTerm).finally(
+      () => halts && nodes.abort(member, "restart"),
+    );
     console.log(`Node ${identity.id} leads now, in term ${term}.`);
     // The line end puts the next prompt of a terminal on a line of its own.
     const text = `${JSON.stringify({ crashed: node, leader: identity.id, term })}\n`;

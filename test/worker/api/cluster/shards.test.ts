@@ -111,7 +111,7 @@ test("leadership, members and a crash concern only the shard that is named", asy
   expect(added?.identity.shards).toBe(4);
   const abort = vi.spyOn(api.nodes, "abort");
   await api.sibling().send("POST", "/v1/local/nodes/2/abort?shard=c");
-  expect(abort.mock.calls).toMatchObject([[{ shard: "main~c", id: 2 }, false]]);
+  expect(abort.mock.calls).toMatchObject([[{ shard: "main~c", id: 2 }, "restart"]]);
 });
 
 test("the cluster is ready only if each shard has a leader", async () => {
