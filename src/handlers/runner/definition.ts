@@ -302,7 +302,7 @@ export function define(
   // Reject `new Date()`. At the top level of a Worker the clock is 0, so it would mean 1970 instead of now.
   const isDate = from instanceof Date && from.getTime() > 0;
   check(isDate || from === "earliest" || from === "tail", 'from must be "earliest", "tail" or a fixed Date');
-  check(!looksLikeSeconds(Number(from)), `the time of from ${LOOKS_LIKE_SECONDS}`);
+  check(!looksLikeSeconds(Number(from)), `from has a time that ${LOOKS_LIKE_SECONDS}`);
   check(onFailure === "dead-letter" || onFailure === "stop", 'onFailure must be "dead-letter" or "stop"');
   const { expose = {}, version = 0, migrations = {} } = options;
   const batchSize = options.maxBatchSize ?? (form === "batch" ? 100 : BATCH_RECORDS_MAX);

@@ -32,6 +32,7 @@ it.each<[string, unknown]>([
   ["logs", "_handlers"],
   ["from", "latest"],
   ["from", new Date(0)],
+  ["from", new Date(1_798_761_600)],
   ["from", new Date(Number.NaN)],
   ["maxBatchSize", 1_001],
   ["maxConcurrency", 0],
