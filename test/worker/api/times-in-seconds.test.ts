@@ -46,8 +46,8 @@ test("the client throws that refusal, also for a date that was made from seconds
   const date = new Date(1_798_761_600);
   for (const time of [date, date.getTime()]) {
     await expect(log.page({ from: { time } })).rejects.toThrow("looks like seconds");
-    await expect(Array.fromAsync(log.read({ from: { time } }))).rejects.toThrow("looks like seconds");
-    await expect(Array.fromAsync(log.tail({ from: { time } }))).rejects.toThrow("looks like seconds");
+    for (const records of [log.read({ from: { time } }), log.tail({ from: { time } })])
+      await expect(records[Symbol.asyncIterator]().next()).rejects.toThrow("looks like seconds");
   }
   await expect(client.handler("bill").replay({ from: date })).rejects.toThrow("looks like seconds");
 });
