@@ -105,17 +105,17 @@ describe("the health of a cluster", () => {
     ],
     [
       "down",
-      "Wait for nodes 2 (region-2) and 3 (region-3); only if they are lost for good",
+      "wait for nodes 2 (region-2) and 3 (region-3); only if they are lost for good",
       status([member(1), member(2, lost), member(3, lost)]),
     ],
     [
       "down",
-      "Wait for node 3 (region-3); only if it is lost for good",
+      "wait for node 3 (region-3); only if it is lost for good",
       status([member(1), member(2, empty), member(3, lost)]),
     ],
     [
       "down",
-      "The storage of nodes 2 (region-2) and 3 (region-3) is lost or damaged, so waiting does not help",
+      "the storage of nodes 2 (region-2) and 3 (region-3) is lost or damaged, so waiting does not help",
       status([member(1), member(2, empty), member(3, empty)]),
     ],
     [
@@ -373,4 +373,20 @@ describe("the health of handlers", () => {
     expect(text).toMatch(/mail has stopped.+can't survive a node failure.+bill has 1 dead letter/s);
     expect(healthOf(status(three, { handlers, leader: null })).level).toBe("down");
   });
+});
+
+test("whatever has taken a majority away, the advice begins with a rollback", () => {
+  const states = ["started", "damaged", "absent", "unreachable"] as const;
+  const all = [1, 2, 3, 5].flatMap((size) =>
+    Array.from({ length: 4 ** size }, (_, digits) => {
+      const stateAt = (at: number) => states[Math.floor(digits / 4 ** at) % 4] ?? "started";
+      return status(Array.from({ length: size }, (_, at) => member(at + 1, { state: stateAt(at) })));
+    }),
+  );
+  all.push(status([member(1, empty)], { storageLost: true }));
+  all.push(status([member(1, lost)], { configuration: null }));
+  for (const one of all.filter(lacksMajority)) {
+    expect(one.verdicts[0]?.advice).toMatch(/^If you have just deployed, roll back first/);
+    expect(healthOf(one).text.split(/salvage/i)[0]).toContain("roll back");
+  }
 });

@@ -22,7 +22,8 @@ const SALVAGE = "see `--salvage` in `timberline backup --help`";
 
 export function* shardVerdicts(shard: ShardSummary, { noun, flag }: ShardWording): Generator<VerdictDraft> {
   const { configuration, members, split, overload, erasure } = shard;
-  const unavailability = withoutMajority(shard) ?? (shard.leader === null ? leaderless(shard) : null);
+  const unavailability =
+    afterRollback(withoutMajority(shard)) ?? (shard.leader === null ? leaderless(shard) : null);
   if (unavailability !== null) yield { ...unavailability, ...outage };
 
   const elections = Math.max(0, ...members.map(({ recentElections = 0 }) => recentElections));
@@ -60,6 +61,15 @@ export function* shardVerdicts(shard: ShardSummary, { noun, flag }: ShardWording
   if (overload) yield { kind: "cannot-split", ...cannotSplit(overload) };
 }
 
+/**
+ * Suppose that a build misreads intact rows. Its nodes look damaged, or fail to start. A rollback brings
+ * everything back (decision 56), but a salvage by that build would leave those rows out.
+ */
+function afterRollback(verdict: VerdictDraft | null): VerdictDraft | null {
+  const rollback = "If you have just deployed, roll back first, because the data may be intact.";
+  return verdict && { ...verdict, advice: `${rollback} Otherwise ${verdict.advice}` };
+}
+
 function withoutMajority(shard: ShardSummary): VerdictDraft | null {
   const { configuration, members, storageLost } = shard;
   if (storageLost)
@@ -67,14 +77,14 @@ function withoutMajority(shard: ShardSummary): VerdictDraft | null {
       kind: "majority-lost",
       nodes: idsOf(members),
       text: "All nodes have lost their storage, so waiting does not help.",
-      advice: "Salvage the other shards, or restore a backup: see `timberline backup --help`.",
+      advice: "salvage the other shards, or restore a backup: see `timberline backup --help`.",
     };
   if (configuration === null)
     return {
       kind: "no-majority",
       nodes: idsOf(members),
       text: `No node answers${errorOf(members)}.`,
-      advice: "Check Cloudflare's status page, and the Worker's log in the Cloudflare dashboard.",
+      advice: "check Cloudflare's status page, and the Worker's log in the Cloudflare dashboard.",
     };
   const voters = lostQuorum(shard, (member) => !isUp(member));
   return voters === undefined ? null : tooFewOf(voters);
@@ -92,11 +102,11 @@ function tooFewOf(voters: readonly ClusterMember[]): VerdictDraft {
   const nodes = idsOf(silent);
   if (answering + recoverable.length >= needed) {
     const they = recoverable.length === 1 ? "it is" : "they are";
-    const advice = `Wait for ${nodeList(recoverable)}; only if ${they} lost for good, ${SALVAGE}.`;
+    const advice = `wait for ${nodeList(recoverable)}; only if ${they} lost for good, ${SALVAGE}.`;
     return { kind: "no-majority", nodes, text, advice };
   }
   const faulty = nodeList(silent.filter(isFaulty));
-  const advice = `The storage of ${faulty} is lost or damaged, so waiting does not help: ${SALVAGE}.`;
+  const advice = `the storage of ${faulty} is lost or damaged, so waiting does not help: ${SALVAGE}.`;
   return { kind: "majority-lost", nodes, text, advice };
 }
 
