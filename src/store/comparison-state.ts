@@ -40,18 +40,23 @@ export interface StoredComparison {
   readonly bookmark: Bookmark;
   /** The last snapshot that a fast pass has begun to check, by its consistent index. */
   readonly checkedSnapshot: Index;
+  /** The number of that pass. Null once all members have agreed with this node, in it or in a later one. */
+  readonly unconfirmedSince: number | null;
 }
 
 /** Two nodes that have had different maps at the same index. `low` is the smaller id. */
 export interface Difference {
   readonly low: NodeId;
   readonly high: NodeId;
+  /** Those of the two whose map was an unconfirmed copy then. Their word does not count against the other. */
+  readonly copies: readonly NodeId[];
 }
 
 export const firstComparison: StoredComparison = {
   progress: { pass: 1, isFast: false, bytes: 0, missed: [], rangeAt: 0, last: null },
   bookmark: { prefix: "", page: null },
   checkedSnapshot: toIndex(0),
+  unconfirmedSince: null,
 };
 
 const nodeIds = listOf<NodeId>({ read: toNatural, write: (id) => id });
@@ -67,6 +72,9 @@ export const comparisonCodec = tuple<StoredComparison>({
   }),
   bookmark: tuple<Bookmark>({ prefix: toText, page: nullable(toNatural) }),
   checkedSnapshot: toRaftIndex,
+  unconfirmedSince: nullable(toNatural),
 });
 
-export const differencesCodec = listOf(tuple<Difference>({ low: toNatural, high: toNatural }));
+export const differencesCodec = listOf(
+  tuple<Difference>({ low: toNatural, high: toNatural, copies: nodeIds }),
+);

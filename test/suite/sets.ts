@@ -33,7 +33,7 @@ export const tooLong = [
   "test/handlers/leader/{mixed-code,named-timers,operations,outputs,renames,restore,retention}.test.ts",
   "test/handlers/leader/{backpressure,shared-cycles,sleep,sources,state,timers,transaction-size}.test.ts",
   "test/log/state-machine/bookkeeping.test.ts",
-  "test/node/comparison/comparison.test.ts",
+  "test/node/comparison/{comparison,copies}.test.ts",
   "test/node/database/rollback.test.ts",
   "test/node/sessions/splits.test.ts",
   "test/node/sickness/monitor.test.ts",

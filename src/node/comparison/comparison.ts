@@ -18,7 +18,7 @@ import type { Leader } from "../../raft/state.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Difference, PassProgress } from "../../store/comparison-state.ts";
 import type { NodeDeps } from "../host.ts";
-import { type Divergence, differencesIn } from "./divergence.ts";
+import { type Divergence, differencesIn, rivalsOf } from "./divergence.ts";
 import { Participant } from "./participant.ts";
 import { type ComparedRange, isSameRange, type RangeHash } from "./range-hash.ts";
 
@@ -41,7 +41,7 @@ export interface ComparisonGossip {
   /** From the leader. */
   request?: { readonly range: ComparedRange; readonly progress: PassProgress };
   /** From a follower. */
-  answer?: { readonly range: ComparedRange; readonly hash: number };
+  answer?: { readonly range: ComparedRange; readonly hash: number; readonly isCopy: boolean };
   wantsPass?: true;
 }
 
@@ -50,6 +50,8 @@ interface Round {
   readonly leader: Readonly<Leader>;
   readonly range: ComparedRange;
   readonly hashes: Map<NodeId, number>;
+  /** See `Participant.isCopy`. */
+  readonly copies: Set<NodeId>;
 }
 
 export class Comparison {
@@ -102,9 +104,10 @@ export class Comparison {
   }
 
   #followerGossip(): ComparisonGossip {
-    const { current, wantsPass } = this.#own;
+    const { current, wantsPass, isCopy } = this.#own;
     const gossip: ComparisonGossip = wantsPass ? { wantsPass } : {};
-    if (this.#isAsked && current?.result) gossip.answer = { range: current.range, hash: current.result.hash };
+    if (this.#isAsked && current?.result)
+      gossip.answer = { range: current.range, hash: current.result.hash, isCopy };
     return gossip;
   }
 
@@ -119,11 +122,14 @@ export class Comparison {
     if (message.from === leader) {
       this.#isAsked = request !== undefined;
       if (request) this.#own.take(request.range, request.progress);
+      this.#confirm();
     }
     const peer = role.name === "leader" && sleepState === null ? role.peers.get(message.from) : undefined;
     if (peer === undefined) return;
-    if (answer && this.#round && isSameRange(answer.range, this.#round.range))
+    if (answer && this.#round && isSameRange(answer.range, this.#round.range)) {
       this.#round.hashes.set(message.from, answer.hash);
+      if (answer.isCopy) this.#round.copies.add(message.from);
+    }
     if (wantsPass && keepsUp(peer) && !this.isBusy) this.beginFastPass();
   }
 
@@ -163,22 +169,30 @@ export class Comparison {
     const { progress, next: from } = this.#own;
     const bytesMax = progress.isFast ? FAST_RANGE_BYTES : RANGE_PAGES * options.store.pageBytes;
     const range = { index: raft.state.lastIndex, from, bytesMax };
-    this.#round = { leader, range, hashes: new Map() };
+    this.#round = { leader, range, hashes: new Map(), copies: new Set() };
     this.#since = now();
     this.#own.take(range, { ...progress, rangeAt: Math.floor(host.now()) });
   }
 
   /** Ends a round once its hashes are there. A member that is down or far behind does not hold it up. */
-  #review({ leader, hashes }: Round, elapsedMs: number): void {
+  #review({ leader, hashes, copies }: Round, elapsedMs: number): void {
     const { raft, options } = this.#deps;
     const own = this.#own.current?.result;
     if (!own) return;
     const isAwaited = [...leader.peers].some(([id, peer]) => keepsUp(peer) && !hashes.has(id));
     if (isAwaited && elapsedMs < WAIT_TIMEOUTS * options.electionTimeoutMs) return;
     hashes.set(raft.state.id, own.hash);
+    if (this.#own.isCopy) copies.add(raft.state.id);
     this.#round = null;
-    this.#note(differencesIn(hashes));
+    this.#note(differencesIn(hashes, copies));
     this.#advance(own, hashes);
+    this.#confirm();
+  }
+
+  /** A pass's differences travel with its progress, so this node knows them when it hears of the end. */
+  #confirm(): void {
+    const { raft, divergence } = this.#deps;
+    if (this.#own.isCopy && rivalsOf(raft.state.id, divergence.differences).length === 0) this.#own.confirm();
   }
 
   #advance({ bytes, next }: RangeHash, hashes: Round["hashes"]): void {

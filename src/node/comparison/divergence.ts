@@ -41,9 +41,15 @@ export class Divergence {
   /**
    * A diverged leader sends no snapshot. The receiver would give up a right map for a wrong one, and the two
    * would then be a majority. A successor needs none, because a majority has all committed entries.
+   *
+   * Nor does any leader overwrite a map that differs from its own, unless a majority has found it wrong.
    */
   sendable(messages: readonly Message[]): readonly Message[] {
-    return this.hasDiverged ? messages.filter(({ type }) => type !== "InstallSnapshot") : messages;
+    if (this.#deps.storage.store.differences.length === 0) return messages;
+    const { hasDiverged, divergedNodes, differences } = this;
+    const rivals = rivalsOf(this.#deps.raft.state.id, differences);
+    const mayOverwrite = (id: NodeId) => !hasDiverged && (divergedNodes.includes(id) || !rivals.includes(id));
+    return messages.filter(({ type, to }) => type !== "InstallSnapshot" || mayOverwrite(to));
   }
 
   /**
@@ -55,14 +61,14 @@ export class Divergence {
     return divergedNodes.flatMap((odd) =>
       membersOf(this.#deps.raft.state.configuration)
         .filter((id) => !divergedNodes.includes(id))
-        .map((id) => ({ low: Math.min(id, odd), high: Math.max(id, odd) })),
+        .map((id) => ({ low: Math.min(id, odd), high: Math.max(id, odd), copies: [] })),
     );
   }
 
   /** Stores the differences that are new, and returns whether there were any. */
   add(found: readonly Difference[]): boolean {
     const { store } = this.#deps.storage;
-    const added = found.filter(({ low, high }) => !rivalsOf(low, store.differences).includes(high));
+    const added = found.filter((one) => !store.differences.some((known) => implies(known, one)));
     if (added.length === 0) return false;
     for (const { low, high } of added) console.error(`the data of the nodes ${low} and ${high} differs`);
     store.writeDifferences([...store.differences, ...added]);
@@ -70,25 +76,42 @@ export class Divergence {
   }
 }
 
+/** Whether `b` says nothing new. A pair can be found again with fewer copies, and is then stored again. */
+const implies = (a: Difference, b: Difference): boolean =>
+  a.low === b.low && a.high === b.high && a.copies.every((id) => b.copies.includes(id));
+
 /** The nodes from which a node differs. */
-export const rivalsOf = (id: NodeId, differences: readonly Difference[]): readonly NodeId[] =>
-  differences.flatMap(({ low, high }) => [...(low === id ? [high] : []), ...(high === id ? [low] : [])]);
+export function rivalsOf(id: NodeId, differences: readonly Difference[]): readonly NodeId[] {
+  const own = differences.filter(({ low, high }) => low === id || high === id);
+  return [...new Set(own.map(({ low, high }) => (low === id ? high : low)))];
+}
 
 /**
  * The members that differ from a majority. Nodes that are outvoted themselves don't count towards it. So if
  * no two of three nodes agree, nobody is blamed. Nor is anybody if there are only two.
+ *
+ * Unconfirmed copies don't count either. Suppose that 1 has a wrong page, and sends a snapshot to the new
+ * node 4. The two would outvote 3, which has the last good data.
  */
 export function divergedAmong(configuration: Configuration, differences: readonly Difference[]): NodeId[] {
   const majority = Math.max(2, Math.floor(configuration.voters.length / 2) + 1);
   const isCredible = (id: NodeId): boolean => rivalsOf(id, differences).length < majority;
-  return membersOf(configuration).filter(
-    (id) => rivalsOf(id, differences).filter(isCredible).length >= majority,
-  );
+  const independentRivals = (id: NodeId) =>
+    rivalsOf(
+      id,
+      differences.filter(({ copies }) => copies.every((copy) => copy === id)),
+    );
+  return membersOf(configuration).filter((id) => independentRivals(id).filter(isCredible).length >= majority);
 }
 
-export function differencesIn(hashes: ReadonlyMap<NodeId, number>): readonly Difference[] {
+export function differencesIn(
+  hashes: ReadonlyMap<NodeId, number>,
+  copies: ReadonlySet<NodeId>,
+): readonly Difference[] {
   const ids = [...hashes.keys()];
   return ids.flatMap((low) =>
-    ids.filter((high) => low < high && hashes.get(low) !== hashes.get(high)).map((high) => ({ low, high })),
+    ids
+      .filter((high) => low < high && hashes.get(low) !== hashes.get(high))
+      .map((high) => ({ low, high, copies: [low, high].filter((id) => copies.has(id)) })),
   );
 }

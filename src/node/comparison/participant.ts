@@ -37,6 +37,20 @@ export class Participant {
     return comparison.checkedSnapshot < consistentIndex && map !== null;
   }
 
+  /** Whether this node's map came from a snapshot, and may still repeat a mistake of its sender. */
+  get isCopy(): boolean {
+    const { comparison, consistentIndex } = this.#store;
+    return comparison.checkedSnapshot < consistentIndex || comparison.unconfirmedSince !== null;
+  }
+
+  /** Confirms a copy if a pass over it has missed no member. Call it only if none differs from this node. */
+  confirm(): void {
+    const { comparison } = this.#store;
+    const { last } = comparison.progress;
+    if (last?.missed.length === 0 && last.pass >= (comparison.unconfirmedSince ?? Infinity))
+      this.#store.comparison = { ...comparison, unconfirmedSince: null };
+  }
+
   moveTo(progress: PassProgress, next: string): void {
     const store = this.#store;
     const prefix = withoutNames(next);
@@ -60,7 +74,7 @@ export class Participant {
     store.watch(range.index, (map) => {
       // Suppose that a page has gone back to an older version. The cache would hide that until a restart.
       current.result = store.pages.pastCache(() => hashRange(map, range));
-      if (progress.isFast && range.from === "") this.#stopAsking();
+      if (progress.isFast && range.from === "" && this.wantsPass) this.#stopAsking(progress.pass);
     });
   }
 
@@ -71,11 +85,15 @@ export class Participant {
   #sawFastPass(pass: number): void {
     const consistentIndex = this.#store.consistentIndex;
     if (this.#firstSeen?.consistentIndex !== consistentIndex) this.#firstSeen = { consistentIndex, pass };
-    else if (pass > this.#firstSeen.pass) this.#stopAsking();
+    else if (pass > this.#firstSeen.pass) this.#stopAsking(pass);
   }
 
-  #stopAsking(): void {
+  #stopAsking(pass: number): void {
     const store = this.#store;
-    store.comparison = { ...store.comparison, checkedSnapshot: store.consistentIndex };
+    store.comparison = {
+      ...store.comparison,
+      checkedSnapshot: store.consistentIndex,
+      unconfirmedSince: pass,
+    };
   }
 }

@@ -9,13 +9,13 @@ export const goldenBytes: Readonly<Record<string, string>> = {
   directory: `
     kEB545kBkjQBApGSAwSRBZGSBjSRkjQHCAk=`,
   raftMetadata: `
-    CEpUwZYBkZU0BwLOkt0nscQCMTKTAaNrZXkCNJIDBJGSBQY=`,
+    S9cOlpYBkZU0BwLOkt0nscQCMTKTAaNrZXkCNJIDBJGTBQaRBw==`,
   logHeader: `
     Lsz705sBATQCAwQFBgcICQ==`,
   logData: `
     lAGRlTQHAc548+fCxAIxMsQCMTKRljSja2V5AQIDBA==`,
   raftState: `
-    lQGTAQLClQMENAWRBqJ7fZQ0AQKTlgHDApEDBJMFkQYHkqJsLwg0`,
+    lQGTAQLClQMENAWRBqJ7fZQ0AQKUlgHDApEDBJMFkQYHkqJsLwg0CQ==`,
   create: `
     mwEAFZCkbmFtZTUWxEyXAZ01AwTDlaFwKSqhZiuldG9rZW6md3JpdGVyljOmc291cmNlNQeRkjM1CAUCk6RmaWxlNQMGkwkKC4Gk
     dHRsUwEMkzUNwsORkg41laFwKSqhZiuSF8QCMTI0`,

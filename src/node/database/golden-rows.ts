@@ -89,7 +89,7 @@ const singleRows = () => ({
     incomingSnapshot: { baseIndex: toIndex(1), next: "key", consistentIndex: toIndex(2) },
     consistentIndex: index,
     pins: { snapshot: toIndex(3), backup: toIndex(4) },
-    differences: [{ low: 5, high: 6 }],
+    differences: [{ low: 5, high: 6, copies: [7] }],
   }),
 });
 
@@ -136,6 +136,7 @@ const comparison = {
   },
   bookmark: { prefix: "l/", page: 8 },
   checkedSnapshot: index,
+  unconfirmedSince: 9,
 };
 
 const state: LogState = {

@@ -7,7 +7,7 @@ import { firstValue, type Sql } from "../../store/database.ts";
 import { StorageError, type SuspectRow } from "../../store/errors.ts";
 
 /** Read docs/development/formats.md before you change this. Earlier versions were never released. */
-export const SCHEMA_VERSION = 7;
+export const SCHEMA_VERSION = 8;
 
 export interface NodeRow {
   readonly identity: Identity;

@@ -116,8 +116,12 @@ function* differences(members: readonly ClusterMember[], { flag }: ShardWording)
   if (disputed.length > 0)
     yield {
       ...alarm,
-      text: `The data of ${nodeList(disputed)} differs, and no majority shows which is right.`,
-      advice: "Replace no node yet. Run `timberline doctor --compare` once all nodes are up.",
+      text:
+        `The data of ${nodeList(disputed)} differs, and no majority shows which is right. ` +
+        "A node that has just copied another's data does not count.",
+      advice:
+        "Replace no node, because it may have the last good copy. Run `timberline doctor --compare` once " +
+        "all nodes are up. If that names no single node, read the incident guide.",
     };
 }
 

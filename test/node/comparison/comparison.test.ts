@@ -80,7 +80,7 @@ describe("a node that has diverged", () => {
     app.append("in/a", 1);
     await app.pass(100);
     const { divergence, raft, placement } = app.cluster.node(1).deps ?? expect.fail("no member");
-    divergence.add([2, 3].map((high) => ({ low: 1, high })));
+    divergence.add([2, 3].map((high) => ({ low: 1, high, copies: [] })));
     const handOver = vi.spyOn(placement, "beforeReplication").mockReturnValue();
     await app.pass(20_000);
     expect([raft.state.role.name, app.calls.length]).toEqual(["leader", 1]);
@@ -124,7 +124,7 @@ describe("a node that has diverged", () => {
   it("stays blamed while a healthy node is replaced", () => {
     const cluster = shardWith();
     // The maps are equal, as they are in all ranges but one. So no pass can bring the blame back.
-    cluster.node(1).deps?.divergence.add([1, 2].map((low) => ({ low, high: 3 })));
+    cluster.node(1).deps?.divergence.add([1, 2].map((low) => ({ low, high: 3, copies: [] })));
     work(cluster, 500);
     cluster.wipe(2);
     cluster.until(() => {

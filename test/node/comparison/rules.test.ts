@@ -1,3 +1,4 @@
+import fc from "fast-check";
 import { expect, it, vi } from "vitest";
 import { pack } from "../../../src/base/packed.ts";
 import { differencesIn, divergedAmong } from "../../../src/node/comparison/divergence.ts";
@@ -32,9 +33,26 @@ it("exactly the nodes outside of an agreeing majority are blamed, whatever their
       const hashes = new Map(voters.map((id, at) => [id, Math.floor(digits / 3 ** at) % 3]));
       const others = [0, 1, 2].map((hash) => voters.filter((id) => hashes.get(id) !== hash));
       const minority = others.find(({ length }) => length < size / 2) ?? [];
-      expect(divergedAmong(configuration, differencesIn(hashes))).toEqual(minority);
+      expect(divergedAmong(configuration, differencesIn(hashes, new Set()))).toEqual(minority);
     }
   }
+});
+
+it("a node is blamed only by an agreeing majority without unconfirmed copies", () => {
+  const member = fc.record({ hash: fc.nat(2), isCopy: fc.boolean() });
+  fc.assert(
+    fc.property(fc.array(member, { minLength: 2, maxLength: 5 }), (drawn) => {
+      const { configuration } = bootstrapIdentity("main", 1, Array(drawn.length).fill("weur"));
+      const { voters } = configuration;
+      const hashes = new Map(drawn.map(({ hash }, at) => [at + 1, hash]));
+      const copies = new Set(voters.filter((id) => drawn[id - 1]?.isCopy));
+      const votesFor = (hash: number) => drawn.filter((one) => one.hash === hash && !one.isCopy).length;
+      const right = [0, 1, 2].find((hash) => votesFor(hash) > drawn.length / 2);
+      const wrong = voters.filter((id) => right !== undefined && hashes.get(id) !== right);
+      expect(divergedAmong(configuration, differencesIn(hashes, copies))).toEqual(wrong);
+    }),
+    { numRuns: 1_000 },
+  );
 });
 
 it("a snapshot is not hashed before its replay has ended", () => {

@@ -135,9 +135,9 @@ const status: Required<Status> = {
 const range = { index, from: "a", bytesMax: 9 };
 
 const comparison: Required<ComparisonGossip> = {
-  differences: [{ low: 1, high: 3 }],
+  differences: [{ low: 1, high: 3, copies: [3] }],
   request: { range, progress: { pass: 2, isFast: true, bytes: 3, missed: [3], rangeAt: at, last } },
-  answer: { range, hash: 4 },
+  answer: { range, hash: 4, isCopy: true },
   wantsPass: true,
 };
 

@@ -1,6 +1,7 @@
 import type { TestedMutant } from "./mutant.ts";
 
 const tests = "test/node/comparison/comparison.test.ts";
+const copies = "test/node/comparison/copies.test.ts";
 const rules = "test/node/comparison/rules.test.ts";
 
 /** Known faults in the comparison of replicas (decision 57). */
@@ -72,7 +73,7 @@ export const comparisonMutants: readonly TestedMutant[] = [
   {
     name: "comparison: no pass follows a snapshot",
     file: "src/node/comparison/participant.ts",
-    original: "comparison.checkedSnapshot < consistentIndex",
+    original: "comparison.checkedSnapshot < consistentIndex && map !== null",
     fault: "false",
     tests,
     named: "each snapshot",
@@ -132,5 +133,37 @@ export const comparisonMutants: readonly TestedMutant[] = [
     fault: "false",
     tests,
     named: "repeated only once",
+  },
+  {
+    name: "comparison: a copy counts towards a majority",
+    file: "src/node/comparison/divergence.ts",
+    original: "copies.has(id)",
+    fault: "false",
+    tests: copies,
+    named: "never outvoted",
+  },
+  {
+    name: "comparison: a pass that missed a member confirms a copy",
+    file: "src/node/comparison/participant.ts",
+    original: "last?.missed.length === 0",
+    fault: "last !== null",
+    tests: copies,
+    named: "never outvoted",
+  },
+  {
+    name: "comparison: a copy is confirmed although a member differs",
+    file: "src/node/comparison/comparison.ts",
+    original: "divergence.differences).length === 0",
+    fault: "[]).length === 0",
+    tests: copies,
+    named: "never outvoted",
+  },
+  {
+    name: "comparison: a snapshot overwrites a disputed map",
+    file: "src/node/comparison/divergence.ts",
+    original: "!rivals.includes(id)",
+    fault: "true",
+    tests: copies,
+    named: "no snapshot overwrites",
   },
 ];

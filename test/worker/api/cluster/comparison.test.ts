@@ -59,3 +59,16 @@ test("blames nobody if no two nodes agree", async () => {
   const verdicts = [{ kind: "replicas-differ", nodes: [], mustAct: true }];
   expect(await client.cluster().status()).toMatchObject({ leader: 1, verdicts });
 });
+
+test("advises no replacement on the word of a node and its copy", async () => {
+  const { cluster } = api;
+  await garble(1);
+  await cluster.wait(1_000);
+  cluster.compact(1, 2, 3);
+  cluster.wipe(2);
+  await client.log("a").describe();
+  await cluster.waitUntil(() => String(cluster.node(1).configuration?.voters) === "1,3,4");
+  expect(await compare()).toEqual([{ level: "down", text: expect.stringContaining("Replace no node") }]);
+  const { verdicts } = await client.cluster().status();
+  expect(verdicts).toMatchObject([{ kind: "replicas-differ", nodes: [], mustAct: true }]);
+});
