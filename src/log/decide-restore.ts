@@ -3,7 +3,8 @@
  * steps.
  *
  * - Every step can be repeated, so an interrupted restore can simply be run again.
- * - Between `begin` and `finish` the log is *incomplete*, and only accepts steps from the same file.
+ * - Between `begin` and `finish` the log is *incomplete*, and only accepts steps from the same restore.
+ * - Only a later restore brings a deleted log back: see `restore-id.ts`.
  * - Records keep their sequence numbers and timestamps.
  * - A finished log has no gaps after its earliest record.
  */
@@ -26,6 +27,7 @@ import { decodeNames, endOfName, forgottenEnd, nameWrites, slotOfDigest } from "
 import { FORGOTTEN_LOG } from "./limits.ts";
 import { APP_SNAPSHOT_KEY, consumerKey, encodeAppSnapshot, encodeConsumer } from "./metadata.ts";
 import type { Refusal } from "./outcome.ts";
+import { nextRestoreAt, parseRestoreId } from "./restore-id.ts";
 import { hasSlot, holds, type Scope, slotOfLog, slotToStore } from "./slot.ts";
 import { archiveByDefault, isIncomplete, isOver, plainState } from "./state.ts";
 import {
@@ -44,16 +46,14 @@ import {
   type SkipStep,
   toSeq,
 } from "./types.ts";
-import { isHeld, type LogView, lineageOf } from "./view.ts";
+import { type Incarnation, isHeld, type LogView, lineageOf } from "./view.ts";
 
-/** Decides a step of a restore. A log of the same name that didn't come from this file is never changed. */
+/** Decides a step of a restore. A log of the same name that it didn't create is never changed. */
 export function decideRestore(command: RestoreCommand, view: LogView, now: number, scope: Scope): Decision {
   const { name, from, step } = command;
   if (step.kind === "forgotten") return restoreForgotten(step, view, now, scope);
   const incarnation = view.incarnation(name);
-  // A log that was restored and then deleted stays deleted, even after its tombstone is gone.
-  const end = incarnation === null ? forgottenEnd(name, view, from) : null;
-  if (end !== null) return progress(end, true);
+  if (staysDeleted(command, incarnation, view, now)) return progress(endOfName(name, view), true);
   const isOurs = incarnation?.state.restored?.from === from;
   // If the log was deleted while it was incomplete, its restore starts over.
   const hasBegun = isOurs && !(incarnation.deleted && isIncomplete(incarnation));
@@ -83,6 +83,20 @@ export function decideRestore(command: RestoreCommand, view: LogView, now: numbe
       // A time to live counts from the last entry. With its original timestamp, the log could expire at once.
       return finish(step, { ...subject, now: typeof step.state.ttlS === "number" ? now : step.timestamp });
   }
+}
+
+/** Whether this restore, or a later one of its file, made a log that has ended. Its tombstone may be gone. */
+function staysDeleted(
+  { name, from }: RestoreCommand,
+  newest: Incarnation | null,
+  view: LogView,
+  now: number,
+): boolean {
+  if (newest !== null && !isOver(newest, view, now)) return false;
+  const { source, beganAt } = parseRestoreId(from);
+  const restored = newest?.state.restored;
+  const isSameFile = restored && parseRestoreId(restored.from).source === source;
+  return beganAt < (isSameFile ? nextRestoreAt(restored) : (forgottenEnd(name, view, source) ?? 0));
 }
 
 /** About the memory that a decoded epoch takes. */

@@ -40,7 +40,10 @@ const TIME_KEY = "#time";
 /** The progress of the cleanup. The entries that set it also free what the cleanup has found. */
 export const CLEANUP_KEY = "#cleanup";
 
-/** With `from`, the digest stands for the log that was restored under this name from that file. */
+/**
+ * With `from`, the digest stands for the logs that were restored under this name from that file. Its `end` is
+ * then the end of those restores: see `nextRestoreAt`.
+ */
 export function digestOf(name: string, from?: string): Uint8Array {
   const text = from === undefined ? name : `${name} ${from}`;
   const digest = sha256(new TextEncoder().encode(text)).slice(0, DIGEST_BYTES);

@@ -103,7 +103,7 @@ export interface ChangeTimes {
 
 /** Where a restored log came from. */
 export interface Restored {
-  /** The name of the file. Only the same file can continue an incomplete log. */
+  /** See `RestoreId`. Only the same restore can continue an incomplete log. */
   readonly from: string;
   /** The position after the last gap in the records restored so far. Null once the restore is complete. */
   readonly denseFrom: Seq | null;
@@ -336,7 +336,7 @@ export interface AppSnapshotCommand extends AppSnapshot {
 export interface RestoreCommand {
   readonly kind: "restore";
   readonly name: string;
-  /** The name of the backup file. */
+  /** See `RestoreId`. */
   readonly from: string;
   readonly step: RestoreStep;
 }
@@ -362,10 +362,10 @@ export interface ForgottenStep {
   readonly value: Uint8Array;
 }
 
-/** Creates the log, unless the same file has created it. */
+/** Creates the log, unless the same restore has created it. */
 export interface BeginStep extends Pick<LogState, "start" | "beyond" | "createdAt" | "contentType"> {
   readonly kind: "begin";
-  /** The fork's source must come from the same file, and have the records before `start`. */
+  /** The fork's source must come from the same restore, and have the records before `start`. */
   readonly fork: Omit<Fork, "source" | "lineage" | "slot"> | null;
   /** Lets old records be archived while the restore is still running. Defaults to the cluster's rule. */
   readonly archive?: ArchiveRule | undefined;

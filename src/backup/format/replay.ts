@@ -22,7 +22,7 @@ import { type Extent, SoughtPositions } from "./layer.ts";
 import type { Section } from "./sections.ts";
 
 export interface BackupReplayOptions {
-  /** The name of the backup file. */
+  /** See `RestoreId`. */
   readonly from: string;
   /** A random id for the new epoch. A log that an earlier run has begun keeps its own. */
   readonly epoch: number;

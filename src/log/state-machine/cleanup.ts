@@ -15,9 +15,10 @@ import { digestOf, endOfName, type ForgottenName } from "../forgotten.ts";
 import { systemLogs } from "../limits.ts";
 import { ITEM_BYTES, producerBytes } from "../metadata.ts";
 import { gapsIn, neededRanges } from "../needed.ts";
+import { nextRestoreAt, parseRestoreId } from "../restore-id.ts";
 import { hasSlot, holds, type Slots, slotOf } from "../slot.ts";
 import { isExpired, isIncomplete } from "../state.ts";
-import type { AlterEntry, LogId } from "../types.ts";
+import { type AlterEntry, type LogId, toSeq } from "../types.ts";
 import { type Incarnation, isHeld, presentIncarnation } from "../view.ts";
 import { producerKeys } from "./producers.ts";
 import { MapReads } from "./reads.ts";
@@ -134,8 +135,10 @@ export class CleanupStep {
     if (isHeld(id, this.#view, this.#held) || this.#usage.get(name).layer > 0) return;
     const end = endOfName(name, this.#view);
     this.names.push({ digest: digestOf(name), end });
-    if (state.restored && !isIncomplete(log))
-      this.names.push({ digest: digestOf(name, state.restored.from), end });
+    if (state.restored) {
+      const { source } = parseRestoreId(state.restored.from);
+      this.names.push({ digest: digestOf(name, source), end: toSeq(nextRestoreAt(state.restored)) });
+    }
     this.time = Math.max(this.time, time);
     this.#frees.push(keyRanges.log(id), schema.names().at(name).range);
     this.#refund(log, ITEM_BYTES);

@@ -106,4 +106,20 @@ export const restoreMutants: readonly TestedMutant[] = [
     tests: "test/worker/api/logs/restored-readers.test.ts",
     named: "a missing log",
   },
+  {
+    name: "restore again: a tombstone only stops its own restore",
+    file: "src/log/decide-restore.ts",
+    original: "parseRestoreId(restored.from).source === source",
+    fault: "restored.from === from",
+    tests: "test/tools/cli/restore-again.test.ts",
+    named: "one log",
+  },
+  {
+    name: "restore again: a digest forgets when its restore began",
+    file: "src/log/state-machine/cleanup.ts",
+    original: "toSeq(nextRestoreAt(state.restored))",
+    fault: "end",
+    tests: "test/tools/cli/restore-again.test.ts",
+    named: "one log",
+  },
 ];

@@ -40,12 +40,12 @@ async function start(vars: Readonly<Record<string, string>>) {
   };
 }
 
-/** The address of a proxy that breaks off a restore when only the handler's own logs are whole. */
-async function interrupting(url: string): Promise<string> {
+/** The address of a proxy that breaks off a restore by dropping some steps. */
+async function interrupting(url: string, passes: (one: Partial<RestoreCommand>) => boolean): Promise<string> {
   const server = createServer(async (request, response) => {
     const { method = "GET" } = request;
     const all = method === "POST" ? (unpack(await buffer(request)) as Partial<RestoreCommand>[]) : [];
-    const kept = all.filter(({ name, step }) => step?.kind !== "finish" || name?.startsWith("in/"));
+    const kept = all.filter(passes);
     const body = method === "POST" ? new Uint8Array(pack(kept)) : null;
     const answer = await fetch(url + request.url, { method, body });
     response.writeHead(kept.length < all.length ? 400 : answer.status).end(await answer.text());
@@ -101,7 +101,12 @@ test("a handler keeps its start, pause, cursors, letters and ids in fewer shards
 
 test("a handler waits during an interrupted restore, and a repeated one undoes nothing", async () => {
   await using copy = await start({ TIMBERLINE_SHARDS: "4", FIXED: "yes" });
-  const interrupted = await copy.program.run("restore", first, "--url", await interrupting(copy.url));
+  // Only the handler's own logs become whole.
+  const url = await interrupting(
+    copy.url,
+    ({ name = "", step }) => step?.kind !== "finish" || name.startsWith("in/"),
+  );
+  const interrupted = await copy.program.run("restore", first, "--url", url);
   expect(interrupted.code).not.toBe(0);
   await copy.reaches({ status: "paused", deadLetters: 3 });
   // This call would fail now, because the log `calls` is incomplete.
@@ -109,10 +114,23 @@ test("a handler waits during an interrupted restore, and a repeated one undoes n
   await copy.run("restore", first);
   await copy.handler.retryDeadLetters();
   await copy.reaches({ deadLetters: 2, logs: [] });
-  await copy.run("restore", first);
+  expect(await copy.program.run("restore", first)).toMatchObject({ code: 3 });
   await copy.reaches({ status: "active", lag: 0, deadLetters: 2 });
   expect(await copy.texts("out")).toEqual([`${low} 0`, `${high} 0`, `${high} 1`, "in/stuck 1"].sort());
   expect(await copy.texts("calls")).toHaveLength(7);
+});
+
+test("a restore that was interrupted after its last log still resumes the handler", async () => {
+  await using copy = await start({ TIMBERLINE_SHARDS: "1", FIXED: "yes" });
+  let hasBegun = false;
+  const url = await interrupting(copy.url, ({ kind }) => {
+    hasBegun ||= kind === "restore";
+    return kind === "restore" || !hasBegun;
+  });
+  expect((await copy.program.run("restore", first, "--url", url)).code).not.toBe(0);
+  await copy.reaches({ status: "paused" });
+  expect(await copy.program.run("restore", first)).toMatchObject({ code: 3 });
+  await copy.reaches({ status: "active" });
 });
 
 test("a copy of one log from a salvage gets the position, but not the letter", async () => {

@@ -215,23 +215,22 @@ describe("a backup", () => {
     expect(await run("logs", "ls", ...empty.at)).toBe("");
   });
 
-  test("overwrites nothing, and can be restored twice, or one log under another name", async () => {
+  test("overwrites nothing, and restores one log under another name, again after its deletion", async () => {
     const refused = await program.run("restore", path("whole"));
     expect(refused).toMatchObject({
       code: 3,
       stderr: expect.stringContaining("variable TIMBERLINE_CLUSTER"),
     });
     expect(await program.run("restore", path("whole"), "--log", "fork")).toMatchObject({ code: 3 });
-    for (let time = 0; time < 2; time += 1)
-      await run("restore", path("whole"), "--log", "fork", "--as", "fork-again");
+    for (const code of [0, 3])
+      expect(
+        await program.run("restore", path("whole"), "--log", "fork", "--as", "fork-again"),
+      ).toMatchObject({ code });
     expect((await exported("fork-again")).length).toBe((await exported("fork")).length);
     await run("restore", path("whole"), "--log", "second", "--as", "gone");
     await client.log("gone").delete();
-    expect(await program.run("restore", path("whole"), "--log", "second", "--as", "gone")).toMatchObject({
-      code: 1,
-      stdout: "",
-      stderr: expect.stringContaining("did not come back: gone"),
-    });
+    await run("restore", path("whole"), "--log", "second", "--as", "gone");
+    expect(await exported("gone")).toBe(await exported("second"));
     // Another log of the same file is another log.
     expect(await program.run("restore", path("whole"), "--log", "first", "--as", "fork-again")).toMatchObject(
       { code: 3 },
@@ -335,7 +334,7 @@ describe("an exported log", () => {
     await log.append({ bytes: new Uint8Array([0, 255]) });
     await log.trim(1);
     await run("export", "source", "-o", path("source.ndjson"));
-    for (let time = 0; time < 2; time += 1) await run("import", "target", path("source.ndjson"));
+    await run("import", "target", path("source.ndjson"));
     expect(await exported("target")).toBe(readFileSync(path("source.ndjson"), "utf8"));
     expect(await client.log("target").append(both, { id: "both" })).toMatchObject({
       duplicate: true,
@@ -389,7 +388,7 @@ describe("an exported log", () => {
   test("without records makes an empty log, but the end of a pipe makes none", async () => {
     await client.log("hollow").create();
     await run("export", "hollow", "-o", path("hollow"));
-    for (let time = 0; time < 2; time += 1) await run("import", "hollow-copy", path("hollow"));
+    await run("import", "hollow-copy", path("hollow"));
     expect(await client.log("hollow-copy").append({ data: "first" })).toMatchObject({ start: 0 });
     for (const input of ["-", "/dev/stdin"])
       expect(await program.pipe('{"data":"a"}\n', "import", "piped", input)).toMatchObject({

@@ -23,25 +23,27 @@ import { CliError } from "../failure.ts";
 import { assertRegularFile } from "../files/inputs.ts";
 import { type ImportFormat, jsonLines, type Line, linesOf, WRITTEN_BYTES_MAX } from "../files/records.ts";
 import { printOutput, resumable, withProgress } from "../output.ts";
+import { assertRestored, assertUnfinished, findRestore } from "./earlier-runs.ts";
 import { type Imported, importedFrom } from "./imported.ts";
-import { assertRestored, sendSteps, tailsOf } from "./send-steps.ts";
+import { sendSteps } from "./send-steps.ts";
 
 /** Creates a log from a file. */
 export async function importFile(path: string, wanted: Omit<ImportTarget, "from" | "now">): Promise<void> {
   const { name } = wanted;
   await assertRegularFile(path);
-  const from = `import ${await digestOf(path)}`;
-  const target = { ...wanted, from, now: Date.now() };
+  const source = `import ${await digestOf(path)}`;
+  const target = { ...wanted, from: source, now: Date.now() };
   // The whole file is checked before anything is written.
   let records = 0;
   for await (const { step } of importSteps(path, target)) if (step.kind === "batch") records += step.count;
   const { timberline, connection } = connect();
-  await tailsOf(timberline, from, new Set([name]), name);
-  const steps = importSteps(path, target);
+  const restore = await findRestore(timberline, source, new Set([name]), name);
+  assertUnfinished(restore);
+  const steps = importSteps(path, { ...target, from: restore.from });
   await resumable(() =>
     withProgress("Importing", (progress) => sendSteps(connection, steps, progress, records)),
   );
-  await assertRestored(timberline, [name], name);
+  await assertRestored(timberline, [name], restore);
   await printOutput({ name, records }, () => `${name} has ${count(records, "record")}.`);
 }
 
@@ -54,7 +56,7 @@ async function digestOf(path: string): Promise<string> {
 
 interface ImportTarget {
   readonly name: string;
-  /** Identifies the source file. It is stored as `Restored.from`. */
+  /** See `RestoreId`. */
   readonly from: string;
   readonly format: ImportFormat;
   readonly contentType: string | null;

@@ -1,6 +1,6 @@
 /**
  * `timberline restore`. The file is read and verified in full before anything is sent. Each restored log
- * remembers its source, so running the same command again resumes it, and other logs are never overwritten.
+ * remembers its restore, so the same command resumes an unfinished one, and no log is ever overwritten.
  */
 
 import { randomInt } from "node:crypto";
@@ -15,9 +15,10 @@ import { connect } from "../connect.ts";
 import { CliError, exitCodes, misuse } from "../failure.ts";
 import { assertRegularFile } from "../files/inputs.ts";
 import { askToConfirm, printOutput, resumable, withProgress } from "../output.ts";
+import { assertRestored, assertUnfinished, findRestore } from "./earlier-runs.ts";
 import { suspectText } from "./salvage.ts";
 import { momentOf, sectionsIn, timeOf } from "./sections-in.ts";
-import { assertRestored, sendControls, sendSteps, tailsOf } from "./send-steps.ts";
+import { sendControls, sendSteps } from "./send-steps.ts";
 
 interface RestoreOptions {
   readonly verify?: true;
@@ -41,20 +42,24 @@ export async function restoreBackup(path: string, options: RestoreOptions): Prom
   if (verify) return printOutput(found, () => `${path} is intact. ${text()}`);
   const { timberline, connection } = connect();
   if (log !== undefined) await confirmLostStates(timberline, selection, options);
-  const from = `${nameOf(contents)}${as === log ? "" : ` ${log}`}`;
+  const source = `${nameOf(contents)}${as === log ? "" : ` ${log}`}`;
   const wanted = new Set(selection.targets.map(({ name }) => name));
-  const tails = await tailsOf(timberline, from, wanted, as ?? null);
+  const restore = await findRestore(timberline, source, wanted, as ?? null);
+  const { from, tails } = restore;
   const epoch = randomInt(2 ** 47);
   const steps = stepsOf(() => sectionsIn(path), selection, { from, epoch, keepsAll: keepAll, tails });
   const controls = log === undefined ? contents.controls : [];
+  // A run may have stopped after its last log, with the handlers still paused. This undoes no later pause.
+  if (restore.isFinished) await sendControls(connection, controls, "end");
+  assertUnfinished(restore);
   await resumable(async () => {
-    await sendControls(connection, controls, "begin");
-    await withProgress("Restoring", (progress) => sendSteps(connection, steps, progress, found.records));
     if (log === undefined)
       for (const [prefix, limits] of contents.limits) await timberline.cluster().limit(prefix, limits);
+    await sendControls(connection, controls, "begin");
+    await withProgress("Restoring", (progress) => sendSteps(connection, steps, progress, found.records));
     await sendControls(connection, controls, "end");
   });
-  await assertRestored(timberline, survivingNames(selection, keepAll), as ?? null);
+  await assertRestored(timberline, survivingNames(selection, keepAll), restore);
   await printOutput(found, () => `${restoredText(as ?? "The cluster", found)} ${text()}`);
   if (found.incomplete.length > 0) process.exitCode = exitCodes.failed;
 }

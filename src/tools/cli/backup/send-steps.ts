@@ -1,17 +1,14 @@
-/** Sends the steps of a restore or an import, and checks the cluster's logs before and afterwards. */
+/** Sends the steps of a restore or an import. */
 
 import { pack } from "../../../base/packed.ts";
 import type { ApiCall, Connection } from "../../../client/connection.ts";
 import { isProblem } from "../../../client/errors.ts";
-import type { LogDescription } from "../../../client/log-description.ts";
 import { pause } from "../../../client/pause.ts";
-import type { Timberline } from "../../../client/timberline.ts";
 import { controlAt } from "../../../handlers/rules/restore.ts";
 import type { Control } from "../../../handlers/rules/state.ts";
 import { stepBytes } from "../../../log/decide-restore.ts";
 import { RESTORE_STEPS_MAX } from "../../../log/limits.ts";
 import type { RestoreCommand } from "../../../log/types.ts";
-import { CliError, exitCodes } from "../failure.ts";
 import { type ProgressReporter, say } from "../output.ts";
 
 /** The maximum size of the records in one request. A larger step is sent on its own. */
@@ -109,56 +106,4 @@ async function* requestsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator
     bytes += more;
   }
   if (commands.length > 0) yield commands;
-}
-
-/**
- * Returns the tails of the logs that an earlier run has started, by name. `wanted` lists the logs to restore.
- * `only` names a single log, or is null when the whole cluster is restored.
- *
- * Throws `CliError` if a wanted log exists but was not restored from the source `from`. The first run for a
- * whole cluster throws if the cluster has any log at all.
- */
-export async function tailsOf(
-  timberline: Timberline,
-  from: string,
-  wanted: ReadonlySet<string>,
-  only: string | null,
-): Promise<ReadonlyMap<string, number>> {
-  const tails = new Map<string, number>();
-  const others: string[] = [];
-  for await (const { name, tail, restored } of existingLogs(timberline, only))
-    if (restored?.from === from) tails.set(name, tail);
-    else others.push(name);
-  const conflict = tails.size === 0 ? others[0] : others.find((name) => wanted.has(name));
-  if (conflict === undefined) return tails;
-  const reason =
-    only === null
-      ? `the cluster has a log ${conflict} that this restore did not create. For an empty cluster, give ` +
-        "the Worker's variable TIMBERLINE_CLUSTER a new name, and deploy. With one shard, you can delete " +
-        "that log instead. Single logs can be restored under other names, with --log and --as."
-      : `there is a log ${conflict} already. Choose another name.`;
-  throw new CliError(`Nothing was done: ${reason}`, exitCodes.refused);
-}
-
-/** Throws `CliError` if a restored log does not exist. `only` has the same meaning as in `tailsOf`. */
-export async function assertRestored(
-  timberline: Timberline,
-  names: readonly string[],
-  only: string | null,
-): Promise<void> {
-  const missing = new Set(names);
-  for await (const { name } of existingLogs(timberline, only)) missing.delete(name);
-  if (missing.size === 0) return;
-  throw new CliError(
-    `These logs were deleted after an earlier run, and did not come back: ${[...missing].join(", ")}. ` +
-      "Restore each under another name.",
-  );
-}
-
-async function* existingLogs(timberline: Timberline, only: string | null): AsyncGenerator<LogDescription> {
-  try {
-    yield* only === null ? timberline.logs() : [await timberline.log(only).describe()];
-  } catch (error) {
-    if (!isProblem(error, "log-not-found")) throw error;
-  }
 }

@@ -115,7 +115,7 @@ export const logOutput = z
     timestamp: z.int().describe("The time of the log's last append or change, in ms since the epoch."),
     restored: z
       .object({
-        from: z.string().describe("The name of the backup or the file."),
+        from: z.string().describe("Identifies the backup or the file, and its restore."),
         whole: z.boolean().describe("False while records are still being restored."),
       })
       .optional()
