@@ -23,7 +23,7 @@ export const fast = [
  * alone.
  */
 export const tooLong = [
-  "test/backup/api/restore-input.test.ts",
+  "test/backup/api/restore-{again,input}.test.ts",
   "test/backup/format/{epochs,gaps,load,round-trip,salvage,shards,splits}.test.ts",
   "test/handlers/api/{calls,direct-calls,ended-logs,operations,states}.test.ts",
   "test/handlers/backup/salvaged-states.test.ts",

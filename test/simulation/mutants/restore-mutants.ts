@@ -111,7 +111,7 @@ export const restoreMutants: readonly TestedMutant[] = [
     file: "src/log/decide-restore.ts",
     original: "parseRestoreId(restored.from).source === source",
     fault: "restored.from === from",
-    tests: "test/tools/cli/restore-again.test.ts",
+    tests: "test/backup/api/restore-again.test.ts",
     named: "one log",
   },
   {
@@ -119,7 +119,7 @@ export const restoreMutants: readonly TestedMutant[] = [
     file: "src/log/state-machine/cleanup.ts",
     original: "toSeq(nextRestoreAt(state.restored))",
     fault: "end",
-    tests: "test/tools/cli/restore-again.test.ts",
+    tests: "test/backup/api/restore-again.test.ts",
     named: "one log",
   },
 ];

@@ -3,7 +3,6 @@
 import type { VerdictKind } from "../../../../src/client/verdict.ts";
 import { createCommand } from "../../../../src/log/state.ts";
 import type { MapView } from "../../../../src/store/map/keys.ts";
-import { comparisonChecks } from "../../../../src/tools/cli/commands/compare.ts";
 import { require } from "../../checks/finding.ts";
 import type { Machine } from "../../splits/machine.ts";
 import type { Barrier } from "../../splits/network.ts";
@@ -183,13 +182,8 @@ export const nodeFaults = {
 
   "a node differs": ofMinority(async ({ world, client, ledger, victim, shard }) => {
     // The run's snapshots may have left unconfirmed copies, which outvote nobody.
-    await Array.fromAsync(
-      comparisonChecks(
-        client.cluster(),
-        () => undefined,
-        () => world.sleep(1_000),
-      ),
-    );
+    await client.cluster().compare({ shard });
+    await world.sleep(10_000);
     // Only the comparison sees the wrong map, so the other oracles still check the real one.
     const { store } = victim.storage;
     const watch = store.watch.bind(store);

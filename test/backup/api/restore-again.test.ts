@@ -10,9 +10,9 @@ import { Timberline } from "../../../src/client/timberline.ts";
 import type { RestoreCommand } from "../../../src/log/types.ts";
 import { importFile } from "../../../src/tools/cli/backup/import-log.ts";
 import { restoreBackup } from "../../../src/tools/cli/backup/restore.ts";
-import { backedUp, clusterWith, dataOf, done, fileOf, nameIn } from "../../backup/format/files.ts";
 import { age } from "../../node/forgetting.ts";
 import { searchSize } from "../../suite/nightly.ts";
+import { backedUp, clusterWith, dataOf, done, fileOf, nameIn } from "../format/files.ts";
 
 const ROOT = "http://localhost";
 const RESTORE = "/v1/cluster/restore";
