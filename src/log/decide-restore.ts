@@ -204,7 +204,7 @@ function tailMismatch(expectedSeq: Seq, { incarnation, tail }: Subject): Refusal
   return { reason: "sequence-mismatch", expectedSeq, tail: tail.seq, fencingToken };
 }
 
-const isAfter = (a: Omit<ProducerTuple, "id">, b: Omit<ProducerTuple, "id">): boolean =>
+export const isAfter = (a: Omit<ProducerTuple, "id">, b: Omit<ProducerTuple, "id">): boolean =>
   a.epoch > b.epoch || (a.epoch === b.epoch && a.seq > b.seq);
 
 function skip({ to }: SkipStep, subject: Subject): Decision {

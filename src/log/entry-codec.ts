@@ -195,6 +195,16 @@ export function batchOf(entry: LogEntry): Batch | null {
   }
 }
 
+/** The number and the size of the records in a new entry, including the appends that follow in it. */
+export function appendedBy(entry: LogEntry): { readonly count: number; readonly bytes: number } {
+  const last = (entry.kind === "append" && entry.following?.at(-1)) || entry;
+  const batch = batchOf(last);
+  return {
+    count: last.start - entry.start + (batch?.count ?? 0),
+    bytes: last.bytes - entry.bytes + (batch?.records.length ?? 0),
+  };
+}
+
 /** The records must stay last: see `Payload`. */
 export const batchCodec = tuple<LoggedBatch>({
   index: toRaftIndex,

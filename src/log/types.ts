@@ -464,6 +464,11 @@ export interface AppendEntry extends EntryBase, Batch {
   readonly kind: "append";
   readonly log: LogId;
   readonly producer: ProducerTuple | null;
+  /**
+   * The next batches of a restore, which share this entry: see `log/coalesce-restore.ts`. Only the leader has
+   * this field. It stores them as `derived` changes.
+   */
+  readonly following?: readonly AppendEntry[];
 }
 
 /** Changes the state of a log, maybe together with an append. */

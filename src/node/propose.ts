@@ -1,7 +1,7 @@
 // The only place where a node proposes a change to a log. Requests, the layer and background tasks all come
 // through here, so the state that a leader derives from its entries (quotas, load) misses none.
 
-import { batchOf, encodeLogEntry } from "../log/entry-codec.ts";
+import { appendedBy, encodeLogEntry } from "../log/entry-codec.ts";
 import { formatOf } from "../log/format-of.ts";
 import { ENCODED_ENTRY_BYTES_MAX } from "../log/limits.ts";
 import { holds } from "../log/slot.ts";
@@ -88,8 +88,8 @@ export function proposeEntry(deps: Deps, proposal: NewEntry): ProposeResult {
     // The quotas compare the entry with the logs as they were before it, so this precedes the write.
     quotas.proposed(name, whole);
     sweeper.proposed(whole);
-    const batch = by === "request" ? batchOf(entry) : null;
-    if (batch !== null) store.countRecords(batch.count, batch.records.byteLength);
+    const { count, bytes } = appendedBy(entry);
+    if (by === "request") store.countRecords(count, bytes);
     if (writes > 0) growth.wrote(writes, () => ("state" in entry ? entry : logs.incarnation(name)));
   }
   write();

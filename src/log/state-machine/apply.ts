@@ -12,11 +12,13 @@ import { CodecError } from "../../base/packed.ts";
 import type { Entry, Index } from "../../raft/types.ts";
 import { batchOf, continues, decodeLogEntry, toLogEntry } from "../entry-codec.ts";
 import {
+  type AppendEntry,
   type CreateEntry,
   type DeleteEntry,
   type LogEntry,
   type LoggedBatch,
   type LogId,
+  type ProducerTuple,
   type SetMetadataEntry,
   toSeq,
 } from "../types.ts";
@@ -71,10 +73,7 @@ function ifDecodable(entry: Entry): LogEntry | null {
 function changesBesidesBatch(entry: LogEntry, id: EntryId, batch: LoggedBatch | null): readonly MapChange[] {
   const log = logOfEntry(entry, id.index);
   const changes = [schema.tail(log).put(tailOfEntry(entry)), ...changesOfKind(entry, log, id)];
-  if (batch?.producer) {
-    const key = schema.producers(log).at([batch.producer.id, zoneOf(batch)]);
-    changes.push(key.put(toProducerBatch(batch, batch.producer)));
-  }
+  if (batch?.producer) changes.push(putProducer(log, batch, batch.producer));
   if ("state" in entry) {
     const { name, state, kind } = entry;
     changes.push(
@@ -82,6 +81,27 @@ function changesBesidesBatch(entry: LogEntry, id: EntryId, batch: LoggedBatch | 
     );
   }
   return entry.derived ? changes.concat(entry.derived) : changes;
+}
+
+function putProducer(log: LogId, batch: LoggedBatch, producer: ProducerTuple): MapChange {
+  const key = schema.producers(log).at([producer.id, zoneOf(batch)]);
+  return key.put(toProducerBatch(batch, producer));
+}
+
+/**
+ * The changes of the appends that follow in an entry, without those that a later one would overwrite. The
+ * batches stay in order. A backup may copy these changes, and its restore reads the file again whenever a
+ * batch comes too early.
+ */
+export function* followingChanges({ log, following = [] }: AppendEntry, id: EntryId): Generator<MapChange> {
+  const batches = following.flatMap((entry) => loggedBatch(entry, id) ?? []);
+  const keys = schema.batches(log);
+  for (const batch of batches) yield keys.at(batch.start + batch.count).put(batch);
+  // They are all in one zone, so each producer has one key.
+  for (const batch of new Map(batches.map((one) => [one.producer?.id, one])).values())
+    if (batch.producer) yield putProducer(log, batch, batch.producer);
+  const last = following.at(-1);
+  if (last) yield schema.tail(log).put(tailOfEntry(last));
 }
 
 /** The incarnation that the entry at `index` belongs to. */

@@ -22,7 +22,7 @@ import {
   type LogView,
   presentIncarnation,
 } from "../view.ts";
-import { applyLogEntry, type EntryId } from "./apply.ts";
+import { applyLogEntry, type EntryId, followingChanges } from "./apply.ts";
 import { MapReads } from "./reads.ts";
 import { cutBatches, redaction } from "./redaction.ts";
 import { dueId, keyRanges, schema } from "./schema.ts";
@@ -47,6 +47,7 @@ export function withDerived(
     );
   switch (entry.kind) {
     case "append":
+      return entry.following ? changing(entry, followingChanges(entry, id)) : entry;
     case "archive":
       return entry;
     case "metadata":

@@ -8,7 +8,7 @@
 import type { MapChange } from "../../base/map-change.ts";
 import { lowered } from "../../base/soft-invariant.ts";
 import type { MapView } from "../../store/map/keys.ts";
-import { batchOf } from "../entry-codec.ts";
+import { appendedBy } from "../entry-codec.ts";
 import { isLayerKey } from "../forgotten.ts";
 import { ALIASES_LOG, LAYER_LOG, systemLogs } from "../limits.ts";
 import { ITEM_BYTES, metadataGrowth, producerBytes } from "../metadata.ts";
@@ -75,11 +75,17 @@ export function usageChanges(
 
   if (entry.kind === "create" || entry.kind === "delete")
     usage.set(name, { slot: slotOfLog(log), logs: Number(!log.deleted), records: 0, keys: ITEM_BYTES });
-  usage.add(name, "records", batchOf(entry)?.records.length ?? 0);
-  usage.add(name, "keys", newProducerBytes(entry, log, before));
+  usage.add(name, "records", appendedBy(entry).bytes);
+  for (const one of onePerProducer(entry)) usage.add(name, "keys", newProducerBytes(one, log, before));
   for (const freed of logsFreedBy(entry, log, before))
     usage.set(freed.name, { records: storedBytes(freed, after) });
   return usage.changes;
+}
+
+/** An entry and the appends that follow in it, with each producer once. */
+function onePerProducer(entry: LogEntry): Iterable<LogEntry> {
+  if (entry.kind !== "append" || !entry.following) return [entry];
+  return new Map([entry, ...entry.following].map((one) => [one.producer?.id, one])).values();
 }
 
 /** A producer is charged once, from its first batch until the cleanup frees its last key. */

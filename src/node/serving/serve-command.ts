@@ -7,13 +7,15 @@
 
 import { lowered } from "../../base/soft-invariant.ts";
 import { costMs } from "../../isolate/rate-limiter.ts";
+import { COALESCED_STEPS_MAX, followingAppends, isSmallBatch } from "../../log/coalesce-restore.ts";
 import { decide, isOvertaken } from "../../log/decide.ts";
 import { canCoalesce, coalesce, groupsOf, partOf } from "../../log/decide-append.ts";
-import { type Proposal, refuse } from "../../log/decision.ts";
-import { batchOf, encodeLogEntry } from "../../log/entry-codec.ts";
+import { type Decision, type Proposal, refuse } from "../../log/decision.ts";
+import { appendedBy, batchOf, encodeLogEntry } from "../../log/entry-codec.ts";
 import type { Quota } from "../../log/metadata.ts";
 import { isRefused, type Outcome, type Refusal } from "../../log/outcome.ts";
 import { autoCreates } from "../../log/state.ts";
+import { tailOfEntry } from "../../log/state-machine/apply.ts";
 import type { Command, LogEntry } from "../../log/types.ts";
 import { answerTo } from "../../protocol/transport/answers.ts";
 import type { FailureReason } from "../../protocol/transport/failures.ts";
@@ -125,11 +127,7 @@ function serveAs(
   recipients: readonly Recipient[],
   beganAt?: number,
 ): Answer | null {
-  const { lastIndex } = deps.raft.state;
-  const scope = { slots: deps.splits.slotsAt(lastIndex), slot: recipients[0]?.caller.slot };
-  const decided = decide(command, deps.logs, deps.host.now(), beganAt, scope);
-  const refusal = decided.kind === "propose" ? deps.layer.term?.refusalOf(command) : null;
-  const decision = refusal ? refuse(refusal) : decided;
+  const decision = decisionOn(deps, command, recipients[0]?.caller.slot, beganAt);
   if (decision.kind === "propose") return serveProposal(deps, command, decision, recipients);
   const obstacle = decision.unwritten
     ? lackOfSpace(deps, decision.unwritten, recipients[0]?.caller.quotas ?? [])
@@ -143,6 +141,13 @@ function serveAs(
   for (const { pending } of recipients.map(({ caller }) => caller))
     confirmLeadership(deps, deps.raft.state.lastIndex, pending, () => pending.answer(answer));
   return isRefused(outcome) ? answer : null;
+}
+
+function decisionOn(deps: CommandDeps, command: Command, slot: Caller["slot"], beganAt?: number): Decision {
+  const scope = { slots: deps.splits.slotsAt(deps.raft.state.lastIndex), slot };
+  const decided = decide(command, deps.logs, deps.host.now(), beganAt, scope);
+  const refusal = decided.kind === "propose" ? deps.layer.term?.refusalOf(command) : null;
+  return refusal ? refuse(refusal) : decided;
 }
 
 /** Carries out the layer's step of a restore, if that is what was accepted. Returns why it can't. */
@@ -160,7 +165,7 @@ function serveLayerStep(
 
 /** About how large an entry is. An append is not encoded just to find out. */
 const entryBytes = (entry: LogEntry): number =>
-  (entry.kind === "append" ? entry.records : encodeLogEntry(entry)).byteLength;
+  entry.kind === "append" ? appendedBy(entry).bytes : encodeLogEntry(entry).byteLength;
 
 /** Returns why the entry of a dry run would not fit, or null if it would. */
 function lackOfSpace(deps: CommandDeps, entry: LogEntry, quotas: readonly Quota[]): FailureReason | null {
@@ -246,13 +251,47 @@ export function serveCommands(
   };
   pending.ifCommitted = () => ifAllCommitted(each.map(({ one }) => one));
   let failedStep: Answer | null = null;
-  for (const { command, one } of each) {
+  let next = 0;
+  for (const [at, { command, one }] of each.entries()) {
+    if (at < next) continue;
     if (failedStep !== null) one.answer(failedStep);
     else {
-      const refusal = serveCommand(deps, command, request, quotas, one);
+      // Quotas are checked per batch, as they are for appends.
+      const shared = quotas.length === 0 ? serveSharedSteps(deps, request, each, at) : null;
+      const refusal = shared ? shared.failure : serveCommand(deps, command, request, quotas, one);
+      next = at + (shared?.count ?? 1);
       if (command.kind === "restore") failedStep = refusal;
     }
   }
+}
+
+/**
+ * Proposes one entry for the small batches of a restore, from the command `at` on. Returns how many it has
+ * served, or null if that command is anything but the next small batch of its log.
+ */
+function serveSharedSteps(
+  deps: CommandDeps,
+  { commands, near, slot, beganAt }: RequestHeader & CommandsRequest,
+  each: readonly { readonly one: PendingRequest }[],
+  at: number,
+): { readonly count: number; readonly failure: Failure | null } | null {
+  const first = commands[at];
+  if (first === undefined || !isSmallBatch(first)) return null;
+  serveCoalesced(deps);
+  const decision = decisionOn(deps, first, slot, beganAt ?? undefined);
+  if (decision.kind !== "propose" || decision.entry.kind !== "append") return null;
+  const later = commands.slice(at + 1, at + COALESCED_STEPS_MAX);
+  const following = followingAppends(first, decision.entry, later, deps.logs);
+  const entry = { ...decision.entry, following };
+  const recipients = each.slice(at, at + 1 + following.length).map(({ one: pending }, order): Recipient => {
+    const { seq: tail } = tailOfEntry(following[order - 1] ?? entry);
+    const caller = { near: near ?? null, slot, quotas: [], rated: null, pending };
+    return { caller, of: () => ({ kind: "restored", tail, whole: false }) };
+  });
+  return {
+    count: recipients.length,
+    failure: serveProposal(deps, first, { ...decision, entry }, recipients),
+  };
 }
 
 /**

@@ -10,6 +10,7 @@ import {
   type LogEntry,
   type LogState,
   type SetMetadataEntry,
+  type StoredBatch,
   toSeq,
 } from "../../../src/log/types.ts";
 import { type Configuration, decodeConfiguration } from "../../../src/raft/configuration.ts";
@@ -219,15 +220,32 @@ export const TRIMMED = -2;
 const numbersIn = ({ count, records }: Batch): readonly number[] =>
   records.length === 0 ? new Array(count).fill(TRIMMED) : decodeBatch(records);
 
+/** The further batches of a restore that share an entry. Each must continue the one before. */
+function followingIn(logged: LogEntry): readonly StoredBatch[] {
+  if (logged.kind !== "append") return [];
+  const batches: StoredBatch[] = [];
+  for (const change of logged.derived ?? []) {
+    const [, batch] = (change.kind === "put" && schema.batches(logged.log).decode(change)) || [];
+    if (batch === undefined) continue;
+    const last = batches.at(-1) ?? logged;
+    const isNext = batch.start === last.start + last.count && batch.timestamp >= last.timestamp;
+    require(isNext, "nothing goes back", () => `the batch at ${batch.start} follows that at ${last.start}`);
+    batches.push(batch);
+  }
+  return batches;
+}
+
 function changed(before: Version, logged: LogEntry, index: number): Version {
   const batch = batchOf(logged);
+  const following = followingIn(logged);
   const version = {
     ...before,
     index,
-    timestamp: logged.timestamp,
+    timestamp: (following.at(-1) ?? logged).timestamp,
     state: "state" in logged ? logged.state : before.state,
     deleted: logged.kind === "delete",
-    records: batch === null ? before.records : [...before.records, ...numbersIn(batch)],
+    records:
+      batch === null ? before.records : [...before.records, ...[batch, ...following].flatMap(numbersIn)],
   };
   if (logged.kind !== "metadata") return batch === null ? version : withDerivedMetadata(version, logged);
   const metadata = new Map(before.metadata);

@@ -7,7 +7,7 @@
  */
 
 import type { MapChange } from "../../../base/map-change.ts";
-import { batchOf } from "../../../log/entry-codec.ts";
+import { appendedBy, batchOf } from "../../../log/entry-codec.ts";
 import { isIncomplete } from "../../../log/state.ts";
 import type { LogEntry } from "../../../log/types.ts";
 import type { LogView } from "../../../log/view.ts";
@@ -40,7 +40,7 @@ export function proposeListing(
   if (batch === null && !isReplaced) return propose(proposal);
 
   const { start, timestamp } = entry;
-  const added: UnprocessedRecords = { start, end: start + (batch?.count ?? 0), timestamp };
+  const added: UnprocessedRecords = { start, end: start + appendedBy(entry).count, timestamp };
   const readers = store.handlers.map((handler) => store.cursorsOf(handler)).filter((one) => one.reads(name));
   const changes = readers.flatMap(({ handler, progress }) => {
     const key = mapKeys.unprocessed(handler).at(name);
