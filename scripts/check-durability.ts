@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Leadership } from "../src/client/cluster.ts";
 import { Connection } from "../src/client/connection.ts";
-import { readLines } from "../src/client/reading.ts";
+import { readLines } from "../src/client/read-pages.ts";
 import { appendBatches, batchesOf, emptyTotal } from "../src/tools/cli/files/append-batches.ts";
 import { inputsOf, recordsIn } from "../src/tools/cli/files/inputs.ts";
 import { shown } from "../src/tools/cli/files/write-out.ts";

@@ -69,6 +69,8 @@ export interface ApiCall {
   readonly doublingsMax?: number;
   /** Called when an attempt has failed, and another one will follow. */
   readonly onRetry?: (() => void) | undefined;
+  /** Called with the headers of a successful response, before its body is read. */
+  readonly onHeaders?: ((headers: Headers) => void) | undefined;
   /** Makes an attempt without HTTP. Its answer is treated like any other. */
   readonly direct?: DirectAttempt | undefined;
 }
@@ -213,9 +215,12 @@ export class Connection {
   }
 
   /** Sends a request once, and returns the answer as it is. Rejects if no answer comes. */
-  async send({ path, query }: ApiCall, request: RequestInit, signal: AbortSignal): Promise<Response> {
+  async send(call: ApiCall, request: RequestInit, signal: AbortSignal): Promise<Response> {
     const { fetch: send = (url, init) => fetch(url, init) } = this.options;
-    return unlessAborted(Promise.resolve(send(this.url(path, query), { ...request, signal })), signal);
+    const sent = send(this.url(call.path, call.query), { ...request, signal });
+    const response = await unlessAborted(Promise.resolve(sent), signal);
+    if (response.ok) call.onHeaders?.(response.headers);
+    return response;
   }
 
   /** Returns the bearer token, if any. `refused` is a token that the server has just rejected. */

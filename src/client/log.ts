@@ -49,6 +49,7 @@ import {
 } from "./option-rules.ts";
 import type { Signalled, TrimOptions } from "./options.ts";
 import { Producer, type ProducerOptions } from "./producer.ts";
+import { readPages } from "./read-pages.ts";
 import {
   consistencyParameters,
   type FromSnapshot,
@@ -58,7 +59,6 @@ import {
   pageOfLoop,
   type ReadOptions,
   Records,
-  readPages,
   type SnapshotOrRecord,
   type Start,
   wirePage,
@@ -142,7 +142,8 @@ export class Log<In = unknown, Out = In> {
 
   /**
    * Reads the records from `from` up to, but not including, `until`. Records that are appended after the loop
-   * has started are left out. The loop throws the same problems as `page`.
+   * has started are left out. The loop throws the same problems as `page`. From its second page on, it fetches
+   * one page ahead, with up to 10,000 records and about a mebibyte.
    * @example for await (const { seq, json } of log.read({ from: 100 })) console.log(seq, json);
    */
   read(options?: ReadOptions & ProgressOptions): Records<Out>;

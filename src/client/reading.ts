@@ -1,5 +1,4 @@
-// Reads a log page by page, and presents the pages as one sequence of records. The next page is requested
-// only when the caller has consumed the current one.
+// Fetches the pages of a log, and presents them as one sequence of records.
 
 import {
   type LogRecord,
@@ -98,7 +97,7 @@ export interface PageOptions extends ReadOptions<Start> {
 }
 
 /** The request for a page. */
-export type PageRequest = PageOptions & Pick<ApiCall, "retryForMs" | "onRetry">;
+export type PageRequest = PageOptions & Pick<ApiCall, "retryForMs" | "onRetry" | "onHeaders">;
 
 /** One page of records, and the position of the next. */
 export interface Page<Json = unknown, State = unknown> {
@@ -173,7 +172,7 @@ export function wirePage(connection: Connection, path: string, options: PageRequ
   });
 }
 
-function fieldsIn(headers: Pick<Headers, "get">): Pick<WirePage, "epoch" | "isCrowded"> {
+export function fieldsIn(headers: Pick<Headers, "get">): Pick<WirePage, "epoch" | "isCrowded"> {
   const epoch = headers.get("Timberline-Epoch");
   return {
     ...(epoch !== null && { epoch: Number(epoch) }),
@@ -231,7 +230,7 @@ export interface LinesPage extends Omit<WirePage, "records" | "complete" | "snap
 }
 
 /** One page as lines. `path` leads to a log's records, or to its export. */
-export function linesPage(connection: Connection, path: string, options: PageOptions): Promise<LinesPage> {
+export function linesPage(connection: Connection, path: string, options: PageRequest): Promise<LinesPage> {
   const call = callOf(connection, path, "application/x-ndjson", options);
   return connection.request(call, ({ text, headers }) => {
     const next = headers.get("Timberline-Next");
@@ -247,15 +246,6 @@ export function linesPage(connection: Connection, path: string, options: PageOpt
   });
 }
 
-/** All records as lines, page by page. `limit` applies to each page. */
-export function readLines(
-  connection: Connection,
-  path: string,
-  options: PageOptions,
-): AsyncGenerator<LinesPage, void, undefined> {
-  return readPages(options, (range) => linesPage(connection, path, range));
-}
-
 function callOf(connection: Connection, path: string, accept: string, options: PageRequest): ApiCall {
   const { from, until, limit, maxBytes, waitMs, consistency, allowMissing, retryForMs, signal } = options;
   const position = from === undefined ? undefined : fromParameter(from);
@@ -267,6 +257,7 @@ function callOf(connection: Connection, path: string, accept: string, options: P
     signal,
     retryForMs,
     onRetry: options.onRetry,
+    onHeaders: options.onHeaders,
   };
 }
 
@@ -276,24 +267,6 @@ export function fromParameter(position: Start): string {
   if ("seq" in position)
     return position.epoch === undefined ? `${position.seq}` : `${position.seq}@${position.epoch}`;
   return "last" in position ? `-${position.last}` : `time:${Number(position.time)}`;
-}
-
-/**
- * Yields pages up to `until`, but not beyond the tail reported by the first page. So the loop ends even if
- * writers are faster than the reader.
- */
-export async function* readPages<
-  Options extends ReadOptions<Start> & ProgressOptions,
-  Found extends Pick<Page, "next" | "epoch" | "tail">,
->(options: Options, pageAt: (options: Options) => Promise<Found>): AsyncGenerator<Found, void, undefined> {
-  let page = await pageAt(options);
-  const until = Math.min(options.until ?? page.tail, page.tail);
-  for (;;) {
-    yield page;
-    options.onProgress?.({ seq: page.next, epoch: page.epoch });
-    if (page.next >= until) return;
-    page = await pageAt({ ...options, from: positionAfter(page), until });
-  }
 }
 
 /** A source of pages. Aborting the signal ends it immediately, and closes its connection. */

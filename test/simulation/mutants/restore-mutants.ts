@@ -1,6 +1,6 @@
 import type { TestedMutant } from "./mutant.ts";
 
-/** Faults in the ids of outputs, and in the epochs of logs (decision 58). */
+/** Faults in the ids of outputs, in the epochs of logs, and in long transfers (decisions 58 and 79). */
 export const restoreMutants: readonly TestedMutant[] = [
   {
     name: "output ids: identical outputs share one",
@@ -89,6 +89,38 @@ export const restoreMutants: readonly TestedMutant[] = [
     fault: "",
     tests: "test/client/tail.test.ts",
     named: "another epoch",
+  },
+  {
+    name: "restore: an entry spans two zones",
+    file: "src/log/coalesce-restore.ts",
+    original: "zoneOfEntry(next) !== zoneOfEntry(entry)",
+    fault: "false",
+    tests: "test/node/coalesced-restore.test.ts",
+    named: "had come alone",
+  },
+  {
+    name: "restore: a producer's number repeats within an entry",
+    file: "src/log/coalesce-restore.ts",
+    original: "producers.get(producer.id) ?? ",
+    fault: "",
+    tests: "test/node/coalesced-restore.test.ts",
+    named: "had come alone",
+  },
+  {
+    name: "restore: a producer is charged for each batch of an entry",
+    file: "src/log/state-machine/usage.ts",
+    original: "[one.producer?.id, one]",
+    fault: "[one.start, one]",
+    tests: "test/node/coalesced-restore.test.ts",
+    named: "had come alone",
+  },
+  {
+    name: "read: a page that was fetched ahead is used wherever it begins",
+    file: "src/client/read-pages.ts",
+    original: "ahead?.start.next === start.next",
+    fault: "ahead",
+    tests: "test/client/read-pages.test.ts",
+    named: "once and in order",
   },
   {
     name: "restore: its end wakes no waiting reader",

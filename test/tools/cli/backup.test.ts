@@ -8,7 +8,7 @@ import fc from "fast-check";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { pack } from "../../../src/base/packed.ts";
 import { Connection } from "../../../src/client/connection.ts";
-import { readLines } from "../../../src/client/reading.ts";
+import { readLines } from "../../../src/client/read-pages.ts";
 import { Timberline } from "../../../src/client/timberline.ts";
 import { takeFileLock } from "../../../src/tools/local/data-lock.ts";
 import { startTimberline } from "../../../src/tools/testing.ts";

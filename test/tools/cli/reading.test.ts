@@ -1,6 +1,10 @@
+import fc from "fast-check";
 import { expect, test } from "vitest";
 import { Connection } from "../../../src/client/connection.ts";
 import { toMs } from "../../../src/client/options.ts";
+import { encodeRecords } from "../../../src/log/records.ts";
+import { toSeq } from "../../../src/log/types.ts";
+import { pageBytes } from "../../../src/protocol/records/page-body.ts";
 import { duration, instant } from "../../../src/tools/cli/command.ts";
 import { followLines } from "../../../src/tools/cli/commands/read.ts";
 import { shown } from "../../../src/tools/cli/files/write-out.ts";
@@ -52,4 +56,40 @@ test("a terminal gets records with their control characters shown, and a pipe ge
   const json = String(shown([text], "json", true));
   expect(json).not.toMatch(/\p{Cc}(?!$)/u);
   expect(JSON.parse(json)).toEqual(JSON.parse(text));
+});
+
+test("a pipe gets the exact value of each record, even if values and headers look like the API's fields", () => {
+  const text = fc.string({ unit: fc.constantFrom('},"json":', "},", "json", '"', "\\", "{", " ", "é😀") });
+  const json = fc.oneof(
+    text.map((one) => JSON.stringify({ headers: {}, json: one })),
+    fc.constantFrom("674342688083283970", '[1.0, "\\u0041"]', '""', "null"),
+  );
+  const record = fc.record({
+    content: fc.oneof(
+      json.map((one) => ({ format: "json" as const, value: Buffer.from(one) })),
+      text.map((one) => ({ format: "text" as const, value: Buffer.from(one) })),
+      fc.uint8Array().map((one) => ({ format: "binary" as const, value: Buffer.from(one) })),
+    ),
+    headers: fc.oneof(
+      fc.dictionary(text, text),
+      fc.constantFrom<Record<string, string>>({}, { "line-end": "none" }),
+    ),
+  });
+  fc.assert(
+    fc.property(fc.array(record, { minLength: 1 }), (all) => {
+      const records = encodeRecords(
+        all.map((one) => ({ ...one.content, headers: Object.entries(one.headers) })),
+      );
+      const batches = [{ start: toSeq(0), count: all.length, timestamp: 1, records }];
+      const body = pageBytes({ batches, from: toSeq(0), next: toSeq(all.length) }, "ndjson");
+      const lines = Buffer.from(body).toString().split("\n").slice(0, -1);
+      const parts = all.flatMap((one) => [
+        one.content.value,
+        Buffer.from("line-end" in one.headers ? "" : "\n"),
+      ]);
+      expect(shown(lines, "text", false)).toEqual(Buffer.concat(parts));
+    }),
+  );
+  const state = '{"a":{},"json":1}';
+  expect(String(shown([`{"before":1,"timestamp":1,"json":${state}}`], "text", false))).toBe(`${state}\n`);
 });

@@ -1,5 +1,5 @@
 import { logPath } from "../../../client/connection.ts";
-import { readLines } from "../../../client/reading.ts";
+import { readLines } from "../../../client/read-pages.ts";
 import { argument, command, log, name, option, yes } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError } from "../failure.ts";

@@ -1,5 +1,6 @@
 import { Connection, logPath } from "../../../client/connection.ts";
-import { type LinesPage, linesPage, positionAfter, readLines, type Start } from "../../../client/reading.ts";
+import { readLines } from "../../../client/read-pages.ts";
+import { type LinesPage, linesPage, positionAfter, type Start } from "../../../client/reading.ts";
 import { command, globalOptions, log, option, position, whole } from "../command.ts";
 import { connect } from "../connect.ts";
 import { type OutputFormat, outputFormats, shown, writeOut } from "../files/write-out.ts";

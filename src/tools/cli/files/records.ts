@@ -54,7 +54,6 @@ export interface RecordLine {
  */
 const lineEnd = { name: "line-end", none: "none" };
 const LINE_END_BYTES = lineEnd.name.length + lineEnd.none.length;
-const newline = Buffer.from("\n");
 
 const AS_LINES = " With --format lines each line is stored as it is.";
 
@@ -90,14 +89,35 @@ function* collected<T>(fill: (items: T[]) => void): Generator<readonly T[]> {
   }
 }
 
+/** The original bytes of records, each with its newline if it had one. `lines` are in the form of the API. */
+export function bytesIn(lines: readonly string[]): Buffer {
+  const parts: Buffer[] = [];
+  // A buffer for each record would take most of a read's time.
+  let text = "";
+  for (const line of lines) {
+    const { headers, data, base64 } = jsonAsText(line) ?? (JSON.parse(line) as RecordLine);
+    if (base64 === undefined) text += data ?? Buffer.from(jsonIn(line)).toString();
+    else {
+      parts.push(Buffer.from(text), Buffer.from(base64, "base64"));
+      text = "";
+    }
+    if (headers?.[lineEnd.name] !== lineEnd.none) text += "\n";
+  }
+  return Buffer.concat([...parts, Buffer.from(text)]);
+}
+
+/** It can't occur in the headers or in a text, because a string escapes its quotes. */
+const AFTER_HEADERS = '},"json":';
+
 /**
- * The original bytes of a record, with its newline if it had one. `line` is the record in the form of the
- * API.
+ * A JSON record with the text of its value as `data`, or null for any other line. The API writes the value
+ * last, right after the headers, so it need not be scanned.
  */
-export function bytesIn(line: string): Buffer {
-  const { headers, data, base64 } = JSON.parse(line) as RecordLine;
-  const bytes = base64 === undefined ? Buffer.from(data ?? jsonIn(line)) : Buffer.from(base64, "base64");
-  return headers?.[lineEnd.name] === lineEnd.none ? bytes : Buffer.concat([bytes, newline]);
+function jsonAsText(line: string): Partial<RecordLine> | null {
+  const at = line.startsWith('{"seq":') ? line.indexOf(AFTER_HEADERS) : -1;
+  if (at === -1) return null;
+  const data = line.slice(at + AFTER_HEADERS.length, -1).trim();
+  return line[at - 1] === "{" ? { data } : { data, headers: JSON.parse(`${line.slice(0, at)}}}`).headers };
 }
 
 /** A record of text if the bytes are valid UTF-8, or else of base64. */

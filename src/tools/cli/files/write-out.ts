@@ -53,9 +53,7 @@ export type OutputFormat = (typeof outputFormats)[number];
  */
 export function shown(lines: readonly string[], format: OutputFormat, isOnTerminal: boolean): Buffer {
   if (format === "full") return Buffer.concat(lines.flatMap((line) => withPosition(line, isOnTerminal)));
-  const bytes = Buffer.concat(
-    lines.map((line) => (format === "json" ? Buffer.from(`${line}\n`) : bytesIn(line))),
-  );
+  const bytes = format === "json" ? Buffer.from([...lines, ""].join("\n")) : bytesIn(lines);
   return isOnTerminal ? Buffer.from(visibleLines(String(bytes))) : bytes;
 }
 
