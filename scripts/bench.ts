@@ -11,6 +11,7 @@ import { handlerRowNames, kindNames, printRegions, rowNames, setupNames } from "
 import { printRetention } from "./bench/commands/retention.ts";
 import { printShards } from "./bench/commands/shards.ts";
 import { printStorage, storageNames } from "./bench/commands/storage.ts";
+import { printTransfer, transferNames } from "./bench/commands/transfer.ts";
 import { storageDirectory, TMPFS, warnIfBusy } from "./bench/machine.ts";
 import { integerOption, parseCommandLine, runProgram } from "./options.ts";
 
@@ -34,6 +35,7 @@ same writes and calls without Raft. Other load on the machine affects both, but 
   --retention         Measures instead how late retention is among 30,000 logs
   --storage           Measures bills in simulated time, and the store of one node instead: see below
   --cold              Measures new isolates instead: their start, their first request, and waking evicted nodes
+  --transfer          Measures long reads, ingestion, a backup and a restore instead: see below
   --memory            Measures memory instead, while a log grows to a million records
   --profile WORKLOAD  Records a CPU profile of this workload, in ${PROFILE_FILE}; 64 means append-64
   --help              Shows this help
@@ -55,6 +57,11 @@ Kinds: ${kindNames.join(", ")}
 
 With --cold:
   --against FOLDER    Also measures another checkout, in alternating rounds. Run "npm ci" there first
+
+With --transfer, after "npm run build":
+  --only NAMES        Some of: ${transferNames.join(", ")}
+  --against FOLDER    Also measures the restore of another checkout. Run "npm ci" there first
+  --quick             One round, with a fifth of the records
 
 With --storage:
   --only NAMES        Some of: ${storageNames.join(", ")}
@@ -99,6 +106,7 @@ await runProgram(USAGE, async () => {
       retention: { type: "boolean", default: false },
       storage: { type: "boolean", default: false },
       cold: { type: "boolean", default: false },
+      transfer: { type: "boolean", default: false },
       against: { type: "string" },
       memory: { type: "boolean", default: false },
       profile: { type: "string" },
@@ -108,6 +116,7 @@ await runProgram(USAGE, async () => {
   if (values.bill) return printAgedBill();
   if (values.storage) return printStorage(values.only, values.quick);
   const rounds = values.quick ? 1 : integerOption("rounds", values.rounds, 1, 100);
+  if (values.transfer) return printTransfer({ ...values, rounds });
   if (values.cold) return printCold(rounds, values.against);
   const asked = values.seconds === undefined ? undefined : integerOption("seconds", values.seconds, 1, 3_600);
   if (values.regions) return printRegions({ ...values, seconds: asked });
