@@ -48,13 +48,25 @@ export async function sendSteps(
       return send(call, deadline);
     }
   };
-  for await (const commands of requestsOf(steps)) {
+  const sendAll = async (commands: readonly RestoreCommand[], call: ApiCall): Promise<void> => {
     for (let left = commands; left.length > 0; ) {
-      const partly = await send(callWith(left), performance.now() + FULL_WAIT_MS);
+      const partly = await send(left === commands ? call : callWith(left), performance.now() + FULL_WAIT_MS);
       left = left.slice(partly?.done ?? left.length);
     }
     done += commands.reduce((sum, { step }) => sum + (step.kind === "batch" ? step.count : 0), 0);
     progress(Math.min(done, total), total);
+  };
+  let sending = Promise.resolve();
+  try {
+    for await (const commands of requestsOf(steps)) {
+      const call = callWith(commands);
+      await sending;
+      sending = sendAll(commands, call);
+      // Let the request leave, and then prepare the next one while the cluster works.
+      await Promise.race([sending, pause(0)]);
+    }
+  } finally {
+    await sending;
   }
 }
 
