@@ -142,8 +142,8 @@ export class Log<In = unknown, Out = In> {
 
   /**
    * Reads the records from `from` up to, but not including, `until`. Records that are appended after the loop
-   * has started are left out. The loop throws the same problems as `page`. From its second page on, it fetches
-   * one page ahead, with up to 10,000 records and about a mebibyte.
+   * has started are left out. The loop throws the same problems as `page`. From its second page on, it
+   * fetches one page ahead, with up to 10,000 records and about a mebibyte.
    * @example for await (const { seq, json } of log.read({ from: 100 })) console.log(seq, json);
    */
   read(options?: ReadOptions & ProgressOptions): Records<Out>;

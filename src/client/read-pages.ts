@@ -58,7 +58,7 @@ interface PageInFlight<Found> {
   readonly page: Promise<Found>;
 }
 
-/** Asks for the next page when the headers of one arrive, so that the server works while the client parses. */
+/** Asks for the next page when the headers of one arrive, so the server works while the client parses. */
 class LaterPages<Found> {
   readonly #range: PageOptions & { readonly until: number };
   readonly #pageAt: PageAt<Found>;

@@ -465,8 +465,8 @@ export interface AppendEntry extends EntryBase, Batch {
   readonly log: LogId;
   readonly producer: ProducerTuple | null;
   /**
-   * The next batches of a restore, which share this entry: see `log/coalesce-restore.ts`. Only the leader has
-   * this field. It stores them as `derived` changes.
+   * The next batches of a restore, which share this entry (decision 79). Only the leader has this field.
+   * It stores them as `derived` changes.
    */
   readonly following?: readonly AppendEntry[];
 }

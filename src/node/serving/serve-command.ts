@@ -7,7 +7,6 @@
 
 import { lowered } from "../../base/soft-invariant.ts";
 import { costMs } from "../../isolate/rate-limiter.ts";
-import { COALESCED_STEPS_MAX, followingAppends, isSmallBatch } from "../../log/coalesce-restore.ts";
 import { decide, isOvertaken } from "../../log/decide.ts";
 import { canCoalesce, coalesce, groupsOf, partOf } from "../../log/decide-append.ts";
 import { type Decision, type Proposal, refuse } from "../../log/decision.ts";
@@ -16,6 +15,11 @@ import type { Quota } from "../../log/metadata.ts";
 import { isRefused, type Outcome, type Refusal } from "../../log/outcome.ts";
 import { autoCreates } from "../../log/state.ts";
 import { tailOfEntry } from "../../log/state-machine/apply.ts";
+import {
+  COALESCED_STEPS_MAX,
+  followingAppends,
+  isSmallBatch,
+} from "../../log/state-machine/coalesce-restore.ts";
 import type { Command, LogEntry } from "../../log/types.ts";
 import { answerTo } from "../../protocol/transport/answers.ts";
 import type { FailureReason } from "../../protocol/transport/failures.ts";

@@ -92,7 +92,7 @@ export const restoreMutants: readonly TestedMutant[] = [
   },
   {
     name: "restore: an entry spans two zones",
-    file: "src/log/coalesce-restore.ts",
+    file: "src/log/state-machine/coalesce-restore.ts",
     original: "zoneOfEntry(next) !== zoneOfEntry(entry)",
     fault: "false",
     tests: "test/node/coalesced-restore.test.ts",
@@ -100,7 +100,7 @@ export const restoreMutants: readonly TestedMutant[] = [
   },
   {
     name: "restore: a producer's number repeats within an entry",
-    file: "src/log/coalesce-restore.ts",
+    file: "src/log/state-machine/coalesce-restore.ts",
     original: "producers.get(producer.id) ?? ",
     fault: "",
     tests: "test/node/coalesced-restore.test.ts",

@@ -3,12 +3,12 @@
  * stays a batch of its own in the map, with its time and its producer.
  */
 
-import { isAfter } from "./decide-restore.ts";
-import { notBefore } from "./decision.ts";
-import { tailOfEntry } from "./state-machine/apply.ts";
-import { zoneOf } from "./state-machine/producers.ts";
-import type { AppendEntry, BatchStep, Command, RestoreCommand } from "./types.ts";
-import type { LogView } from "./view.ts";
+import { isAfter } from "../decide-restore.ts";
+import { notBefore } from "../decision.ts";
+import type { AppendEntry, BatchStep, Command, RestoreCommand } from "../types.ts";
+import type { LogView } from "../view.ts";
+import { tailOfEntry } from "./apply.ts";
+import { zoneOf } from "./producers.ts";
 
 /** A larger batch gains little, and only an entry's own batch can be stored as a blob (decision 59). */
 const SMALL_BYTES_MAX = 4_096;
