@@ -35,7 +35,7 @@ test("fixed seeds of the whole path find nothing, and their clients meet every k
 });
 
 test("fixed seeds of the handlers and the bank find nothing, and replay to the same history", async () => {
-  const withRareCases = [720_000, 720_008, 720_012, 720_013, 720_017, 720_053];
+  const withRareCases = [730_003, 730_061, 730_066, 730_070, 730_079, 730_260];
   const runs = await runsOf("handlers", [...seedsFrom(1, 13), ...withRareCases, 2]);
   expect(runs.at(-1)).toEqual(runs[1]);
   expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
