@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { frame } from "../../../src/backup/format/frames.ts";
-import { encodeSection, sectionsOf } from "../../../src/backup/format/sections.ts";
+import { BACKUP_VERSION, encodeSection, sectionsOf } from "../../../src/backup/format/sections.ts";
 import { pack } from "../../../src/base/packed.ts";
 import { createCommand } from "../../../src/log/state.ts";
 import { toIndex } from "../../../src/raft/types.ts";
@@ -62,7 +62,7 @@ it.each([
   expect((await read(Buffer.concat(others)))[1]).toBe("damaged");
 });
 
-const headOf = (shard: string) => frame(pack(["timberline-backup", 5, shard, 1]));
+const headOf = (shard: string) => frame(pack(["timberline-backup", BACKUP_VERSION, shard, 1]));
 const nothing = frame(pack(["changes", [0, ""], [0, null], pack([])]));
 const endOf = (from: number, until: number, isCurrent = true) =>
   Buffer.concat([nothing, frame(pack(["end", 0, 5, [from, until], isCurrent]))]);
@@ -101,6 +101,6 @@ it("a backup is whole only with all shards of one cluster, in their order", asyn
 
 it("other files, and backups of a later version, are told apart", async () => {
   expect((await read(frame(pack(["something else"]))))[1]).toBe("foreign");
-  expect((await read(frame(pack(["timberline-backup", 6, "main", 0]))))[1]).toBe("newer");
+  expect((await read(frame(pack(["timberline-backup", BACKUP_VERSION + 1, "main", 0]))))[1]).toBe("newer");
   expect(await read(encodeSection({ kind: "head", shard: "main", since: 1 }))).toEqual([1, "truncated"]);
 });
