@@ -199,3 +199,15 @@ test.each(Object.entries(ways))("%s is restored, resumed or refused", async (_, 
     { examples, numRuns: searchSize({ usual: 10, nightly: 100 }), endOnFailure: true },
   );
 });
+
+test("the restore of one log can't make that of a cluster look finished", async () => {
+  const path = await backupFile();
+  const site = new Site();
+  site.breaksAt = ({ name }) => name === second;
+  await expect(restoreBackup(path, {})).rejects.toThrow("400");
+  site.breaksAt = () => false;
+  const refusal = await restoreBackup(path, { log: first }).catch(String);
+  await restoreBackup(path, {});
+  expect([await site.stateOf(first), await site.stateOf(second)]).toEqual([records, records]);
+  expect(refusal).toContain("without --log");
+});

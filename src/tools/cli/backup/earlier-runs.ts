@@ -45,6 +45,14 @@ export async function findRestore(
 
   const conflict = tails.size === 0 ? others[0] : others.find((name) => wanted.has(name));
   if (conflict !== undefined) throw conflictError(conflict, only);
+  // Suppose that the restore of a cluster has only begun this log. If we finished it, all logs would be
+  // whole, and that restore could never bring the others.
+  if (only !== null && !areWhole && from !== undefined && parseRestoreId(from).extent === "cluster")
+    throw new CliError(
+      `Nothing was done: ${only} belongs to an unfinished restore of the cluster. To resume that, run the ` +
+        "command without --log.",
+      exitCodes.refused,
+    );
   from ??= formatRestoreId({ source, extent: only === null ? "cluster" : "log", beganAt: Date.now() });
   return { from, only, tails, isFinished: tails.size > 0 && areWhole };
 }
