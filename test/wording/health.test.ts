@@ -390,3 +390,23 @@ test("whatever has taken a majority away, the advice begins with a rollback", ()
     expect(healthOf(one).text.split(/salvage/i)[0]).toContain("roll back");
   }
 });
+
+describe("while replicas differ and nobody is blamed", () => {
+  const adviceOn = (...members: ClusterMember[]) =>
+    String(status(members).verdicts.map(({ advice }) => advice));
+
+  test.each<Partial<ClusterMember>>([
+    lost,
+    { cutOff: true },
+    { lag: 1_000_000 },
+    { sickness: "slow-writes" },
+    { receivedDamage: true },
+  ])("no replacement is advised for a node with %o", (fault) => {
+    const replacement = /members replace|replace the leader/;
+    expect(adviceOn(member(1), member(2), member(3, fault))).toMatch(replacement);
+    const copies = [1, 2].map((id) => member(id, { differsFrom: [3] }));
+    expect(adviceOn(...copies, member(3, { ...fault, differsFrom: [1, 2] }))).not.toMatch(replacement);
+    const rivals = [member(1, { differsFrom: [2] }), member(2, { differsFrom: [1] })];
+    expect(adviceOn(...rivals, member(3, fault))).not.toMatch(replacement);
+  });
+});

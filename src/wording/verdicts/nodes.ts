@@ -22,8 +22,19 @@ const symptoms = {
   "slow-writes": "its writes are slow",
 } as const;
 
-export function* nodeVerdicts(shard: ShardSummary, wording: ShardWording): Generator<VerdictDraft> {
+interface NodeWording extends ShardWording {
+  /**
+   * Whether replicas differ, and nobody is blamed. Suppose that the node with the last good copy then falls
+   * behind. It gets no snapshot, so that persists, but replacing it would delete that copy.
+   */
+  readonly hasDispute: boolean;
+}
+
+const REPLACE_NONE = "Replace no node while their data differs.";
+
+export function* nodeVerdicts(shard: ShardSummary, ofShard: ShardWording): Generator<VerdictDraft> {
   const { members, configuration } = shard;
+  const wording = { ...ofShard, hasDispute: disputedAmong(members).length > 0 };
   yield* crashes(shard, wording);
   yield* differences(members, wording);
   // Without a majority nobody can replace a member, and the shard's own verdict names them.
@@ -36,7 +47,7 @@ export function* nodeVerdicts(shard: ShardSummary, wording: ShardWording): Gener
     (nodes) => ({
       kind: "damaged-entries",
       text: `${nodeList(nodes)} received damaged entries, and dropped them.`,
-      advice: "If that happens again, replace the leader.",
+      advice: wording.hasDispute ? REPLACE_NONE : "If that happens again, replace the leader.",
     }),
   );
   yield* about(
@@ -70,10 +81,10 @@ export function errorOf(members: readonly ClusterMember[]): string {
   return error === undefined ? "" : ` (${error})`;
 }
 
-const replaceAdvice = ([first]: readonly ClusterMember[], { flag }: ShardWording): string =>
-  `If this persists, run \`timberline members replace ${first?.id}${flag}\`.`;
+const replaceAdvice = ([first]: readonly ClusterMember[], { flag, hasDispute }: NodeWording): string =>
+  hasDispute ? REPLACE_NONE : `If this persists, run \`timberline members replace ${first?.id}${flag}\`.`;
 
-function crashes(shard: ShardSummary, wording: ShardWording): readonly VerdictDraft[] {
+function crashes(shard: ShardSummary, wording: NodeWording): readonly VerdictDraft[] {
   return about(shard.members, keepsCrashing, (nodes) => {
     const times = count(
       nodes.reduce((sum, { crashes }) => sum + (crashes?.count ?? 0), 0),
@@ -98,7 +109,6 @@ function crashes(shard: ShardSummary, wording: ShardWording): readonly VerdictDr
 /** Nothing is replaced automatically, because two nodes with a bad build could outvote the right one. */
 function* differences(members: readonly ClusterMember[], { flag }: ShardWording): Generator<VerdictDraft> {
   const alarm = { kind: "replicas-differ", mustAct: true } as const;
-  const blamed = idsOf(members.filter(({ diverged }) => diverged));
   yield* about(
     members,
     ({ diverged }) => diverged,
@@ -107,12 +117,10 @@ function* differences(members: readonly ClusterMember[], { flag }: ShardWording)
       text: `The data of ${nodeList(nodes)} differs from the majority's, so reads and leadership avoid it.`,
       advice:
         "If you have just deployed, roll back and read the incident guide. Otherwise run " +
-        `\`timberline members replace ${blamed[0]}${flag}\`.`,
+        `\`timberline members replace ${nodes[0]?.id}${flag}\`.`,
     }),
   );
-  const disputed = members.filter(
-    ({ diverged, differsFrom = [] }) => !diverged && differsFrom.some((id) => !blamed.includes(id)),
-  );
+  const disputed = disputedAmong(members);
   if (disputed.length > 0)
     yield {
       ...alarm,
@@ -125,8 +133,15 @@ function* differences(members: readonly ClusterMember[], { flag }: ShardWording)
     };
 }
 
+function disputedAmong(members: readonly ClusterMember[]): readonly ClusterMember[] {
+  const blamed = idsOf(members.filter(({ diverged }) => diverged));
+  return members.filter(
+    ({ diverged, differsFrom = [] }) => !diverged && differsFrom.some((id) => !blamed.includes(id)),
+  );
+}
+
 /** The members that take no part. */
-function* absences(members: readonly ClusterMember[], wording: ShardWording): Generator<VerdictDraft> {
+function* absences(members: readonly ClusterMember[], wording: NodeWording): Generator<VerdictDraft> {
   yield* about(members, isFaulty, (nodes) => ({
     kind: "node-faulty",
     text: `The storage of ${nodeList(nodes)} is lost or damaged.`,
@@ -158,7 +173,7 @@ function* absences(members: readonly ClusterMember[], wording: ShardWording): Ge
 }
 
 /** The members that take part, but not at full strength. */
-function* handicaps(members: readonly ClusterMember[], wording: ShardWording): Generator<VerdictDraft> {
+function* handicaps(members: readonly ClusterMember[], wording: NodeWording): Generator<VerdictDraft> {
   for (const member of members) {
     const { id, sickness, catchUp } = member;
     if (sickness !== undefined && !keepsCrashing(member))
