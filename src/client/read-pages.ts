@@ -21,15 +21,16 @@ type PageAt<Found> = (request: PageRequest) => Promise<Found>;
 
 /**
  * Yields pages up to `until`, but not beyond the tail reported by the first page. So the loop ends even if
- * writers are faster than the reader.
+ * writers are faster than the reader. Pages after the first get `laterOptions` too.
  */
 export async function* readPages<Found extends ResumePoint & { readonly tail: number }>(
   options: PageOptions & ProgressOptions,
   pageAt: PageAt<Found>,
+  laterOptions: PageOptions = { limit: LATER_RECORDS },
 ): AsyncGenerator<Found, void, undefined> {
   let page = await pageAt(options);
   const until = Math.min(options.until ?? page.tail, page.tail);
-  const later = new LaterPages({ limit: LATER_RECORDS, ...options, until }, pageAt);
+  const later = new LaterPages({ ...laterOptions, ...options, until }, pageAt);
   try {
     for (;;) {
       yield page;
@@ -48,7 +49,8 @@ export function readLines(
   path: string,
   options: PageOptions,
 ): AsyncGenerator<LinesPage, void, undefined> {
-  return readPages(options, (range) => linesPage(connection, path, range));
+  // We add no limit of our own, because the route `export` would refuse it.
+  return readPages(options, (range) => linesPage(connection, path, range), {});
 }
 
 interface PageInFlight<Found> {
