@@ -26,6 +26,12 @@ const OVERHEAD_BYTES = 65_536;
 const RATIO_MAX = 1_032;
 
 /**
+ * The least that unpacking a byte costs, in bytes of a plain body. Suppose that a body is all empty blocks.
+ * It unpacks to nothing, but zlib builds Huffman tables for every dozen bytes.
+ */
+const PACKED_BYTE_COST = 3;
+
+/**
  * Like `readAsSent`, but unpacks gzip. `bytesMax` applies after unpacking, and the tenant also pays for the
  * unpacked bytes. Throws the problems of `readBody`, and `invalid-body`.
  */
@@ -47,7 +53,8 @@ export async function readUnpacked(request: Request, bytesMax: number): Promise<
   try {
     body = gunzip(zlib, packed, bytesMax);
   } finally {
-    account?.payForBody(body?.length ?? Math.min(bytesMax, packed.length * RATIO_MAX));
+    const unpackedBytes = body?.length ?? Math.min(bytesMax, packed.length * RATIO_MAX);
+    account?.payForBody(Math.max(unpackedBytes, packed.length * PACKED_BYTE_COST));
   }
   workingSets.get(request)?.add(body.length);
   return body;
