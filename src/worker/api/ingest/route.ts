@@ -2,6 +2,7 @@ import { INGEST_BYTES_MAX, INGEST_RECORDS_MAX } from "../../../log/limits.ts";
 import { allows } from "../../../protocol/auth/grant.ts";
 import { mediaTypes, parseMediaType } from "../../../protocol/http/media-type.ts";
 import { deadlineQuery, idempotencyKey, logParams, TIMEOUT_MS } from "../../../protocol/http/parameters.ts";
+import { invalidParameter } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { accounts, workingSets } from "../../http/account.ts";
 import { binary, json, noWrite, route } from "../../http/api-route.ts";
@@ -25,6 +26,9 @@ const ingestHeaders = z.object({
   }),
   "content-encoding": z.string().optional().describe("`gzip`, if the body is compressed."),
 });
+
+/** If we ignored these, a sender would believe that its condition held, or that its retries are safe. */
+const refusedHeaders = ["if-match", "producer-id"];
 
 const ingestOutput = z
   .object({
@@ -76,6 +80,8 @@ export const ingestRecords = route({
   responses: { 200: json("All records are committed.", ingestOutput) },
   async handle({ c, params: { log }, query, headers, grant, context }) {
     const { raw } = c.req;
+    const refused = refusedHeaders.find((name) => raw.headers.has(name));
+    if (refused) throw invalidParameter("header", refused, "only works on /v1/logs/{log}/records");
     const body = await readUnpacked(raw, INGEST_BYTES_MAX);
     const { essence } = parseMediaType(raw.headers.get("Content-Type"));
     const syntax = essence === mediaTypes.json ? "json" : "lines";

@@ -1,0 +1,13 @@
+import { expect, test } from "vitest";
+import { Harness, oneRegion, problem } from "../harness.ts";
+import { ingest } from "./requests.ts";
+
+test.each([{ "If-Match": '"77"' }, { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0" }])(
+  "%j is refused, because its sender would rely on it",
+  async (headers) => {
+    const api = new Harness(oneRegion);
+    const detail = expect.stringContaining("/records");
+    expect(await ingest(api, "x", headers)).toMatchObject(problem(400, "invalid-request", { detail }));
+    expect((await api.read("a")).status).toBe(404);
+  },
+);
