@@ -19,6 +19,9 @@ const zlib = Reflect.get(globalThis, "process")?.getBuiltinModule?.("node:zlib")
   | Zlib
   | undefined;
 
+/** The first bytes of gzip. No UTF-8 text begins with them. */
+const gzipStart = [0x1f, 0x8b, 0x08];
+
 /** Room for what gzip adds to data that it can't compress, in bytes. */
 const OVERHEAD_BYTES = 65_536;
 
@@ -37,14 +40,21 @@ const PACKED_BYTE_COST = 3;
  */
 export async function readUnpacked(request: Request, bytesMax: number): Promise<Uint8Array> {
   const encoding = encodingOf(request);
-  if (encoding === "identity") return readAsSent(request, bytesMax);
+  if (encoding === "identity") {
+    const sent = await readAsSent(request, bytesMax);
+    // Suppose that someone sends app.log.gz without the header. Cut into lines, it could never be unpacked.
+    return gzipStart.every((byte, at) => sent[at] === byte) ? unpack(request, sent, bytesMax) : sent;
+  }
   if (encoding !== "gzip" && encoding !== "x-gzip")
     throw new ProblemError("unsupported-media-type", "The only accepted Content-Encoding is gzip.");
+  return unpack(request, await readAsSent(request, bytesMax + OVERHEAD_BYTES), bytesMax);
+}
+
+function unpack(request: Request, packed: Uint8Array, bytesMax: number): Uint8Array {
   if (!zlib?.gunzipSync) {
     const detail = "To accept gzip, this Worker needs a newer compatibility date, or the flag nodejs_compat.";
     throw new ProblemError("unsupported-media-type", detail);
   }
-  const packed = await readAsSent(request, bytesMax + OVERHEAD_BYTES);
   const account = accounts.get(request);
   // Suppose that a tenant opens a thousand requests, and only then sends a small bomb in each. All have been
   // admitted. So check again, with no `await` between the check and the payment.
