@@ -52,7 +52,8 @@ export async function readUnpacked(request: Request, bytesMax: number): Promise<
 
 function unpack(request: Request, packed: Uint8Array, bytesMax: number): Uint8Array {
   if (!zlib?.gunzipSync) {
-    const detail = "To accept gzip, this Worker needs a newer compatibility date, or the flag nodejs_compat.";
+    const detail =
+      "For gzip, this Worker needs the flag nodejs_compat, or a compatibility date from 2026-08-04.";
     throw new ProblemError("unsupported-media-type", detail);
   }
   const account = accounts.get(request);
