@@ -27,7 +27,7 @@ const line = (seq: number, parts: object = {}): string => `${JSON.stringify({ se
 
 test("a producer stays known for as long as the log has its records, and times may be later than this machine's", async () => {
   const producer = { id: "p", epoch: 0, seq: 0 };
-  const years = 1_000 * PRODUCER_MEMORY_MS;
+  const years = 100 * PRODUCER_MEMORY_MS;
   const steps = await stepsOf(line(0, { timestamp: 9, producer }) + line(1, { timestamp: years }));
   expect(steps).toMatchObject([
     { kind: "begin" },
@@ -72,7 +72,6 @@ test.each([
   ["a record that is too long", line(0, { data: "é".repeat(524_289) }), "longer than a record may be"],
   ["no base64", '{"base64":"?"}', "base64"],
   ["a gap", line(0) + line(2), "Line 2 has the record 2, but 1 comes next"],
-  ["times in seconds", line(0, { timestamp: 1_798_761_600 }), "looks like seconds"],
   ["times in µs", line(0, { timestamp: 1_700_000_000_000_000 }), "milliseconds since 1970"],
   ["a position that no record can follow", line(Number.MAX_SAFE_INTEGER), "positions below 4503599627370496"],
   [

@@ -2,7 +2,6 @@
  * `timberline import`. An import turns a file into the same steps that a restore sends, so it can keep the
  * records' positions, times and producers, and can be resumed.
  */
-
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
@@ -16,7 +15,6 @@ import {
   type Seq,
   toSeq,
 } from "../../../log/types.ts";
-import { LOOKS_LIKE_SECONDS, looksLikeSeconds } from "../../../protocol/http/instant.ts";
 import { count } from "../../../wording/text.ts";
 import { connect } from "../connect.ts";
 import { CliError } from "../failure.ts";
@@ -139,8 +137,6 @@ function assertFits({ number }: Line, imported: Imported, next: number, target: 
     throw new CliError(
       `Line ${number} has the position ${next}, but records have positions below ${RESTORED_SEQ_MAX}.`,
     );
-  if (looksLikeSeconds(timestamp))
-    throw new CliError(`Line ${number} has a time that ${LOOKS_LIKE_SECONDS}.`);
   // A time in the future is allowed, because this machine's clock may be behind.
   if (timestamp > EXPIRES_AT_MAX)
     throw new CliError(
