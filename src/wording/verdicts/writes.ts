@@ -54,7 +54,7 @@ const causes: Readonly<Record<RefusedWrites["reason"], Cause>> = {
   },
   "upgrade-in-progress": {
     why: "a node runs an older version, or has not reported its version",
-    advice: "Finish the deployment, or replace the node if it is down.",
+    advice: "Finish the deployment. If the node is down, follow the advice about it.",
     needsOperator: true,
   },
   "handler-behind": { why: "a handler holds retention back", advice: "See `timberline handlers ls`." },
