@@ -133,6 +133,19 @@ test("a restore that was interrupted after its last log still resumes the handle
   await copy.reaches({ status: "active" });
 });
 
+test("no handler runs during a second restore into the same cluster", async () => {
+  await using copy = await start({ TIMBERLINE_SHARDS: "1", FIXED: "yes" });
+  await copy.run("restore", first);
+  for await (const { name } of copy.client.logs()) await copy.client.log(name).delete();
+  const refusal = { code: 3, stderr: expect.stringContaining("Pause the handler copy") };
+  expect(await copy.program.run("restore", first)).toMatchObject(refusal);
+  await copy.handler.pause();
+  await copy.run("restore", first);
+  await copy.handler.resume();
+  await copy.reaches({ status: "active", lag: 0 });
+  expect(await copy.texts("out")).toEqual([`${low} 0`, `${high} 0`, "in/stuck 1"].sort());
+});
+
 test("a copy of one log from a salvage gets the position, but not the letter", async () => {
   const file = join(directory, "salvage");
   await original.run("backup", "--salvage", file);

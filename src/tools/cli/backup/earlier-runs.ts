@@ -4,6 +4,7 @@ import { isProblem } from "../../../client/errors.ts";
 import type { LogDescription } from "../../../client/log-description.ts";
 import type { Timberline } from "../../../client/timberline.ts";
 import { formatRestoreId, parseRestoreId } from "../../../log/restore-id.ts";
+import { formatList } from "../../../wording/text.ts";
 import { CliError, exitCodes } from "../failure.ts";
 
 /** A restore, and what its earlier runs have done. */
@@ -79,6 +80,27 @@ export function assertUnfinished({ isFinished, only }: FoundRestore): void {
   throw new CliError(
     `No log was changed: ${only ?? "the cluster"} was already loaded from this file, and may have changed ` +
       `since. ${advice}`,
+    exitCodes.refused,
+  );
+}
+
+/**
+ * Throws `CliError` if one of the backup's handlers still runs. Suppose that this cluster has had the handler
+ * since the backup, and its logs were deleted. Its control is then newer than the backup's pause, so it would
+ * emit into logs that are not restored yet.
+ */
+export async function assertPaused(
+  timberline: Timberline,
+  controls: ReadonlyMap<string, unknown>,
+): Promise<void> {
+  if (controls.size === 0) return;
+  const running = (await timberline.handlers())
+    .filter(({ name, status }) => controls.has(name) && ["active", "failing", "stopped"].includes(status))
+    .map(({ name }) => name);
+  if (running.length === 0) return;
+  throw new CliError(
+    `No log was changed. Pause the ${formatList("handler", running)} until the restore is done, or use a ` +
+      `new cluster. ${NEW_CLUSTER}`,
     exitCodes.refused,
   );
 }

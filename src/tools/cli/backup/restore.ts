@@ -15,7 +15,7 @@ import { connect } from "../connect.ts";
 import { CliError, exitCodes, misuse } from "../failure.ts";
 import { assertRegularFile } from "../files/inputs.ts";
 import { askToConfirm, printOutput, resumable, withProgress } from "../output.ts";
-import { assertRestored, assertUnfinished, findRestore } from "./earlier-runs.ts";
+import { assertPaused, assertRestored, assertUnfinished, findRestore } from "./earlier-runs.ts";
 import { suspectText } from "./salvage.ts";
 import { momentOf, sectionsIn, timeOf } from "./sections-in.ts";
 import { sendControls, sendSteps } from "./send-steps.ts";
@@ -52,10 +52,11 @@ export async function restoreBackup(path: string, options: RestoreOptions): Prom
   // A run may have stopped after its last log, with the handlers still paused. This undoes no later pause.
   if (restore.isFinished) await sendControls(connection, controls, "end");
   assertUnfinished(restore);
+  await resumable(() => sendControls(connection, controls, "begin"));
+  if (log === undefined && tails.size === 0) await assertPaused(timberline, contents.controls);
   await resumable(async () => {
     if (log === undefined)
       for (const [prefix, limits] of contents.limits) await timberline.cluster().limit(prefix, limits);
-    await sendControls(connection, controls, "begin");
     await withProgress("Restoring", (progress) => sendSteps(connection, steps, progress, found.records));
     await sendControls(connection, controls, "end");
   });
