@@ -8,7 +8,7 @@ import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 const create = { kind: "command", command: createCommand("a") } as const;
 const busy: Answer = { kind: "failure", reason: "busy", leader: 1 };
 
-test("every failure of a write counts, except bad input, those of reads, and those that are routed around", () => {
+test("every failure of a write counts, except a caller's own faults, and those of reads or of routing", () => {
   const history = new NodeHistory();
   for (const reason of failureReasons) history.answered(create, { ...busy, reason }, 0);
   const counted: readonly string[] = history.status(0).refusals.map(({ reason }) => reason);
@@ -18,6 +18,7 @@ test("every failure of a write counts, except bad input, those of reads, and tho
       "superseded",
       "platform-overloaded",
       "entry-too-large",
+      "calls-limit",
       "account-limit",
       "too-many-readers",
       "unreadable",

@@ -8,8 +8,12 @@ const root = join(import.meta.dirname, "../..");
 
 /** Programs that are real executables wherever they exist. */
 const native = /^(process\.execPath|"(git|tail|prometheus|promtool)")$/;
-/** These start the native servers that the benchmark compares. */
-const contenders = ["scripts/bench/compare.ts", "scripts/bench/contenders/program.ts"];
+/** These start the native programs that the benchmark compares, which only runs on Linux. */
+const contenders = [
+  "scripts/bench/compare.ts",
+  "scripts/bench/contenders/program.ts",
+  "scripts/bench/transfer/trial.ts",
+];
 
 const files = globSync("{src,scripts,templates}/**/*.ts", { cwd: root, exclude: ["**/node_modules"] })
   .map((path) => ({ path: path.replaceAll("\\", "/"), text: readFileSync(join(root, path), "utf8") }))
