@@ -18,8 +18,8 @@ export const bankMutants: readonly HandlerMutant[] = [
   {
     name: "bank: a call that throws keeps its state",
     file: "src/handlers/runner/job.ts",
-    original: "scope.isOver = true;",
-    fault: "scope.isOver = true; this.#state?.save(context.state);",
+    original: "watch(body(run));",
+    fault: "watch(body(run).finally(() => this.#state?.save(context.state)));",
   },
   {
     name: "bank: a job stores only its last result",
