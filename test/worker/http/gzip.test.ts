@@ -15,6 +15,7 @@ test("a tenant pays for gzip that unpacks to nothing", async () => {
     payForRecords() {},
     assertWithinQuota() {},
     async throttle() {},
+    permit: () => expect.unreachable("a small body needs no permit"),
   });
   expect(await readUnpacked(request, body.length)).toHaveLength(0);
   expect(paid).toBe(4 * body.length);
