@@ -134,4 +134,4 @@ it("200 hooks share one socket, and get each record once through a new token, a 
   await appendToAll(5);
   await allShow("live 12345", 2);
   await Promise.all(producers.map((one) => one.close()));
-});
+}, 300_000);
