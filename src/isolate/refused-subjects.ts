@@ -1,6 +1,8 @@
 // The users who were lately refused at a limit of their own, so that an application can lock them out
 // (decision 76). A user who only meets a full tenant or node may be a victim, and must not be noted here.
 
+import { keyOfSender } from "./sender.ts";
+
 /** How long a user is listed after their last refusal. A job that looks every few minutes misses nobody. */
 export const LISTED_MS = 300_000;
 
@@ -15,9 +17,6 @@ export interface RefusedSubject {
   readonly lastAt: number;
 }
 
-const keyOf = ({ tenant, subject }: Pick<RefusedSubject, "tenant" | "subject">): string =>
-  JSON.stringify([tenant, subject]);
-
 /** Suppose that the clock was set back by a day. A refusal must not be listed for that long. */
 const isRecent = ({ lastAt }: RefusedSubject, now: number): boolean => Math.abs(now - lastAt) < LISTED_MS;
 
@@ -26,8 +25,8 @@ export class RefusedSubjects {
 
   note(tenant: string, subject: string, now: number): void {
     if (this.#users.size >= 2 * LISTED_MAX)
-      this.#users = new Map(this.list(now).map((user) => [keyOf(user), user]));
-    const key = keyOf({ tenant, subject });
+      this.#users = new Map(this.list(now).map((user) => [keyOfSender(user), user]));
+    const key = keyOfSender({ tenant, subject });
     const known = this.#users.get(key);
     const refusals = known && isRecent(known, now) ? known.refusals + 1 : 1;
     this.#users.set(key, { tenant, subject, refusals, lastAt: now });
