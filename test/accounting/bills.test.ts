@@ -23,7 +23,16 @@ import {
 
 // Background tasks run by the heartbeat, and would land in the bill of whichever request meets them. A single
 // check of the scrubber can read hundreds of rows. So no heartbeat is due while bills are counted.
-const timing = { ...vars, TIMBERLINE_HEARTBEAT_MS: "600000", TIMBERLINE_ELECTION_TIMEOUT_MS: "2400000" };
+//
+// The shard must not sleep either. Suppose that the machine is busy, and no request reaches the leader for a
+// second. The shard would fall asleep during the next one, and each node would begin a checkpoint of what the
+// earlier requests have written. `sleeping.test.ts` counts what it costs to wake and to sleep.
+const timing = {
+  ...vars,
+  TIMBERLINE_HEARTBEAT_MS: "600000",
+  TIMBERLINE_ELECTION_TIMEOUT_MS: "2400000",
+  TIMBERLINE_SLEEP_AFTER_MS: "0",
+};
 const cluster = useCluster({ vars: timing });
 const send: Send = ({ path, ...init }) => fetch(cluster.url + path, init);
 
@@ -92,12 +101,13 @@ const replacedBytes = 2_359_296;
 /** The room that it reserves for a checkpoint of such values. See `BallastKeeper`. */
 const ballastBytes = 4_194_304;
 
-describe("with heartbeats, which let the nodes free space,", () => {
+describe("with heartbeats and sleep, which let the nodes free space,", () => {
   beforeAll(async () => {
     await cluster.stop();
     Object.assign(timing, {
       TIMBERLINE_HEARTBEAT_MS: "2000",
       TIMBERLINE_ELECTION_TIMEOUT_MS: "8000",
+      TIMBERLINE_SLEEP_AFTER_MS: "1000",
       TIMBERLINE_CLUSTER: "quotas",
     });
     await cluster.start();
