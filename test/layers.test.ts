@@ -35,7 +35,7 @@ const layer: Places = {
   "handlers/map": ["raft/types.ts", "base", "store/map", "log", "handlers/rules"],
   "handlers/backup": ["base", "log", "backup/format", ...pureLayer],
   "handlers/wire": ["base", "log", "protocol", "handlers/rules"],
-  "handlers/isolate": ["log", "handlers/rules"],
+  "handlers/isolate": ["log", "isolate", "handlers/rules"],
   "handlers/leader": [...shared, seam, "raft/types.ts", "backup/format", "routing", "handlers/map"],
   "handlers/runner": [...shared, "client"],
   "handlers/api": [...shared, "routing", "client", "worker", "backup/api"],

@@ -11,7 +11,7 @@ warmUp();
 /** The state of this isolate. It remembers which nodes lead. */
 export const api = createApi({
   ...isolate,
-  schemas: () => schemasOf(declarations),
-  views: () => viewsOf(declarations),
-  checkSetup: (env, execution) => checkSetup(env, execution, declarations.length > 0),
+  schemas: () => schemasOf(declarations()),
+  views: () => viewsOf(declarations()),
+  checkSetup: (env, execution) => checkSetup(env, execution, declarations().length > 0),
 });

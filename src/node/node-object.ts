@@ -13,6 +13,7 @@ import { LRUCache } from "lru-cache";
 import { CodecError } from "../base/packed.ts";
 import { Rebuildable } from "../base/rebuildable.ts";
 import { softInvariants } from "../base/soft-invariant.ts";
+import { isolateLocal } from "../isolate/isolate-local.ts";
 import { Alarm, byTimer } from "../isolate/timers.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import { type NodeVars, optionsFrom } from "../protocol/platform/node-options.ts";
@@ -54,26 +55,29 @@ const HALT_MS_MAX = 10_000;
  * that fact, so the isolate remembers it. An object that restarts in a different isolate fails once more, and
  * is then remembered there.
  */
-const endedFull = new Set<string>();
+const endedFull = isolateLocal(() => new Set<string>());
 
 /** The same for a corrupt file. SQLite refuses all further writes in the transaction that has met it. */
-const endedCorrupt = new Set<string>();
+const endedCorrupt = isolateLocal(() => new Set<string>());
 
 /** The golden rows that this build gets wrong. The first node of an isolate finds out. */
 let misread: readonly string[] | undefined;
 
 /** The nodes of an isolate share its memory. */
-const memory = new StoreMemory();
+const memory = isolateLocal(() => new StoreMemory());
 
 /**
  * The ids of objects that stopped because the account reached a limit. They can't store that fact, but the
  * isolate usually outlives them.
  */
-const stoppedByLimit = new Set<string>();
+const stoppedByLimit = isolateLocal(() => new Set<string>());
 
 /** The history of each object, by id. It has a limit, because an outsider may start objects of any name. */
-const histories = new Rebuildable(
-  () => new LRUCache<string, NodeHistory>({ max: 1_000, memoMethod: () => new NodeHistory() }),
+const histories = isolateLocal(
+  () =>
+    new Rebuildable(
+      () => new LRUCache<string, NodeHistory>({ max: 1_000, memoMethod: () => new NodeHistory() }),
+    ),
 );
 
 /** The key under which an object records the jurisdiction that its cluster is pinned to (decision 28). */
@@ -129,9 +133,9 @@ export class NodeObject extends DurableObject<NodeEnv> {
     const host = new ObjectHost({
       counters: this.#counters,
       storage: this.openStorage(options),
-      ballast: new Ballast(this.#counted().sql, endedFull.delete(ctx.id.toString())),
+      ballast: new Ballast(this.#counted().sql, endedFull().delete(ctx.id.toString())),
       alarm: this.#alarm,
-      history: histories.use((all) => all.memo(ctx.id.toString())),
+      history: histories().use((all) => all.memo(ctx.id.toString())),
       nodes,
       layer: layerOf({
         id: ctx.id,
@@ -151,10 +155,16 @@ export class NodeObject extends DurableObject<NodeEnv> {
           : null,
       guard: (run) => this.#guard(run),
     });
-    this.#node = new Node(host, options, endedCorrupt.delete(ctx.id.toString()) ? corruptFile() : null);
+    const damage = endedCorrupt().delete(ctx.id.toString()) ? corruptFile() : null;
+    this.#node = this.openNode(host, options, damage);
     this.#host = host;
     // The object is waking from hibernation with open sockets. Restore their sessions before any event runs.
     if (ctx.getWebSockets().length > 0) void ctx.blockConcurrencyWhile(async () => this.#openSockets());
+  }
+
+  /** The simulator overrides this, to shrink the node's limits and to check its steps. */
+  protected openNode(...parts: ConstructorParameters<typeof Node>): Node {
+    return new Node(...parts);
   }
 
   protected fanOutOptions(): FanOutOptions {
@@ -163,7 +173,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
 
   /** Where this node keeps its state. */
   protected openStorage(options: NodeOptions): NodeTables {
-    return new NodeTables(this.#counted(), memory, options.store);
+    return new NodeTables(this.#counted(), memory(), options.store);
   }
 
   /**
@@ -287,9 +297,9 @@ export class NodeObject extends DurableObject<NodeEnv> {
    */
   #probeLimit(): void {
     const id = this.ctx.id.toString();
-    if (!stoppedByLimit.has(id)) return;
+    if (!stoppedByLimit().has(id)) return;
     this.ctx.storage.kv.put("probe", null);
-    stoppedByLimit.delete(id);
+    stoppedByLimit().delete(id);
     this.ctx.storage.kv.delete("probe");
   }
 
@@ -381,7 +391,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
   async #erase(): Promise<Response> {
     // Block all events, or the node could act on its old memory and write into the empty database.
     await this.ctx.blockConcurrencyWhile(async () => {
-      histories.use((all) => all.delete(this.ctx.id.toString()));
+      histories().use((all) => all.delete(this.ctx.id.toString()));
       await this.ctx.storage.deleteAll();
       await this.ctx.storage.sync();
       if (this.#node.identity !== null) this.ctx.abort("the node was erased");
@@ -436,7 +446,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
       this.#replaceFile(error);
       return;
     }
-    if (isCorruptFile(error)) endedCorrupt.add(this.ctx.id.toString());
+    if (isCorruptFile(error)) endedCorrupt().add(this.ctx.id.toString());
     try {
       this.#isEnding = this.#node.noteDamage(error);
     } catch (refusal) {
@@ -465,8 +475,8 @@ export class NodeObject extends DurableObject<NodeEnv> {
 
   #end(error: unknown): void {
     console.error("the node is restarting after an error:", error);
-    if (isFullError(error)) endedFull.add(this.ctx.id.toString());
-    if (accountLimitIn(error) !== undefined) stoppedByLimit.add(this.ctx.id.toString());
+    if (isFullError(error)) endedFull().add(this.ctx.id.toString());
+    if (accountLimitIn(error) !== undefined) stoppedByLimit().add(this.ctx.id.toString());
     if (isFullError(error) || accountLimitIn(error) !== undefined) this.#host.history.stopped();
     else this.#host.history.crashed(error, Date.now());
     this.ctx.abort(String(error));

@@ -1,6 +1,7 @@
 // Checks the Worker's variables and bindings before the first call to a node. Without this check, a wrong
 // binding would look like an outage, and each request would be retried until its deadline.
 
+import { isolateLocal } from "../isolate/isolate-local.ts";
 import { inTime } from "../isolate/time.ts";
 import { areTimersFake } from "../isolate/timers.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
@@ -29,7 +30,7 @@ const checked = new WeakMap<object, boolean>();
  * The namespaces that have passed a probe. Tracing tools wrap the bindings afresh for each request, which
  * defeats `checked`, so every request would otherwise send a probe.
  */
-const probed = new Set<string>();
+const probed = isolateLocal(() => new Set<string>());
 
 let trustsExports = true;
 
@@ -75,10 +76,10 @@ async function checkBinding(env: Env, binding: BindingName, exports: object): Pr
   // then write to production's logs.
   if (ownId !== null) throw new ProblemError("misconfigured", notOwn(binding));
   // The class is exported under another name or by another Worker, or we can't see the exports.
-  if (probed.has(binding + id)) return;
+  if (probed().has(binding + id)) return;
   const fault = await probe(inJurisdiction(env, objects), binding);
   if (fault !== null) throw new ProblemError("misconfigured", fault);
-  probed.add(binding + id);
+  probed().add(binding + id);
 }
 
 const notOwn = (binding: BindingName): string =>

@@ -78,7 +78,7 @@ async function longestDelayMs(reader: Reader, cut: Barrier): Promise<number> {
   const restoreGlobals = simulateGlobals(world);
   await runToEnd(world, play()).finally(() => {
     restoreGlobals();
-    declarations.length = 0;
+    declarations().length = 0;
   });
   return longestMs;
 }

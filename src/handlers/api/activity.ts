@@ -103,7 +103,7 @@ async function outcomesOf(
   const operation = { kind: "calls", log, incarnation, seqs } as const;
   const answer = await inquire(ctx, handler, operation).catch(nullIfUnknown);
   if (answer?.outcomes.length === 0) throw new ProblemError("unavailable", `A split has just moved ${log}.`);
-  const declared = declarations.find(({ name }) => name === handler);
+  const declared = declarations().find(({ name }) => name === handler);
   // Either the handler's data was deleted, or a deployment has not reached the leader yet.
   if (answer === null) return seqs.map(() => (declared ? { status: "pending", obstacle: null } : gone));
   // A fork outside the handler's pattern inherits calls, but nothing will ever handle them there.

@@ -198,7 +198,7 @@ export async function performCall({
  * never meant to return anything. So a customer may only call a handler that says so.
  */
 function exposedHandler(handler: string, needed: "call" | "state"): WorkerDeclaration {
-  const declaration = declarations.find(({ name }) => name === handler);
+  const declaration = declarations().find(({ name }) => name === handler);
   if (declaration?.expose[needed]) return declaration;
   const detail = `No exposed handler has this name. Check its spelling, and that it has expose.${needed}.`;
   throw new ProblemError("forbidden", detail);
@@ -210,7 +210,7 @@ export function findDeclaration(
   needed: "call" | "state" | null,
 ): WorkerDeclaration | ProblemError {
   const declaration =
-    needed === null ? declarations.find(({ name }) => name === handler) : exposedHandler(handler, needed);
+    needed === null ? declarations().find(({ name }) => name === handler) : exposedHandler(handler, needed);
   if (declaration === undefined) return handlerNotFound(handler);
   if (handles(declaration, log)) return declaration;
   return new ProblemError("not-found", `${handler} handles ${declaration.pattern}, and not ${log}.`);

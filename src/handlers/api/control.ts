@@ -211,7 +211,7 @@ export const deleteHandler = route({
 });
 
 function uncoveredDeletion(handler: string) {
-  const declared = declarations.find(({ name }) => name === handler);
+  const declared = declarations().find(({ name }) => name === handler);
   if (declared === undefined) throw handlerNotFound(handler);
   return { kind: "delete-uncovered", pattern: declared.pattern } as const;
 }

@@ -186,7 +186,7 @@ export const listStates = route({
     const page = mergedPage(lists, (state) => state.log, limit);
     if (log !== undefined && page.items.length === 0)
       throw new ProblemError("log-not-found", `There is no log ${log} that ${handler} handles.`);
-    const shape = declarations.find(({ name }) => name === handler)?.stateShape;
+    const shape = declarations().find(({ name }) => name === handler)?.stateShape;
     const states = shape ? listed(page.items, shape) : listedWithoutCode(page.items);
     return c.json({ states, cursor: page.cursor });
   },

@@ -168,7 +168,7 @@ export type HandlerOutput = z.infer<typeof handlerOutput>;
 /** All handlers that this Worker declares or a leader reports, by name. */
 export function knownHandlers(reports: readonly ShardReport[]): HandlerOutput[] {
   const reported = reports.flatMap(({ status }) => handlersIn(status.leader) ?? []);
-  const names = new Set([...declarations, ...reported].map(({ name }) => name));
+  const names = new Set([...declarations(), ...reported].map(({ name }) => name));
   return [...names].sort().map((name) => statusOf(name, reports));
 }
 
@@ -181,7 +181,7 @@ function statusOf(name: string, reports: readonly ShardReport[]): HandlerOutput 
     const part = handlersIn(leader)?.find((handler) => handler.name === name);
     return leader && part ? { ...part, clock: leader.clock } : [];
   });
-  const sources = [...parts, ...declarations].filter((one) => one.name === name);
+  const sources = [...parts, ...declarations()].filter((one) => one.name === name);
   const pattern = sources.find((one) => one.pattern)?.pattern ?? null;
   const logs = parts
     .flatMap(({ logs, clock }) => logs.map((log) => logOf(log, clock)))

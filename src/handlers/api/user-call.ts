@@ -47,7 +47,7 @@ export async function fittedForUser(
   if (value.length > maxCallBytes) throw tooLarge("The output of expose.call", callee);
   // A schema that shortens a string can cut a surrogate pair in half, which no record may contain.
   if (text !== sent && valueEnd(value, 0, JSON_DEPTH_MAX) === NONE) throw notJson();
-  const others = declarations.filter((other) => other !== callee && handles(other, log));
+  const others = declarations().filter((other) => other !== callee && handles(other, log));
   await checkStored(text, [callee, ...others]);
   return value;
 }

@@ -1,4 +1,5 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
+import { isolateLocal } from "../../isolate/isolate-local.ts";
 import type { StoredState } from "../rules/app-state.ts";
 import type { Declaration } from "../rules/invocation.ts";
 
@@ -28,4 +29,4 @@ export interface WorkerDeclaration extends Declaration {
  * The handlers that this version of the code declares. Nodes load the Worker's module too, so they see the
  * same list.
  */
-export const declarations: WorkerDeclaration[] = [];
+export const declarations = isolateLocal((): WorkerDeclaration[] => []);

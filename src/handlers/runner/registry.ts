@@ -3,6 +3,7 @@
  * development, Vite runs an edited module again while this one keeps its state, and it does not notify
  * packages. So the registry has to tell a reload from a duplicate declaration by itself.
  */
+import { isolateLocal } from "../../isolate/isolate-local.ts";
 import { declarations } from "../isolate/declarations.ts";
 import type { Definition } from "./definition.ts";
 
@@ -25,10 +26,10 @@ interface Registration {
   isNew: boolean;
 }
 
-const registrations = new Map<string, Registration>();
+const registrations = isolateLocal(() => new Map<string, Registration>());
 
 export const registeredHandler = (name: string): Definition | undefined =>
-  registrations.get(name)?.definition;
+  registrations().get(name)?.definition;
 
 let isTooLate = (): boolean => false;
 
@@ -50,7 +51,7 @@ const DECLARE_EARLY =
  */
 export function register(definition: Definition): void {
   const { name } = definition;
-  if (registrations.get(name)?.isNew) throw new TypeError(`The handler "${name}" is declared twice.`);
+  if (registrations().get(name)?.isNew) throw new TypeError(`The handler "${name}" is declared twice.`);
   if (isTooLate())
     throw new TypeError(`The handler "${name}" is declared after the Worker has started. ${DECLARE_EARLY}`);
   const sites = callSites();
@@ -63,11 +64,11 @@ export function register(definition: Definition): void {
   const added = { definition, stack: sites.filter((site) => !site.isAsync()), isNew: true };
   // Forget the handlers from an older version of the declaring file. If the developer has renamed a handler,
   // it would otherwise keep running under its old name too, and each output would appear twice.
-  for (const [other, { stack, isNew }] of registrations)
-    if (!isNew && isEdited(stack, added.stack)) registrations.delete(other);
-  registrations.set(name, added);
-  declarations.length = 0;
-  for (const registration of registrations.values()) declarations.push(registration.definition);
+  for (const [other, { stack, isNew }] of registrations())
+    if (!isNew && isEdited(stack, added.stack)) registrations().delete(other);
+  registrations().set(name, added);
+  declarations().length = 0;
+  for (const registration of registrations().values()) declarations().push(registration.definition);
   queueMicrotask(() => {
     added.isNew = false;
   });

@@ -33,7 +33,7 @@ export class TimberlineRunner extends DurableObject<RunnerEnv> {
   readonly #runner = new Runner({
     env: this.env,
     version: codeVersionOf(this.env),
-    declarations,
+    declarations: declarations(),
     pool: this.env.TIMBERLINE_PLAN === "paid" ? pools.paid : pools.free,
     after: this.#deadlines.after,
     now: () => Date.now(),

@@ -7,6 +7,7 @@
 /// <reference lib="esnext.typedarrays" />
 
 import { packShared } from "../../base/packed.ts";
+import { isolateLocal } from "../../isolate/isolate-local.ts";
 import { Clocks, inTime } from "../../isolate/time.ts";
 import type { After } from "../../isolate/timers.ts";
 import { clusterNameOf } from "../../log/slot.ts";
@@ -129,7 +130,7 @@ export async function sendMessages(
 }
 
 /** Shared by all requests of this isolate. */
-const clocks = new Clocks();
+const clocks = isolateLocal(() => new Clocks());
 
 /**
  * Asks one node, which answers within `timeoutMs`. Here the request's `beganAt` is on the caller's clock.
@@ -141,7 +142,7 @@ export function askNode<R extends Request>(
   request: R,
   options: Omit<NodeCall, "request">,
 ): Promise<Reply<AnswerOf<R>>> {
-  const caller = { clocks, now: () => Date.now() };
+  const caller = { clocks: clocks(), now: () => Date.now() };
   return askDated(caller, link.name, request, options.timeoutMs, (sent, timeoutMs) =>
     askOnce(link, sent, { ...options, timeoutMs }),
   );

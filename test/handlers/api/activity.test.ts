@@ -8,7 +8,7 @@ import { calling, Ledger } from "../leader/ledger.ts";
 import { range } from "../rules/records.ts";
 
 afterEach(() => {
-  declarations.length = 0;
+  declarations().length = 0;
 });
 
 /** The handler returns a text of the length that it is given. It fails below 0, and sets a timer at 1. */
@@ -26,7 +26,7 @@ async function setUp(prefix = "") {
       },
     },
   );
-  declarations.push(bill);
+  declarations().push(bill);
   await app.deployAll([bill]);
   const harness = new Harness({ TIMBERLINE_ADMIN_TOKEN: "secret" }, new ScriptedNodes(app.cluster));
   const api = harness.within("", { authorize: () => ({ actions: ["read", "append", "admin"], prefix }) });
@@ -63,7 +63,7 @@ test("a result is gone after a day, in a fork outside the pattern, and with its 
   await app.pass(1_000);
   expect((await page()).records).toMatchObject([{ status: "gone" }, { status: "returned" }]);
   expect((await page(1, "copy")).records).toMatchObject([{ status: "gone" }]);
-  declarations.length = 0;
+  declarations().length = 0;
   await app.deployAll([]);
   app.operate({ kind: "delete" });
   expect((await page(1)).records).toMatchObject([{ status: "gone" }]);

@@ -15,9 +15,9 @@ const url = "http://timberline.localhost";
 export async function setUp(options: Partial<HandlerOptions> = {}, ...others: readonly Definition[]) {
   const app = new Ledger();
   const definitions = [app.definition(options), ...others];
-  declarations.push(...definitions);
+  declarations().push(...definitions);
   onTestFinished(() => {
-    declarations.length = 0;
+    declarations().length = 0;
   });
   await app.deployAll(definitions);
   const api = new Harness({ TIMBERLINE_ADMIN_TOKEN: "secret" }, new ScriptedNodes(app.cluster));

@@ -33,7 +33,7 @@ test("a state has the fields that new code has added, under their own names", as
   const ledger = declaredHandler(client, "bill", defineLog("in/:id", z.int()));
   expect(await ledger.state({ id: "a" })).toEqual({ state: { sum: 0 }, position: 0 });
   await ledger.call({ id: "a" }, { json: 5 });
-  declarations[0] = app.definition({ state: { sum: 0, credit_limit: 9 } });
+  declarations()[0] = app.definition({ state: { sum: 0, credit_limit: 9 } });
   expect(await ledger.state("in/a")).toEqual({ state: { sum: 5, credit_limit: 9 }, position: 1 });
   await expect(declaredHandler(client, "bill", "in/*").state({})).rejects.toThrow("Pass a log's name");
 });

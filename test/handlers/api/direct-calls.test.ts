@@ -76,7 +76,7 @@ beforeEach(() => {
 });
 
 afterEach(() => {
-  declarations.length = 0;
+  declarations().length = 0;
   vi.useRealTimers();
   vi.restoreAllMocks();
 });
@@ -114,7 +114,7 @@ async function play(way: "http" | "direct", steps: readonly Step[]) {
       .refine(
         () => !interrupt || attempts.length > 0 || new Promise(() => interrupt(connection, controller)),
       );
-    declarations[0] = app.definition({ schema });
+    declarations()[0] = app.definition({ schema });
     nodes.faults.set("main/1", [...faults]);
     step.before?.(app, nodes);
     const logged = vi

@@ -13,7 +13,7 @@ describe("a repeated call", () => {
   test("gets its first result from a stricter schema, which refuses new calls", async () => {
     const { app, call, client } = await setUp();
     await call(100);
-    declarations[0] = app.definition({ schema: z.int().max(50) });
+    declarations()[0] = app.definition({ schema: z.int().max(50) });
     expect((await call(100)).json).toEqual(firstResult);
     const refused = [await call(100, "y"), await call(99), await call(100, "x", `${path}b`)];
     expect(refused).toMatchObject(Array(3).fill(problem(422, "invalid-value")));
@@ -28,7 +28,7 @@ describe("a repeated call", () => {
     );
     const send = (id: string) => call({}, id, path.replace("bill", "other"));
     await send("x");
-    declarations[1] = other(() => 0, {
+    declarations()[1] = other(() => 0, {
       schema: z.object({ note: z.string().default("x".repeat(1_100_000)) }),
     });
     expect((await send("x")).json).toEqual(firstResult);
@@ -58,7 +58,7 @@ describe("a repeated call", () => {
   ])("learns that it was stored if the handler %s", async (_, options) => {
     const { app, call } = await setUp();
     await call(100);
-    declarations.splice(0, 1, ...options.map((one) => app.definition(one)));
+    declarations().splice(0, 1, ...options.map((one) => app.definition(one)));
     expect(await call(100)).toMatchObject(problem(410, "result-gone", { seq: 0 }));
     expect(await call(100, "y")).toMatchObject(problem(404, "not-found"));
     expect(app.read("in/a")).toEqual([100]);

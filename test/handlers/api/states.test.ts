@@ -12,7 +12,7 @@ import { range } from "../rules/records.ts";
 import { other, path, setUp } from "./call-fixture.ts";
 
 async function deploy(app: Ledger, ...definitions: readonly Definition[]): Promise<void> {
-  declarations.splice(0, Infinity, ...definitions);
+  declarations().splice(0, Infinity, ...definitions);
   await app.deployAll(definitions);
 }
 

@@ -98,8 +98,8 @@ test.each([
 
 test("a handler that only the Worker has is missing", async ({ onTestFinished }) => {
   const api = await reporting();
-  declarations.push(define("new", { logs: "*" }, { form: "record", run: () => {} }));
-  onTestFinished(() => void declarations.pop());
+  declarations().push(define("new", { logs: "*" }, { form: "record", run: () => {} }));
+  onTestFinished(() => void declarations().pop());
   expect((await api.send("GET", "/v1/handlers/new")).json).toMatchObject({
     status: "missing",
     complete: false,
@@ -107,8 +107,8 @@ test("a handler that only the Worker has is missing", async ({ onTestFinished })
 });
 
 test("a cluster that is not bootstrapped shows the Worker's handlers", async ({ onTestFinished }) => {
-  declarations.push(define("bill", { logs: "*" }, { form: "record", run: () => {} }));
-  onTestFinished(() => void declarations.pop());
+  declarations().push(define("bill", { logs: "*" }, { form: "record", run: () => {} }));
+  onTestFinished(() => void declarations().pop());
   const { json } = await new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "4" }).send(
     "GET",
     "/v1/handlers",

@@ -19,7 +19,7 @@ const stored = (result: string) => ({ status: 200, json: { result } });
 /** A call's result is its stored text. Only the Worker gets the options, so the runner runs no schema. */
 async function exposing(options: Partial<HandlerOptions>, beside: Partial<HandlerOptions> = {}) {
   const fixture = await setUp({ logs: "none" }, echo({}));
-  declarations.splice(0, 2, fixture.app.definition(beside), echo(options));
+  declarations().splice(0, 2, fixture.app.definition(beside), echo(options));
   const user = fixture.as(["call", "admin"], "in/", "mallory", { burstCalls: 1e4, burstBytes: 1e7 });
   const send = (json: string, id?: string) => {
     const headers = { "Content-Type": "application/json", ...(id && { "Idempotency-Key": id }) };
@@ -128,7 +128,7 @@ describe.each([
       ...changing.map((call) => [plain, app.definition({ expose: { call } })]),
       [echo({ expose: { call: bid }, schema: z.string() })],
     ]) {
-      declarations.splice(0, 2, ...handlers);
+      declarations().splice(0, 2, ...handlers);
       expect(await send(aBid, "x")).toMatchObject(advised);
     }
     expect((await client.logsPage()).logs).toEqual([]);
@@ -193,7 +193,7 @@ describe("the size of a user's call", () => {
     const url = "http://timberline.localhost";
     const fetch = async (address: string, init: RequestInit) => {
       const response = await user.request("POST", address.slice(url.length), init);
-      declarations[1] = echo({ expose: { call: z.string(), maxCallBytes: 10 } });
+      declarations()[1] = echo({ expose: { call: z.string(), maxCallBytes: 10 } });
       return response.ok ? new Response("Bad gateway", { status: 502 }) : response;
     };
     const call = () => new Timberline({ url, fetch }).handler("other").call("in/a", { json: "hello" });

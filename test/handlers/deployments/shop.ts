@@ -90,12 +90,12 @@ export class Shop {
 
   /** Sends a request to a Worker with this release. `problem` is null for a success. */
   async send(release: Release, method: string, path: string, body?: unknown) {
-    declarations.splice(0, Infinity, ...this.#codeOf(release));
+    declarations().splice(0, Infinity, ...this.#codeOf(release));
     this.#metadata.timestamp = new Date(release.uploadedAt).toISOString();
     const url = `/v1/${path}${path.includes("?") ? "&" : "?"}timeout_ms=1000`;
     const init = { body: JSON.stringify(body), headers: { "Content-Type": "application/json" } };
     const response = await this.#api.request(method, url, init);
-    declarations.length = 0;
+    declarations().length = 0;
     const json = JSON.parse((await response.text()) || "null");
     return { json, problem: response.ok ? null : String(json.type).replace("/problems/", "") };
   }
@@ -139,7 +139,7 @@ export class Shop {
   #connect(): Harness {
     const vars = { ...oneRegion, VERSION: this.#metadata };
     const nodes = new ScriptedNodes(this.app.cluster);
-    nodes.world.schemas = () => schemasOf(declarations);
+    nodes.world.schemas = () => schemasOf(declarations());
     return new Harness(vars, nodes);
   }
 }

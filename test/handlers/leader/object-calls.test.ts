@@ -18,8 +18,8 @@ const callsOf = (shard: string, env: object) =>
 
 it("the nodes of an earlier TIMBERLINE_CLUSTER run no handlers", () => {
   const handler = eachRecord(() => {});
-  declarations.push(handler);
-  onTestFinished(() => void declarations.pop());
+  declarations().push(handler);
+  onTestFinished(() => void declarations().pop());
   const runs = (shard: string) =>
     callsOf(shard, { TIMBERLINE_CLUSTER: "new" }).declarations.includes(handler);
   expect(["main", "main~8", "new", "new~8"].filter(runs)).toEqual(["new", "new~8"]);

@@ -16,7 +16,7 @@ const invoices = defineLog("invoices/:user", z.object({ total: z.number() }));
 /** The handler that the test has declared. Later tests of the API must not list it. */
 function declared(): Definition {
   onTestFinished(() => {
-    declarations.length = 0;
+    declarations().length = 0;
   });
   return registeredHandler("typed") as Definition;
 }

@@ -10,7 +10,7 @@ const declare = (name: string, logs = "orders") => handle(name, { logs }, () => 
 const load = (filename: string, code: string): Promise<void> =>
   runInThisContext(`async (declare, load) => { ${code} }`, { filename })(declare, load);
 
-const declared = (prefix: string) => declarations.filter(({ name }) => name.startsWith(prefix));
+const declared = (prefix: string) => declarations().filter(({ name }) => name.startsWith(prefix));
 const names = (prefix: string) => declared(prefix).map(({ name }) => name);
 
 it("a module can't declare a name twice, and works once it is fixed", async () => {

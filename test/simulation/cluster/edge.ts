@@ -39,8 +39,8 @@ export class Edge {
     now: isolate.now,
     random: isolate.random,
     sleep: isolate.sleep,
-    schemas: () => schemasOf(declarations),
-    views: () => viewsOf(declarations),
+    schemas: () => schemasOf(declarations()),
+    views: () => viewsOf(declarations()),
     nodes: () => this.#nodes,
   });
   readonly #app = createApp(this.#api, handlerApi);

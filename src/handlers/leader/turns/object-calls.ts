@@ -50,8 +50,8 @@ export class ObjectCalls implements HandlerHost {
 
   /** The nodes of an earlier `TIMBERLINE_CLUSTER` run no handlers. */
   get declarations(): readonly Declaration[] {
-    const node = declarations.length === 0 ? null : this.#deps.address();
-    return node === null || isInUse(this.#deps.env, clusterNameOf(node.shard)) ? declarations : [];
+    const node = declarations().length === 0 ? null : this.#deps.address();
+    return node === null || isInUse(this.#deps.env, clusterNameOf(node.shard)) ? declarations() : [];
   }
 
   secret(): string {

@@ -118,7 +118,7 @@ export class BankCode {
     };
     this.#world.say(() => `bank: deploys ${JSON.stringify(traits)}`);
     this.#inWorker = define(name, options, { form: "record", run: this.#function(scale) });
-    declarations.splice(0, declarations.length, this.#inWorker);
+    declarations().splice(0, declarations().length, this.#inWorker);
     return this.#inWorker;
   }
 

@@ -89,7 +89,7 @@ export class Site {
 
   #declare(): Code {
     const definition = this.code.define(this.shape);
-    declarations.splice(0, declarations.length, definition);
+    declarations().splice(0, declarations().length, definition);
     return [definition];
   }
 
