@@ -16,6 +16,27 @@ test("the new nodes of a cancelled split are abandoned for good", () => {
   expect(cluster.node("main~8/1").status()).toMatchObject({ isRemoved: true, lastIndex: 0 });
 });
 
+test.each([1, 2, 3])(
+  "a new node that is evicted between its alarms hears of the cancellation from node %i",
+  (id) => {
+    const cluster = filled();
+    const late = cluster.machine("main~8/1");
+    cluster.isolate("main~8/3");
+    cluster.ask("main/1", { kind: "split" });
+    cluster.pass(500);
+    cluster.stop(late.name);
+    cluster.ask("main/1", cancel);
+    cluster.pass(2_000);
+    cluster.network.passes = (from, to) => from !== late.name || to === `main/${id}`;
+    for (let alarms = 0; alarms < 3; alarms += 1) {
+      cluster.restart(late.name);
+      late.alarm.fire();
+      cluster.pass(5_000);
+    }
+    expect(late.load().status()).toMatchObject({ isRemoved: true, lastIndex: 0 });
+  },
+);
+
 test("a split is not cancelled once the logs have moved, even if all new nodes lose their storage", () => {
   const cluster = filled();
   cluster.ask("main/1", { kind: "split" });

@@ -52,6 +52,11 @@ export class Bootstrapping {
   #sources: Origin["members"];
   /** The number of empty or failed pulls. Each one moves on to the next source. */
   #misses = 0;
+  /**
+   * An alarm asks each source in turn, until one has news. The object is evicted before its next alarm, and
+   * forgets its misses. If the first source has been replaced, it would otherwise never ask another.
+   */
+  #missesAtAlarm = Number.NEGATIVE_INFINITY;
   /** How many sources in a row have said that they belong to no shard. */
   #unknownAnswers = 0;
   #isPulling = false;
@@ -131,6 +136,7 @@ export class Bootstrapping {
     // The members that the last call listed may all be gone, and no leader may call again. Also try the
     // original members, since one of them may know the current ones.
     this.#addSources(this.#origin.members);
+    this.#missesAtAlarm = this.#misses;
     if (this.#isEmptying) this.#abandon();
     else this.#pull();
   }
@@ -165,8 +171,10 @@ export class Bootstrapping {
     this.#host.ask({ shard: this.#origin.shard, ...source }, request, electionTimeoutMs, (answer) => {
       this.#isPulling = false;
       const hasMore = this.#handlePulled(answer);
+      const hasUnasked = this.#misses - this.#missesAtAlarm < this.#sources.length;
       if (hasMore) this.#pull();
-      else if (this.#waits.size > 0) this.#host.after(heartbeatMs * RETRY_PAUSE, () => this.#pull());
+      else if (this.#waits.size > 0 || hasUnasked)
+        this.#host.after(heartbeatMs * RETRY_PAUSE, () => this.#pull());
     });
   }
 
@@ -196,6 +204,7 @@ export class Bootstrapping {
       this.#misses += 1;
       return false;
     }
+    this.#missesAtAlarm = Number.NEGATIVE_INFINITY;
     this.#endWaits();
     return answer?.kind === "result" && (this.upTo < answer.index || this.#waits.size > 0);
   }
