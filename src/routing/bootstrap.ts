@@ -82,7 +82,9 @@ async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number, onNew?: () 
   if (isOther) throw settingsChanged(shard);
   const empty = present.filter(({ id }) => seen.found.get(id) === "absent");
   const hasStarted = seen.statuses.some(({ phase }) => phase === "started");
-  if (empty.length > 0 && (hasStarted || (await nodes.bootstrapRecord(recordAddressOf(shard), null)))) {
+  const wasPrepared =
+    empty.length > 0 && (hasStarted || (await nodes.bootstrapRecord(recordAddressOf(shard), null)) !== null);
+  if (wasPrepared) {
     // The surviving nodes may not have been started yet, and they can serve without the lost ones.
     await Promise.all(
       present.filter(({ id }) => phaseOf(seen, id) === "prepared").map((member) => nodes.start(member)),
@@ -93,8 +95,9 @@ async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number, onNew?: () 
   const isOver = seen.configurationIndex > 0 || present.every(({ id }) => phaseOf(seen, id) === "started");
   if (isOver) return shards;
   // Prepare only the nodes that we found empty. Any other node may have voted by now, and if it then lost its
-  // storage, our call would bring it back without its vote.
-  const [first, ...others] = empty;
+  // storage, our call would bring it back without its vote. That includes a node that had an identity at our
+  // second look.
+  const [first, ...others] = wasPrepared ? [] : empty;
   if (first !== undefined) await prepare(nodes, shard, first);
   await Promise.all(others.map((member) => prepare(nodes, shard, member)));
   await nodes.bootstrapRecord(recordAddressOf(shard), { shards, lastId: shard.members.length });

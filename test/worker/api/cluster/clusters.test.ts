@@ -34,6 +34,19 @@ describe("bootstrap", () => {
     expect(prepare).not.toHaveBeenCalled();
   });
 
+  test("never sets up a node of a started shard, although it was empty at first, and then was not", async () => {
+    await api.bootstrap();
+    const status = api.nodes.status.bind(api.nodes);
+    let looks = 0;
+    vi.spyOn(api.nodes, "status").mockImplementation(async (node) => {
+      if (node.id !== 3) return status(node);
+      if (++looks === 1) return null;
+      return status(node).finally(() => api.cluster.wipe("main/3"));
+    });
+    await refusedAs("node-lost");
+    expect(api.cluster.node("main/3").identity).toBeNull();
+  });
+
   test("finds no node lost that another caller set up meanwhile", async () => {
     await api.bootstrap();
     const status = api.nodes.status.bind(api.nodes);
