@@ -77,10 +77,10 @@ export class ObjectHost implements HostWithLayer {
     this.#deps = deps;
   }
 
-  #openBucket(bucket: R2Bucket, { nodes, guard }: ObjectDeps): Bucket {
+  #openBucket(bucket: R2Bucket, { nodes, guard, history }: ObjectDeps): Bucket {
     const prefix = (): string => archivePrefix(nodes, this.#shard());
     const { after } = this.#deadlines;
-    return new Bucket({ bucket, prefix, after, guard, until: (work) => this.until(work) });
+    return new Bucket({ bucket, prefix, after, history, guard, until: (work) => this.until(work) });
   }
 
   /** See `Deadlines.beginEvent`. */

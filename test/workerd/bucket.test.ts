@@ -1,11 +1,13 @@
 import { expect, test, vi } from "vitest";
 import { Bucket } from "../../src/node/archive/bucket.ts";
+import { NodeHistory } from "../../src/node/history.ts";
 
 /** A bucket of which each call ends like this. */
-function bucketOf(call: () => Promise<unknown>) {
+function bucketOf(call: () => Promise<unknown>, history = new NodeHistory()) {
   const timers: (() => void)[] = [];
   const bucket = new Bucket({
     bucket: { put: call, get: call, list: call, delete: call } as unknown as R2Bucket,
+    history,
     prefix: () => "main/",
     after: (_, run) => {
       timers.push(run);
@@ -26,6 +28,16 @@ test.for([
   const bytes = await new Promise((done) => bucket.get("segment", 0, 9, done));
   expect([bytes, bucket.failures, timers.length, logged.mock.calls.length]).toEqual([null, 1, 0, 1]);
   expect(bucket.isFailing).toBe(true);
+  logged.mockRestore();
+});
+
+test("a failure still shows after the object was evicted", async () => {
+  const logged = vi.spyOn(console, "error").mockReturnValue();
+  const history = new NodeHistory();
+  const start = () => bucketOf(() => Promise.reject(new Error("R2 is down")), history).bucket;
+  expect(start().isFailing).toBe(false);
+  await new Promise((done) => start().remove(["segment"], done));
+  expect(start().isFailing).toBe(true);
   logged.mockRestore();
 });
 

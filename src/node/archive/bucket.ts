@@ -1,4 +1,5 @@
 import type { After } from "../../isolate/timers.ts";
+import type { NodeHistory } from "../history.ts";
 import type { ObjectStore } from "../host.ts";
 
 /** What a bucket needs from the node's Durable Object. */
@@ -7,6 +8,7 @@ interface BucketDeps {
   /** The prefix of the cluster's objects in the bucket. */
   prefix(): string;
   readonly after: After;
+  readonly history: NodeHistory;
   /** Runs a callback into the node, and restarts the Durable Object if it throws. */
   guard(run: () => void): void;
   /** Adds the wait for `work` to the Durable Object's active time, which Cloudflare bills. */
@@ -21,8 +23,6 @@ const TIMEOUT_MS = 10_000;
 export class Bucket implements ObjectStore {
   /** The number of calls that have failed or timed out. */
   failures = 0;
-  /** The time of the last failure, on the wall clock. */
-  #failedAt = Number.NEGATIVE_INFINITY;
   readonly #deps: BucketDeps;
 
   constructor(deps: BucketDeps) {
@@ -31,7 +31,7 @@ export class Bucket implements ObjectStore {
 
   /** Whether a call has failed within the last minute. */
   get isFailing(): boolean {
-    return Date.now() - this.#failedAt < 60_000;
+    return Math.abs(Date.now() - this.#deps.history.archiveFailedAt) < 60_000;
   }
 
   /**
@@ -83,7 +83,7 @@ export class Bucket implements ObjectStore {
     const fail = (reason: unknown): void => {
       if (isOver) return;
       this.failures += 1;
-      this.#failedAt = Date.now();
+      this.#deps.history.archiveFailedAt = Date.now();
       console.error("a call to the archive failed:", reason);
       settle(null);
     };
