@@ -8,12 +8,14 @@
  * depth.
  */
 
+import { logRarely } from "../../../isolate/logging.ts";
 import { byTimer } from "../../../isolate/timers.ts";
 import type { Outcome } from "../../../log/outcome.ts";
 import { clusterNameOf } from "../../../log/slot.ts";
 import type { AppendCommand } from "../../../log/types.ts";
 import type { LayerObject } from "../../../node/layer/layer.ts";
 import { isInUse } from "../../../protocol/http/cluster-name.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import { linkToRunner, type ObjectLink, runnerName } from "../../../protocol/transport/calls.ts";
 import { howToBind } from "../../../protocol/transport/classes.ts";
 import { reach, TransportError } from "../../../protocol/transport/transport-error.ts";
@@ -131,7 +133,9 @@ export class ObjectCalls implements HandlerHost {
 
   append(command: AppendCommand, version: number, done: (answer: Outcome | string) => void): void {
     const { until, guard } = this.#deps;
-    void until(this.#append(command, version).catch(messageOf)).then((answer) => guard(() => done(answer)));
+    void until(this.#append(command, version).catch(whyUndelivered)).then((answer) =>
+      guard(() => done(answer)),
+    );
   }
 
   async #append(command: AppendCommand, version: number): Promise<Outcome> {
@@ -151,6 +155,12 @@ function mayBeBadStub(result: JobResult, attempts: number): boolean {
   return (
     failure !== null && (attempts > 0 || failure.cause === "cluster" || /depth limit/.test(failure.error))
   );
+}
+
+/** The output is retried after any error. But only a problem is expected, so any other is logged. */
+function whyUndelivered(error: unknown): string {
+  if (!(error instanceof ProblemError)) logRarely(`an output could not be sent: ${error}`);
+  return messageOf(error);
 }
 
 const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
