@@ -23,9 +23,11 @@ jobs:
         include:
           - name: core
             command: npm run sim -- --from "$FROM" --seeds 10000
+          - name: mixed
+            command: npm run sim -- --mixed --from "$FROM" --seeds 5000
           - name: splits
             command: npm run sim -- --splits --from "$FROM" --seeds 10000
-          - name: whole path
+          - name: log
             command: npm run sim -- --cluster --from "$FROM" --seeds 10000
           - name: handlers
             command: npm run sim -- --handlers --from "$FROM" --seeds 10000

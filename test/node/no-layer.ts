@@ -1,6 +1,7 @@
 import type { Layer } from "../../src/node/layer/layer.ts";
+import type { LayerApi } from "../../src/worker/api/layer-api.ts";
 
-function unexpected(): never {
+export function unexpected(): never {
   throw new Error("a node without a layer has done work for one");
 }
 
@@ -37,4 +38,11 @@ export const noLayer: Layer = {
     restore: unexpected,
     status: () => null,
   }),
+};
+
+/** The same in the Worker. */
+export const noLayerApi: LayerApi = {
+  routes: [],
+  status: { fields: {}, factsOf: () => ({}), metricsOf: () => "" },
+  restore: { checkStep: unexpected, restoreShared: unexpected },
 };

@@ -1,4 +1,4 @@
-/** The rules that throttle an isolate. `test/simulation/cluster/load/` shows their effect under load. */
+/** The rules that throttle an isolate. `test/simulation/workloads/load/` shows their effect under load. */
 
 import { describe, expect, test, vi } from "vitest";
 import { ConcurrencyLimit } from "../../src/routing/concurrency-limit.ts";

@@ -1,122 +1,115 @@
-import { URL } from "node:url";
 import { expect, test, vi } from "vitest";
+import { faults } from "./cluster/faults.ts";
 import { replayCommand, type Simulation, simulations } from "./replay-command.ts";
 import { search, seedsFrom } from "./search.ts";
 import type { Run } from "./summary.ts";
 
-// On a busy machine, some of these compute for two minutes.
-vi.setConfig({ testTimeout: 300_000 });
+// On a busy machine, the fixed seeds compute for several minutes.
+vi.setConfig({ testTimeout: 900_000 });
 
-/** Runs seeds on a thread of their own, because a run replaces the timers of its thread. */
 async function runsOf(simulation: Simulation, seeds: readonly number[], readable = false) {
   const runs: Run[] = [];
-  const { events } = simulations[simulation];
-  const program = new URL(simulations[simulation].program, import.meta.url);
-  await search(seeds, { events, jobs: 1, stopAtFirst: false, readable, program }, (run) => runs.push(run));
+  const events = simulations[simulation];
+  await search(simulation, seeds, { readable }, (run) => runs.push(run));
   for (const { seed, finding } of runs) expect(finding, replayCommand(seed, events, simulation)).toBeNull();
   return runs;
 }
 
-test("fixed seeds of the whole path find nothing, and their clients meet every kind of outcome", async () => {
-  const runs = await runsOf("cluster", [2, ...seedsFrom(21, 16)]);
-  expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
-    expect.arrayContaining([
-      "client: record, done",
-      "client: record, sequence-mismatch",
-      "client: record, batch-mismatch",
-      "client: record, stale-producer-epoch",
-      "client: record, outcome-unknown",
-      "client: a loop got a record",
-      "reached: a shared session",
-      "fault: message hangs",
-      "handlers: an input has outputs",
-    ]),
-  );
+/** If a change loses one of the cases, the test says which. A search prints what its seeds have reached. */
+const withRareCases = [
+  179, 260, 262, 267, 286, 287, 311, 322, 364, 367, 412, 449, 542, 575, 604, 675, 684, 690, 700,
+];
+
+const cases = [
+  "bank: a credit",
+  "bank: a migration succeeds",
+  "bank: a migration throws",
+  "bank: a release",
+  "bank: a restore repeated a payment",
+  "bank: an account expired, and started again",
+  "bank: append, handler-behind",
+  "bank: call, call-failed",
+  "bank: call, invalid-value",
+  "bank: call, outcome-unknown",
+  "bank: retention trimmed an account",
+  "bank: set, done",
+  "bank: set, state-changed",
+  "client: a loop got a record",
+  "client: record, batch-mismatch",
+  "client: record, done",
+  "client: record, outcome-unknown",
+  "client: record, sequence-mismatch",
+  "client: record, stale-producer-epoch",
+  "fault: a voter is away while members change",
+  "handlers: a new leader has unprocessed logs",
+  "handlers: a replay matched its dry run",
+  "handlers: a target refused",
+  "handlers: an election between a cursor and its outputs",
+  "handlers: an input has a letter",
+  "handlers: an input has outputs",
+  "handlers: dismiss in the bank, done",
+  "handlers: hundreds of logs",
+  "handlers: old code met a newer state",
+  "handlers: read of a state of renamed, handler-blocked",
+  "handlers: retry in the bank, done",
+  "handlers: trim of an account, unhandled-records",
+  "promises: /alertz reported an outage",
+  "promises: a shard slept despite a sick member",
+  "reached: a backup was restored",
+  "reached: a duplicate in log-middle",
+  "reached: a new node started behind",
+  "reached: a node leads after an interrupted snapshot",
+  "reached: a shared session",
+  "reached: a transaction was committed",
+  "reached: sockets hibernate",
+  "reached: step cleared",
+  "reached: step released",
+  "reached: step split",
+  "readers: one got a change as user, via events",
+  "readers: one got a change as user, via poll",
+  "readers: one got a change as user, via websocket",
+  "readers: one lost a hidden field",
+  "readers: one saw a migration",
+  "readers: one saw a new state at the same position",
+  "readers: one saw the end of its log",
+  "readers: one went back after a restore",
+  "readers: one went on in a new shard",
+  "timers: a restore repeated a tick",
+  "timers: a tick followed a failed one",
+  "timers: erased",
+  "timers: fired, and then cancelled",
+  "timers: fired, and then replaced",
+  "timers: missed ticks became one",
+  "timers: moved by a split",
+  "verdicts: /alertz fails",
+  "verdicts: all is well",
+  "verdicts: named node-crashing",
+  "verdicts: named node-down",
+  "verdicts: named replicas-differ",
+  "verdicts: named timers-overdue",
+  "verdicts: named writes-refused",
+];
+
+test("fixed seeds find nothing, meet every fault, and reach the rare cases", async () => {
+  const runs = [
+    ...(await runsOf("mixed", [...seedsFrom(1, 8), ...withRareCases])),
+    ...(await runsOf("splits", [36])),
+  ];
+  const reached = new Set(runs.flatMap(({ coverage }) => [...coverage.keys()]));
+  const expected = [...cases, ...Object.keys(faults).map((fault) => `fault: ${fault}`)];
+  expect(expected.filter((name) => !reached.has(name))).toEqual([]);
 });
 
-test("fixed seeds of the handlers and the bank find nothing, and replay to the same history", async () => {
-  const withRareCases = [730_003, 730_061, 730_066, 730_070, 730_079, 730_260];
-  const runs = await runsOf("handlers", [...seedsFrom(1, 13), ...withRareCases, 2]);
-  expect(runs.at(-1)).toEqual(runs[1]);
-  expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
-    expect.arrayContaining([
-      "bank: a credit",
-      "bank: a release",
-      "bank: a restore repeated a payment",
-      "bank: call, call-failed",
-      "bank: call, outcome-unknown",
-      "bank: call, invalid-value",
-      "bank: append, handler-behind",
-      "bank: retention trimmed an account",
-      "bank: an account expired, and started again",
-      "bank: a migration succeeds",
-      "bank: a migration throws",
-      "bank: set, done",
-      "bank: set, state-changed",
-      "handlers: old code met a newer state",
-      "handlers: read of a state of renamed, handler-blocked",
-      "handlers: trim of an account, unhandled-records",
-      "handlers: retry in the bank, done",
-      "handlers: dismiss in the bank, done",
-      "fault: a deployment",
-      "reached: a transaction was committed",
-      "reached: step split",
-      "handlers: hundreds of logs",
-      "handlers: a target refused",
-      "handlers: a replay matched its dry run",
-      "handlers: a backup was restored",
-      "handlers: an input has a letter",
-      "handlers: an output for another shard, duplicate",
-      "handlers: an election between a cursor and its outputs",
-      "handlers: a new leader has unprocessed logs",
-    ]),
-  );
-});
-
-test("fixed seeds of state readers and named timers find nothing, and replay to the same history", async () => {
-  const runs = await runsOf("states", [2, 6, 9, 10, 11, 13, 18, 19, 2]);
-  expect(runs.at(-1)).toEqual(runs[0]);
-  expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
-    expect.arrayContaining([
-      "reached: sockets hibernate",
-      "readers: one got a change as user, via events",
-      "readers: one got a change as user, via poll",
-      "readers: one got a change as user, via websocket",
-      "readers: one lost a hidden field",
-      "readers: one saw a migration",
-      "readers: one saw a new state at the same position",
-      "readers: one saw the end of its log",
-      "readers: one went back after a restore",
-      "readers: one went on in a new shard",
-      "timers: a restore repeated a tick",
-      "timers: a tick followed a failed one",
-      "timers: erased",
-      "timers: fired, and then cancelled",
-      "timers: fired, and then replaced",
-      "timers: missed ticks became one",
-      "timers: moved by a split",
-    ]),
-  );
-});
-
-test("drills compare the verdicts with the truth", async () => {
-  const runs = [...(await runsOf("cluster", [7, 56, 84, 105])), ...(await runsOf("handlers", [28]))];
-  expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
-    expect.arrayContaining([
-      "verdicts: all is well",
-      "verdicts: named node-down",
-      "verdicts: named node-crashing",
-      "verdicts: named writes-refused",
-      "verdicts: named replicas-differ",
-      "verdicts: named timers-overdue",
-      "verdicts: /alertz fails",
-    ]),
-  );
-});
-
-test("a seed replays to the same history, whatever its thread has run before", async () => {
-  const first = await runsOf("cluster", [6, 7, 8, 23], true);
-  const second = await runsOf("cluster", [23, 8, 7, 6], true);
+test("a seed replays to the same history, whatever its thread has run before, and without its trace", async () => {
+  const first = await runsOf("mixed", [36, 7], true);
+  const second = await runsOf("mixed", [7, 36], true);
   expect(second.toReversed()).toEqual(first);
+  expect(await runsOf("mixed", [36])).toEqual([{ ...first[0], lines: [] }]);
+  expect(first[0]?.workloads).toHaveLength(4);
   expect(first[0]?.lines.join("\n")).toMatch(/client: record \d+ in log-\S+: done/);
+});
+
+test("a seed with open load replays too", async () => {
+  const [first, second] = await runsOf("cluster", [23, 23]);
+  expect(second).toEqual(first);
 });

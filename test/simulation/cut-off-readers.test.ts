@@ -2,22 +2,15 @@
 
 import { expect, test } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
-import { declarations } from "../../src/handlers/isolate/declarations.ts";
-import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
-import { defaultMemoryLimits } from "../../src/store/memory.ts";
 import { isNightly } from "../suite/nightly.ts";
+import type { Barrier } from "./cluster/cluster.ts";
+import { Deployments } from "./cluster/deployments.ts";
 import { Edge } from "./cluster/edge.ts";
-import { simulateGlobals } from "./cluster/globals.ts";
-import { regions } from "./cluster/plan.ts";
-import { runToEnd } from "./cluster/simulate.ts";
-import { lotLogs } from "./cluster/states/lot-code.ts";
-import { drawStatePlan } from "./cluster/states/plan.ts";
-import { HANDLER } from "./cluster/states/shapes.ts";
-import { Site } from "./cluster/states/site.ts";
-import { endFaults } from "./splits/final-phase.ts";
-import type { Barrier } from "./splits/network.ts";
-import { bootstrap } from "./splits/simulate.ts";
-import { SplitWorld } from "./splits/world.ts";
+import { regions, steadyPlan } from "./cluster/plan.ts";
+import { runScene } from "./cluster/run.ts";
+import type { ClusterWorld } from "./cluster/world.ts";
+import { LotCode, lotLogs } from "./workloads/states/lot-code.ts";
+import { firstShape, HANDLER } from "./workloads/states/shapes.ts";
 
 const log = lotLogs.replace("*", "a");
 
@@ -46,40 +39,31 @@ const cuts: Record<string, Barrier> = {
 };
 
 /** Appends twice a second. Returns the longest time that a record took to reach the reader. */
-async function longestDelayMs(reader: Reader, cut: Barrier): Promise<number> {
-  const options = optionsFrom({ TIMBERLINE_LEADER_REGIONS: "wnam" });
-  const usual = { nodes: 3, regions: regions.slice(0, 3), options, memory: defaultMemoryLimits, decay: null };
-  const plan = { ...drawStatePlan(1), ...usual };
-  const world = new SplitWorld(1, false, plan);
-  const { network, code } = new Site(world, plan);
-  const [near, far] = [new Edge(world, network, "wnam"), new Edge(world, network, "weur")];
+async function longestDelayMs(world: ClusterWorld, reader: Reader, cut: Barrier): Promise<number> {
+  const deployments = new Deployments(world);
+  const { cluster } = deployments;
+  const code = new LotCode(world, () => cluster.oracle);
+  deployments.deploy("states", [code.define(firstShape)]);
+  const [near, far] = [new Edge(cluster, "wnam"), new Edge(cluster, "weur")];
+  await cluster.bootstrap();
+  const writer = new Timberline(near.clientOptions).log(log);
+  await writer.create();
+
   const appendedAt: number[] = [];
   let [seen, longestMs] = [0, 0];
-
-  const play = async (): Promise<void> => {
-    bootstrap(world, network);
-    endFaults(world, network);
-    const writer = new Timberline(near.clientOptions).log(log);
-    await writer.create();
-    const stop = new AbortController();
-    const read = async (): Promise<void> => {
-      for await (const count of reader(new Timberline(far.clientOptions), stop.signal)) seen = count;
-    };
-    world.spawn(read().catch((error) => expect(error).toBe(stop.signal.reason)));
-    for (let nth = 0; nth < 28; nth++) {
-      await world.sleep(400);
-      if (nth === 5) network.barriers.add(cut);
-      await writer.append([code.recordFor({ isQuiet: false, isCall: false })]);
-      appendedAt.push(world.scheduler.now);
-      longestMs = Math.max(longestMs, world.scheduler.now - (appendedAt[seen] ?? Infinity));
-    }
-    stop.abort();
+  const stop = new AbortController();
+  const read = async (): Promise<void> => {
+    for await (const count of reader(new Timberline(far.clientOptions), stop.signal)) seen = count;
   };
-  const restoreGlobals = simulateGlobals(world);
-  await runToEnd(world, play()).finally(() => {
-    restoreGlobals();
-    declarations().length = 0;
-  });
+  world.spawn(read().catch((error) => expect(error).toBe(stop.signal.reason)));
+  for (let nth = 0; nth < 28; nth++) {
+    await world.sleep(400);
+    if (nth === 5) cluster.cut(cut);
+    await writer.append([code.recordFor({ isQuiet: false, isCall: false })]);
+    appendedAt.push(world.scheduler.now);
+    longestMs = Math.max(longestMs, world.scheduler.now - (appendedAt[seen] ?? Infinity));
+  }
+  stop.abort();
   return longestMs;
 }
 
@@ -90,5 +74,9 @@ const cases = [...readers].flatMap(([kind, reader], row) =>
 );
 
 test.each(cases)("a reader of %s moves well within 10 s if %s", async (_, __, reader, cut) => {
-  expect(await longestDelayMs(reader, cut)).toBeLessThan(7_000);
+  const plan = steadyPlan(1, regions.slice(0, 3), { TIMBERLINE_LEADER_REGIONS: "wnam" });
+  const { finding } = await runScene(plan, async (world) => {
+    expect(await longestDelayMs(world, reader, cut)).toBeLessThan(7_000);
+  });
+  expect(finding).toBeNull();
 });

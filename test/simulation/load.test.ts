@@ -1,20 +1,13 @@
-import { execFile } from "node:child_process";
-import { join } from "node:path";
-import { setImmediate } from "node:timers/promises";
-import { expect, test } from "vitest";
-import type { Figures } from "./cluster/load/goals.ts";
-import type { scenarios } from "./cluster/load/scenario.ts";
-import { RequestScope, scopedCall, scopedCallback } from "./cluster/request-scope.ts";
+import { assert, expect, test } from "vitest";
+import type { Figures } from "./workloads/load/goals.ts";
+import { scenarios } from "./workloads/load/scenario.ts";
+import { simulateLoad } from "./workloads/load/simulate.ts";
 
-const program = join(import.meta.dirname, "cluster/load/sim-load.ts");
-
-/** Plays a scenario in a process of its own, because a run replaces the timers of its thread. */
 async function play(name: keyof typeof scenarios): Promise<Figures> {
-  const { error, output } = await new Promise<{ error: Error | null; output: string }>((resolve) =>
-    execFile(process.execPath, [program, "--scenario", name], (error, output) => resolve({ error, output })),
-  );
-  expect(error, output).toBeNull();
-  return JSON.parse(output.slice(output.lastIndexOf("\n{"))).figures;
+  const { figures, finding } = await simulateLoad(1, scenarios[name]);
+  expect(finding, `npm run sim:load -- --scenario ${name}`).toBeNull();
+  assert(figures !== null);
+  return figures;
 }
 
 test("100 requests a second make at most 3 calls each without a leader, and recover within 5 s", async () => {
@@ -51,20 +44,4 @@ test("with a follower down and the round trips tripled, 80 requests a second are
   const { requests, refusals, failures } = await play("detour");
   expect(requests).toBeGreaterThan(700);
   expect({ refusals, failures }).toEqual({ refusals: 0, failures: 0 });
-});
-
-test.each([
-  { hasEnded: false, expected: ["timer", "finally"] },
-  { hasEnded: true, expected: [] },
-])("a request resumes only while it lasts (ended: $hasEnded)", async ({ hasEnded, expected }) => {
-  const resumed: string[] = [];
-  const scope = new RequestScope();
-  const fire = scope.run(() => {
-    void scopedCall(() => Promise.resolve()).finally(() => resumed.push("finally"));
-    return scopedCallback(() => resumed.push("timer"));
-  });
-  scope.hasEnded = hasEnded;
-  fire();
-  await setImmediate();
-  expect(resumed).toEqual(expected);
 });

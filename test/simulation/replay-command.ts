@@ -1,24 +1,19 @@
-/** Events of a run before its faults end. */
-export const defaultEvents = 5_000;
-
-/** The same for a run with splits, whose events cost more. */
-export const splitEvents = 3_000;
-
-/** The searches: the flag that chooses each, its events, and the program of its threads. */
+/** The events of each search's runs, before their faults end. All but the first two run on the platform. */
 export const simulations = {
-  core: { flag: "", events: defaultEvents, program: "search-worker.ts" },
-  splits: { flag: " --splits", events: splitEvents, program: "splits/search-worker.ts" },
-  cluster: { flag: " --cluster", events: 2_000, program: "cluster/search-worker.ts" },
-  snapshots: { flag: " --snapshots", events: 3_000, program: "snapshots/search-worker.ts" },
-  handlers: { flag: " --handlers", events: 1_000, program: "cluster/handlers/search-worker.ts" },
-  states: { flag: " --states", events: 2_000, program: "cluster/states/search-worker.ts" },
+  core: 5_000,
+  snapshots: 3_000,
+  mixed: 1_500,
+  cluster: 2_000,
+  splits: 3_000,
+  handlers: 1_000,
+  states: 2_000,
 };
 
 export type Simulation = keyof typeof simulations;
 
 /** The command that shows a finding again, step by step. */
 export function replayCommand(seed: number, events: number, simulation: Simulation = "core"): string {
-  const { flag, events: usual } = simulations[simulation];
-  const length = events === usual ? "" : ` --events ${events}`;
+  const flag = simulation === "core" ? "" : ` --${simulation}`;
+  const length = events === simulations[simulation] ? "" : ` --events ${events}`;
   return `npm run sim --${flag} --from ${seed} --seeds 1${length} --trace`;
 }

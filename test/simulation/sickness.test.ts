@@ -6,7 +6,7 @@ import { searchSize } from "../suite/nightly.ts";
 // On a busy machine, some of these compute for two minutes.
 vi.setConfig({ testTimeout: 300_000 });
 
-const program = join(import.meta.dirname, "cluster/load/sim-sickness.ts");
+const program = join(import.meta.dirname, "workloads/load/sim-sickness.ts");
 
 /** Plays some cases of `npm run sim:sickness`, which checks their goals. Returns how many ran. */
 async function play(only: string, faultMs: number): Promise<number> {

@@ -1,9 +1,9 @@
 /** The command `npm run sim`, which searches a range of seeds in one of the simulations. */
 
 import { availableParallelism } from "node:os";
-import { URL } from "node:url";
 import { integerOption, parseCommandLine, runProgram } from "../../scripts/options.ts";
-import { defaultEvents, replayCommand, simulations, splitEvents } from "./replay-command.ts";
+import { faults } from "./cluster/faults.ts";
+import { replayCommand, type Simulation, simulations } from "./replay-command.ts";
 import { search, seedsFrom } from "./search.ts";
 import { Summary } from "./summary.ts";
 
@@ -14,17 +14,15 @@ const USAGE = `Usage: npm run sim -- [options]
 Simulates one cluster for each seed, with its clients and faults, and checks every step. Prints how often each fault
 struck. Exits with 1 if a check fails, and prints the command that replays the seed.
 
-  --splits       Simulates several shards that split, instead of one shard
-  --cluster      Simulates the whole path: client, Worker, routing, nodes and storage
-  --handlers     Simulates handlers on that path: a chain over customers' logs, and a bank
-  --states       Simulates readers of states, and named timers, on that path
+  --mixed        Simulates the platform under the deployed classes. Each seed combines some workloads
+  --cluster      The same, but only the log's workload: every method of the client
+  --splits       The same, but only shards that split
+  --handlers     The same, but only handlers: a chain over customers' logs, and a bank
+  --states       The same, but only readers of states, and named timers
   --snapshots    Simulates Raft on the store alone, with members that need snapshots of the map
   --seeds N      The number of seeds (default ${SEEDS})
   --from SEED    The first seed (default 1)
-  --events N     The number of events per seed before the faults stop (default ${defaultEvents};
-                 with --splits ${splitEvents}, with --cluster ${simulations.cluster.events},
-                 with --handlers ${simulations.handlers.events}, with --states ${simulations.states.events},
-                 with --snapshots ${simulations.snapshots.events})
+  --events N     The number of events per seed before the faults stop (default: a few thousand)
   --jobs N       The number of threads (default: one for each core)
   --trace        Prints every event, and uses a single thread
   --first        Stops at the first finding
@@ -35,6 +33,7 @@ const natural = (name: string, text: string): number => integerOption(name, text
 await runProgram(USAGE, async () => {
   const { values } = parseCommandLine({
     options: {
+      mixed: { type: "boolean", default: false },
       splits: { type: "boolean", default: false },
       cluster: { type: "boolean", default: false },
       handlers: { type: "boolean", default: false },
@@ -48,36 +47,25 @@ await runProgram(USAGE, async () => {
       first: { type: "boolean", default: false },
     },
   });
-  const simulation =
-    (["states", "handlers", "cluster", "splits", "snapshots"] as const).find((flag) => values[flag]) ??
-    "core";
-  const { events, program } = simulations[simulation];
-  const range = {
-    from: natural("from", values.from),
-    seeds: natural("seeds", values.seeds),
-    events: natural("events", values.events ?? String(events)),
-  };
+  const flags = Object.keys(simulations) as Simulation[];
+  const simulation = flags.find((flag) => flag !== "core" && values[flag]) ?? "core";
+  const seeds = seedsFrom(natural("from", values.from), natural("seeds", values.seeds));
+  const events = natural("events", values.events ?? String(simulations[simulation]));
   const summary = new Summary();
   const { trace: readable, first: stopAtFirst } = values;
   const jobs = readable ? 1 : natural("jobs", values.jobs);
-  const options = {
-    events: range.events,
-    jobs,
-    stopAtFirst,
-    readable,
-    program: new URL(program, import.meta.url),
-  };
 
-  await search(seedsFrom(range.from, range.seeds), options, (run) => {
+  await search(simulation, seeds, { events, jobs, stopAtFirst, readable }, (run) => {
     const { seed, lines, traceHash, finding } = run;
     summary.add(run);
     if (readable)
       console.log(`${lines.join("\n")}\nseed ${seed}: trace ${traceHash}, ${finding ?? "nothing found"}`);
     else if (finding !== null)
-      console.log(`seed ${seed}: ${finding}\n  ${replayCommand(seed, range.events, simulation)}`);
+      console.log(`seed ${seed}: ${finding}\n  ${replayCommand(seed, events, simulation)}`);
   });
 
   console.log(summary.table());
+  console.log(summary.faultsByWorkloads(Object.keys(faults)));
   console.log(summary.line());
   process.exitCode = summary.findings > 0 ? 1 : 0;
 });

@@ -1,5 +1,5 @@
 /**
- * Runs one seed of the simulation of a single shard. Start reading the simulator here.
+ * Runs one seed of the simulation of a single shard. `README.md` has the map.
  *
  * The seed determines a plan, and the plan determines the nodes, the clients and the faults. An oracle checks
  * every step. Then the faults stop, the cluster must recover, and all answers to clients are checked.
@@ -11,10 +11,11 @@ import { CodecError } from "../../src/base/packed.ts";
 import { bootstrapIdentity, type Identity } from "../../src/raft/configuration.ts";
 import { StorageError } from "../../src/store/errors.ts";
 import "./fatal-invariants.ts";
-import { Audit } from "./checks/audit.ts";
 import { FinalPhase } from "./checks/final-phase.ts";
 import { Finding } from "./checks/finding.ts";
+import { audit } from "./checks/judgement.ts";
 import { Oracle } from "./checks/oracle.ts";
+import { Replay } from "./checks/replay.ts";
 import { Histories } from "./clients/history.ts";
 import { hasTransactions, startTransactions } from "./clients/transactions.ts";
 import { startClients } from "./clients/workload.ts";
@@ -25,38 +26,14 @@ import { drawPlan } from "./world/draw-plan.ts";
 import { Machine } from "./world/machine.ts";
 import { Nemesis } from "./world/nemesis.ts";
 import { Network } from "./world/network.ts";
-import { startQuietPeriods } from "./world/quiet-periods.ts";
-import { Random } from "./world/random.ts";
-import { Scheduler } from "./world/scheduler.ts";
-import { Coverage, Trace } from "./world/trace.ts";
-import type { World } from "./world/world.ts";
+import { Surroundings, startQuietPeriods, type World } from "./world/world.ts";
 
 /** Runs a cluster, its clients and its faults for about `events` events, then heals it and judges. */
 export function simulate(seed: number, events: number, readable = false): Run {
-  const plan = drawPlan(seed);
-  const coverage = new Coverage();
-  const world: World = {
-    plan,
-    // The plan is drawn from the seed itself, so the run needs a different sequence.
-    random: new Random(~seed),
-    scheduler: new Scheduler(),
-    trace: new Trace(readable),
-    coverage,
-    oracle: new Oracle(plan.options, coverage),
-    healed: false,
-    quietUntil: 0,
-  };
+  const base = new Surroundings(seed, readable, drawPlan(seed));
+  const world = Object.assign(base, { oracle: new Oracle(base.plan.options, base.coverage) });
   const finding = attempt(() => play(seed, world, events));
-  const { scheduler, trace } = world;
-  trace.say(scheduler.now, () => JSON.stringify(plan, null, 1));
-  return {
-    seed,
-    events: scheduler.events,
-    finding,
-    traceHash: trace.hash,
-    lines: trace.lines ?? [],
-    coverage: coverage.counts,
-  };
+  return world.result(seed, finding);
 }
 
 function play(seed: number, world: World, events: number): void {
@@ -87,8 +64,8 @@ function play(seed: number, world: World, events: number): void {
   if (hasTransactions(seed)) startTransactions(world, () => machines);
   startQuietPeriods(world);
   nemesis.start();
-  const audit = new Audit(machines, world.oracle, bucket);
-  while (world.scheduler.events < events && world.scheduler.step()) audit.passed(world.scheduler.events);
+  const replay = new Replay(world.oracle.committed);
+  while (world.scheduler.events < events && world.scheduler.step()) audit(ground, replay);
   new FinalPhase(ground).run();
   for (const { disk } of machines) disk.recycle();
 }

@@ -4,7 +4,7 @@ import { searchSize } from "../suite/nightly.ts";
 import { common, rare } from "./expected-coverage.ts";
 import { replayCommand } from "./replay-command.ts";
 import { search, seedsFrom } from "./search.ts";
-import { type RunReport, Summary } from "./summary.ts";
+import { type Run, Summary } from "./summary.ts";
 
 /** Together, the nightly seeds inject every fault, and reach every case in `expected-coverage.ts`. */
 const seeds = searchSize({ usual: seedsFrom(601, 50), nightly: [...seedsFrom(601, 300), 971] });
@@ -17,12 +17,12 @@ test(`${seeds.length} seeds find nothing, and the faults do strike`, { timeout }
   const summary = new Summary();
   const findings: string[] = [];
   const coverage = new Set<string>();
-  const take = (run: RunReport): void => {
+  const take = (run: Run): void => {
     summary.add(run);
     for (const name of run.coverage.keys()) coverage.add(name);
     if (run.finding !== null) findings.push(`${run.finding}\n${replayCommand(run.seed, events)}`);
   };
-  await search(seeds, { events, jobs, stopAtFirst: false }, take);
+  await search("core", seeds, { events, jobs }, take);
   expect(findings).toEqual([]);
   const optional = searchSize({ usual: rare, nightly: [] });
   const required = (names: readonly string[]) =>

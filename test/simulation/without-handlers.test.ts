@@ -14,20 +14,22 @@ beforeAll(() => {
 });
 afterAll(() => copy.remove());
 
-async function simulate(flags: readonly string[]): Promise<string> {
-  const command = ["test/simulation/sim.ts", ...flags, "--seeds", "2", "--jobs", "1"];
+async function run(program: string, ...flags: readonly string[]): Promise<string> {
+  const command = [`test/simulation/${program}`, ...flags];
   const { stdout } = await promisify(execFile)(process.execPath, command, { cwd: copy.directory });
   return stdout;
 }
 
+const simulate = (...flags: readonly string[]) => run("sim.ts", ...flags, "--seeds", "2", "--jobs", "1");
+
 test.each([
-  ["one shard", []],
-  ["splits", ["--splits"]],
-  ["snapshots", ["--snapshots"]],
-])("the simulation of %s is clean without handlers", async (_, flags) => {
-  expect(await simulate(flags)).toMatch(/^2 seeds, \d{3,} events, .* 0 findings$/m);
+  ["one shard", () => simulate()],
+  ["splits", () => run("without-handlers.ts")],
+  ["snapshots", () => simulate("--snapshots")],
+])("the simulation of %s is clean without handlers", async (_, search) => {
+  expect(await search()).toMatch(/^2 seeds, \d{3,} events, .* 0 findings$/m);
 });
 
 test("the simulation of handlers can't start there", async () => {
-  await expect(simulate(["--handlers"])).rejects.toThrow(/Cannot find module .*src\/handlers\//);
+  await expect(simulate("--handlers")).rejects.toThrow(/Cannot find module .*src\/handlers\//);
 });

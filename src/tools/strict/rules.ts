@@ -118,6 +118,7 @@ export type Rule = keyof typeof refusals;
 /** The platform's message for each fault that no program causes. */
 export const failures = {
   dropped: "Network connection lost.",
+  overloaded: "Durable Object is overloaded. Too many requests queued.",
   updated: "Durable Object reset because its code was updated.",
   moved: "cannot access storage because object has moved to a different machine",
 } as const;

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Letter } from "../../../src/handlers/rules/letters.ts";
 import { Finding } from "../../simulation/checks/finding.ts";
-import { covering } from "../../simulation/cluster/handlers/journal.ts";
+import { covering } from "../../simulation/workloads/handlers/journal.ts";
 import { range } from "../rules/records.ts";
 import {
   type Account,

@@ -1,7 +1,7 @@
 /** What developers and operators do: deployments, all that gives a log a gap or a past, and repairs. */
 import type { HandlerError } from "../../../src/client/handler-status.ts";
 import { require } from "../../simulation/checks/finding.ts";
-import { covering } from "../../simulation/cluster/handlers/journal.ts";
+import { covering } from "../../simulation/workloads/handlers/journal.ts";
 import { importLog } from "../leader/restoring.ts";
 import { range } from "../rules/records.ts";
 import { awaitsOperator, type Book } from "./books.ts";

@@ -6,7 +6,7 @@ import type { Permissions } from "../../../src/protocol/auth/grant.ts";
 import { AFTER_KEYS } from "../../../src/store/map/keys.ts";
 import type { Probe } from "../../accounting/walk.ts";
 import { storedMap } from "../../node/database/stored.ts";
-import { type SimulatedSocket, socketIn } from "../../simulation/cluster/socket.ts";
+import { type SimulatedSocket, socketIn } from "../../simulation/platform/socket.ts";
 import type { Harness } from "../../worker/api/harness.ts";
 import { other, setUp } from "../api/call-fixture.ts";
 

@@ -24,6 +24,11 @@ export class UnsyncedDatabase extends NodeDatabase {
     return this.#written;
   }
 
+  /** The unit of the latest write, even if its transaction is still open. */
+  get latestUnit(): number {
+    return this.#written + (this.isOpen ? 1 : 0);
+  }
+
   /** Units up to this number are on disk from now on. */
   markDurable(upTo: number): void {
     this.#durable = Math.max(this.#durable, Math.min(upTo, this.#written));

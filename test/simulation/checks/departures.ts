@@ -36,12 +36,14 @@ export interface Registers {
   readonly decisions: DecisionRegister;
 }
 
-/** The step that a message leaves in. Both are false unless it is the step of an old instance. */
+/** The step that a message leaves in. The first two are false unless it is the step of an old instance. */
 export interface Sender {
   /** That instance still reads its storage. */
   readonly isStale: boolean;
   /** That instance is about to write new entries. */
   readonly hasUnwritten: boolean;
+  /** The node may have moved on since it made the message: to a later round, sleep, or a new instance. */
+  readonly isLate?: boolean;
 }
 
 /** Checks each message at the moment when it leaves its node. */
@@ -106,19 +108,21 @@ export class Departures {
    * A leader's entries leave before it has them on disk. From then on they are what this index and term mean,
    * even if the leader loses them.
    */
-  #appendLeft(message: AppendEntries, { isStale, hasUnwritten }: Sender): void {
+  #appendLeft(message: AppendEntries, { isStale, hasUnwritten, isLate = false }: Sender): void {
     const { term, from, prevIndex, prevTerm, entries, commitIndex } = message;
     this.#registers.terms.lead(term, from);
     const node = this.#nodes.of(from);
     const { onDisk } = diskOf(node);
-    this.#registers.sleep.appendLeft(message, isStale ? null : onDisk.sleepState);
+    this.#registers.sleep.appendLeft(message, isStale || isLate ? null : onDisk.sleepState, isLate);
     // The entry before may be one that only the leader has, and that it never sent.
     let chain =
       this.#registers.entries.chain(prevTerm, prevIndex) ??
       node.lastWritten.get(entryKey(prevTerm, prevIndex));
-    require(chain !== undefined || node.isFailing, "leader's claim", () =>
+    require(chain !== undefined || node.isFailing || isLate, "leader's claim", () =>
       `leader ${from} sends after ${prevIndex}, which no node has`);
     if (chain === undefined) return;
+    // A follower with a backlog takes the message without its entries.
+    this.#claims.set(entryKey(term, prevIndex), chain);
     for (const entry of entries) {
       chain = chainOf(chain, entry);
       this.#registers.entries.add(entry, chain);

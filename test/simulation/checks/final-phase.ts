@@ -46,7 +46,7 @@ export class FinalPhase {
   run(): void {
     const { world, network, machines } = this.#ground;
     world.healed = true;
-    world.trace.say(world.scheduler.now, () => "the faults are over, but for a minority's links");
+    world.say(() => "the faults are over, but for a minority's links");
     this.#heal();
     // A change of members that is still in progress could remove the very nodes that will be left.
     if (world.plan.clients.changers > 0) this.#letRequestsEnd();
@@ -54,7 +54,7 @@ export class FinalPhase {
     if (world.plan.sleepsAtEnd && world.random.chance(0.5)) this.#sleepWithoutOne();
     const quorum = this.#strandMinority();
     this.#probe("probe-of-quorum", quorum);
-    world.trace.say(world.scheduler.now, () => "all faults are over");
+    world.say(() => "all faults are over");
     if (world.plan.clients.fillers > 0) this.#heal();
     network.joinAll();
     if (world.plan.clients.expirers > 0) for (const machine of machines) machine.clock.jump(longMs);
@@ -69,8 +69,7 @@ export class FinalPhase {
       holdRecords(this.#ground, commit, () => this.#letRequestsEnd());
     }
     this.#tidyUp();
-    const members = this.#members();
-    judge(world.oracle, world.coverage, members, this.#ground.bucket, this.#ground.histories);
+    judge(this.#ground, this.#members());
   }
 
   #heal(): void {

@@ -26,6 +26,7 @@ import type { Committed } from "./replay.ts";
 import { SleepRegister } from "./sleep-register.ts";
 import { SnapshotRegister } from "./snapshots.ts";
 import { TermRegister } from "./terms.ts";
+import { requireWhole } from "./transactions.ts";
 
 /**
  * The properties of Raft (paper figure 3) and of persist-before-send, judged from outside: by writes, by the
@@ -39,22 +40,22 @@ export class Oracle {
   readonly #snapshots: SnapshotRegister;
   readonly sleep = new SleepRegister();
   readonly #decisions = new DecisionRegister();
-  readonly #nodes = new ObservedNodes();
+  readonly nodes = new ObservedNodes();
   readonly #departures: Departures;
   readonly #coverage: Coverage;
 
   constructor(options: NodeOptions, coverage: Coverage) {
     this.#coverage = coverage;
     const { entries, terms, commits, sleep } = this;
-    const snapshots = new SnapshotRegister(entries, commits, options.store.chunkBytes, coverage);
+    const snapshots = new SnapshotRegister(entries, commits, options.store, coverage);
     this.#snapshots = snapshots;
     const registers = { entries, terms, commits, snapshots, sleep, decisions: this.#decisions };
-    this.#departures = new Departures(registers, this.#nodes, options, coverage);
+    this.#departures = new Departures(registers, this.nodes, options, coverage);
   }
 
   /** Watches a node's disk from now on. */
   observer(id: NodeId): DiskObserver {
-    const node = this.#nodes.of(id);
+    const node = this.nodes.of(id);
     return {
       committed: (index) => this.#link(index),
       writing: (image, written) => this.#writing(node, image, written),
@@ -76,11 +77,11 @@ export class Oracle {
 
   /** `wallNow`: what the node's clock shows, in milliseconds since the epoch. */
   attach(id: NodeId, disk: Disk, wallNow: () => number): void {
-    Object.assign(this.#nodes.of(id), { disk, wallNow });
+    Object.assign(this.nodes.of(id), { disk, wallNow });
   }
 
   restarted(id: NodeId): void {
-    const node = this.#nodes.of(id);
+    const node = this.nodes.of(id);
     const disk = diskOf(node);
     require(disk.isSound(), "storage", () => `node ${id} does not read back what it wrote`);
     this.#snapshots.restarted(id, disk.onDisk);
@@ -97,7 +98,7 @@ export class Oracle {
 
   /** A node has taken a step, and this is its status. */
   stepped(id: NodeId, status: Status): "elected" | "all asleep" | null {
-    const node = this.#nodes.of(id);
+    const node = this.nodes.of(id);
     const { currentTerm, role, commitIndex, configuration, snapshotIndex, lastIndex } = status;
     require(snapshotIndex <= commitIndex && commitIndex <= lastIndex, "snapshot, commit, last", () =>
       `node ${id} has snapshot ${snapshotIndex}, commit ${commitIndex}, last ${lastIndex}`);
@@ -145,11 +146,18 @@ export class Oracle {
    * did not show yet.
    */
   failed(id: NodeId, { role, commitIndex, configuration }: Status): void {
-    const node = this.#nodes.of(id);
+    const node = this.nodes.of(id);
     node.isFailing = true;
     if (role === "leader" && commitIndex > node.commitIndex)
       this.#committed(node, commitIndex, [node.configuration ?? configuration, configuration]);
-    else this.#applied(node);
+    // A node applies only committed entries, even if it fails before its status shows that.
+    else this.#learned(node, node.commitIndex, diskOf(node).storage.store.appliedIndex);
+  }
+
+  /** An old or failed instance has this commit index. If that is news, its disk has that entry. */
+  knows(id: NodeId, commitIndex: number): void {
+    const { last } = this.commits;
+    if (commitIndex > last) this.#learned(this.nodes.of(id), last - 1, commitIndex);
   }
 
   #resumed({ id, sleepAtBoot }: ObservedNode, status: Status): void {
@@ -169,7 +177,7 @@ export class Oracle {
     this.terms.lead(term, id);
     this.commits.elected(id, term, diskOf(node).written.log);
     this.#coverage.count("reached: a leader was elected");
-    const isAlone = this.#nodes.all.every((other) => other === node || other.role !== "leader");
+    const isAlone = this.nodes.all.every((other) => other === node || other.role !== "leader");
     if (!isAlone) this.#coverage.count("reached: two leaders, of different terms");
   }
 
@@ -197,9 +205,9 @@ export class Oracle {
    * it.
    */
   #requireQuorum(node: ObservedNode, index: number, inForce: readonly Configuration[]): void {
-    const holds = this.#nodes.holders(node, index);
+    const holds = this.nodes.holders(node, index);
     require(inForce.some((configuration) => isQuorum(configuration, holds)), "durable quorum", () =>
-      `entry ${index} is committed, and on the disks of ${this.#nodes.all.filter(({ id }) => holds(id)).map(({ id }) => id)}`);
+      `entry ${index} is committed, and on the disks of ${this.nodes.all.filter(({ id }) => holds(id)).map(({ id }) => id)}`);
   }
 
   #writing(node: ObservedNode, image: Image, written: Written): void {
@@ -207,6 +215,7 @@ export class Oracle {
     const { hardState, truncateFrom, snapshot, append } = persist;
     const { id } = node;
     const current = image.hardState;
+    requireWhole(append, "a write");
     if (hardState !== null) {
       const { currentTerm, votedFor } = hardState;
       require(currentTerm >= current.currentTerm, "monotonic term", () =>
@@ -248,7 +257,7 @@ export class Oracle {
     // A leader that committed it, wrote the next and crashed has not reported that.
     const isCommitted =
       before.index <= this.commits.last ||
-      isQuorum(before.configuration, this.#nodes.holders(node, before.index));
+      isQuorum(before.configuration, this.nodes.holders(node, before.index));
     require(isCommitted, "one change at a time", () =>
       `node ${node.id} has configurations ${before.index} and ${last.index}, and neither is committed`);
   }
@@ -263,7 +272,9 @@ export class Oracle {
         const overlap = areNeighbours(before.configuration, next.configuration);
         require(overlap, "quorums overlap", () =>
           `configuration ${next.index} does not follow from the one before`);
-        if (node.role === "leader") this.#promoting(node, image, before, next);
+        // The message that deposes a sleeping leader may bring its successor's changes.
+        if (node.role === "leader" && append.at(-1)?.term === node.term)
+          this.#promoting(node, image, before, next);
       }
       this.#coverage.count("reached: a configuration was written");
       if (isJoint(next.configuration)) this.#coverage.count("reached: a joint configuration was written");
@@ -283,7 +294,7 @@ export class Oracle {
       this.#coverage.count("reached: a learner became a voter");
       // Others may have followed: one that only raises the format keeps the learners.
       const added = configurations.find((one) => one.configuration.learners.includes(learner)) ?? before;
-      require(this.#nodes.holders(node, added.index)(learner), "voters that have caught up", () =>
+      require(this.nodes.holders(node, added.index)(learner), "voters that have caught up", () =>
         `node ${learner} becomes a voter, and lacks entry ${added.index}, by which it was added`);
     }
   }
@@ -297,11 +308,9 @@ export class Oracle {
     this.#coverage.count("reached: a suffix was truncated");
   }
 
-  /** A node applies only committed entries, even if it fails before its status shows that. */
-  #applied(node: ObservedNode): void {
+  #learned(node: ObservedNode, before: number, index: number): void {
     const { log, hardState, configurations } = diskOf(node).written;
-    const index = diskOf(node).storage.store.appliedIndex;
-    if (!this.commits.committed(node.id, log, node.commitIndex, index)) return;
+    if (!this.commits.committed(node.id, log, before, index)) return;
     this.commits.note(hardState.currentTerm, index);
     const inForce = [
       node.configuration,

@@ -66,16 +66,17 @@ export class SleepRegister {
     return [...this.#sleeps].some(([id, sleep]) => id !== by && sleep.leader === id && sleep.term < term);
   }
 
-  appendLeft(message: AppendEntries, onDisk: SleepState | null): void {
+  appendLeft(message: AppendEntries, onDisk: SleepState | null, isLate: boolean): void {
     const { from, to, term, round, entries, sleep, prevIndex, commitIndex } = message;
     require(!sleep || prevIndex === commitIndex, "sleep on what is committed", () =>
       `leader ${from} puts node ${to} to sleep at ${prevIndex} of ${commitIndex}`);
     const isProbe = onDisk?.absent?.includes(to) === true && round === onDisk.round && entries.length === 0;
     require(onDisk === null || isProbe, "awake before sent", () =>
       `leader ${from} sends, and its disk says it sleeps`);
-    require(round >= (this.#rounds.get(term) ?? 0), "unique rounds", () =>
-      `leader ${from} of term ${term} sends round ${round} after ${this.#rounds.get(term)}`);
-    this.#rounds.set(term, round);
+    const latest = this.#rounds.get(term) ?? 0;
+    require(round >= latest || isLate, "unique rounds", () =>
+      `leader ${from} of term ${term} sends round ${round} after ${latest}`);
+    this.#rounds.set(term, Math.max(round, latest));
   }
 
   /** An answer confirms only a round that the leader of its term has sent. */

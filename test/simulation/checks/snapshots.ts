@@ -1,3 +1,4 @@
+import type { StoreOptions } from "../../../src/base/store-options.ts";
 import { continues } from "../../../src/log/entry-codec.ts";
 import type { InstallSnapshot, SnapshotProgress } from "../../../src/raft/messages.ts";
 import type { IncomingSnapshot, SnapshotWrite } from "../../../src/raft/snapshot.ts";
@@ -18,17 +19,17 @@ export class SnapshotRegister {
   readonly bounds = new Set<number>();
   readonly #entries: EntryRegister;
   readonly #commits: CommitRegister;
-  readonly #chunkBytes: number;
+  readonly #options: StoreOptions;
   readonly #coverage: Coverage;
   /** How far each node has ever durably got in each snapshot. */
   readonly #stored = new Set<string>();
   /** The base of the scan in which a node last restarted. */
   readonly #interrupted = new Map<NodeId, number | undefined>();
 
-  constructor(entries: EntryRegister, commits: CommitRegister, chunkBytes: number, coverage: Coverage) {
+  constructor(entries: EntryRegister, commits: CommitRegister, options: StoreOptions, coverage: Coverage) {
     this.#entries = entries;
     this.#commits = commits;
-    this.#chunkBytes = chunkBytes;
+    this.#options = options;
     this.#coverage = coverage;
   }
 
@@ -44,7 +45,7 @@ export class SnapshotRegister {
     }
     const items = [...itemsOfChunk(data)];
     const bytes = items.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
-    require(items.length < 2 || bytes <= this.#chunkBytes, "bounded messages", () =>
+    require(items.length < 2 || bytes <= this.#options.chunkBytes, "bounded messages", () =>
       `node ${from} sends a chunk of ${bytes} bytes`);
   }
 

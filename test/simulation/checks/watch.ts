@@ -21,7 +21,7 @@ export class Watch {
   /** Counts the messages that it sends and the alarms that it sets of its own accord. */
   deeds = 0;
   /** The timers of its present instance that have not run. */
-  readonly timers = new Set<object>();
+  readonly #timers: ReadonlySet<object>;
   /** Whether it has asked for its alarm since it last slept. */
   hasAlarm = false;
   readonly #id: NodeId;
@@ -29,7 +29,8 @@ export class Watch {
   readonly #world: World;
   #lastTransfer: LeadershipTransfer | null = null;
 
-  constructor(id: NodeId, disk: Disk, world: World) {
+  constructor(id: NodeId, disk: Disk, world: World, timers: ReadonlySet<object>) {
+    this.#timers = timers;
     this.#id = id;
     this.#disk = disk;
     this.#world = world;
@@ -50,14 +51,11 @@ export class Watch {
   /** The node's status after a step, or null if it is no member yet. */
   stepped(status: Status | null): void {
     if (status === null) return;
-    const { trace, oracle, scheduler } = this.#world;
+    const { trace, oracle } = this.#world;
     const { currentTerm, commitIndex, lastIndex, role } = status;
     trace.mix(this.#id + currentTerm * 8);
     trace.mix(commitIndex * 65_536 + lastIndex);
-    trace.say(
-      scheduler.now,
-      () => `n${this.#id} ${role} term ${currentTerm} commit ${commitIndex} last ${lastIndex}`,
-    );
+    this.#world.say(() => `n${this.#id} ${role} term ${currentTerm} commit ${commitIndex} last ${lastIndex}`);
     if (status.lastTransfer !== this.#lastTransfer) this.#sawTransfer(status.lastTransfer);
     this.#requireDriven(status);
     const event = oracle.stepped(this.#id, status);
@@ -68,7 +66,7 @@ export class Watch {
   /** A node that woke must go on by itself, even if nothing else arrives. */
   #requireDriven({ asleep, configuration: { voters } }: Status): void {
     if (asleep) this.hasAlarm = false;
-    if (asleep || this.hasAlarm || this.timers.size > 0) return;
+    if (asleep || this.hasAlarm || this.#timers.size > 0) return;
     const { hardState, isComplete } = this.#disk.written;
     const canLead = voters.includes(this.#id) && !hardState.isRemoved && isComplete;
     require(!canLead || voters.length === 1, "driven", () =>

@@ -26,35 +26,30 @@ export class Appender extends Client {
     const { name } = this.#log;
     const { histories } = this.ground;
     const invoked = histories.tick();
-    this.ask({ kind: "command", command: createCommand(name) }, (answer) => {
-      if (answer?.kind === "outcome" && answer.outcome.kind === "created") {
+    this.askOnce({ kind: "command", command: createCommand(name) }, (answer) => {
+      if (answer.kind === "outcome" && answer.outcome.kind === "created") {
         histories.sawTail(this.#log, invoked, answer.outcome.tail);
         this.#isThere = true;
       }
-      this.start();
     });
   }
 
   #append(): void {
     const { open, command } = this.#begin();
-    this.ask({ kind: "command", command }, (answer) => {
-      if (answer !== null) this.#answered(open, answer);
-      this.start();
-    });
+    this.askOnce({ kind: "command", command }, (answer) => this.#answered(open, answer));
   }
 
   /** Two appends in one request may share an entry, and keep their order. */
   #appendTwo(): void {
     const both = [this.#begin(), this.#begin()];
-    this.ask({ kind: "commands", commands: both.map(({ command }) => command) }, (answer) => {
+    this.askOnce({ kind: "commands", commands: both.map(({ command }) => command) }, (answer) => {
       for (const [at, { open }] of both.entries()) {
-        const own = answer?.kind === "outcomes" ? answer.answers[at] : answer;
+        const own = answer.kind === "outcomes" ? answer.answers[at] : answer;
         if (own) this.#answered(open, own);
       }
       const [first = null, second = null] = both.map(({ open }) => open.start);
       require(first === null || second === null || first < second, "order of commands", () =>
         `two appends were put at ${first} and ${second}`);
-      this.start();
     });
   }
 
@@ -71,7 +66,6 @@ export class Appender extends Client {
 
   #answered(open: OpenAppend, answer: Answer): void {
     const { histories } = this.ground;
-    this.countAnswer(answer);
     const outcome = outcomeOf(answer);
     if (outcome.kind === "appended") {
       const right = !outcome.duplicate && outcome.end === outcome.start + open.records.length;

@@ -29,15 +29,11 @@ export class Changer extends Client {
   }
 
   #ask(change: ConfigurationChange): void {
-    this.ask({ kind: "members", change }, (answer) => {
-      if (answer !== null) {
-        const right = ["members", "members-refused", "failure"].includes(answer.kind);
-        require(right, "answers", () => `a change of members was answered by ${answer.kind}`);
-        this.countAnswer(answer);
-        if (answer.kind === "members-refused")
-          this.ground.world.coverage.count(`client: members-refused, ${answer.reason}`);
-      }
-      this.start();
+    this.askOnce({ kind: "members", change }, (answer) => {
+      const right = ["members", "members-refused", "failure"].includes(answer.kind);
+      require(right, "answers", () => `a change of members was answered by ${answer.kind}`);
+      if (answer.kind === "members-refused")
+        this.ground.world.coverage.count(`client: members-refused, ${answer.reason}`);
     });
   }
 

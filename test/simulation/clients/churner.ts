@@ -1,14 +1,14 @@
-import { appendCommand, createCommand } from "../../../src/log/state.ts";
-import type { Command } from "../../../src/log/types.ts";
-import type { Answer, QueryAnswer } from "../../../src/protocol/transport/requests.ts";
+import { createCommand } from "../../../src/log/state.ts";
+import type { QueryAnswer } from "../../../src/protocol/transport/requests.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { require } from "../checks/finding.ts";
-import { Client, type Ground, isDefinite, outcomeOf } from "./client.ts";
-import type { LogHistory, OpenAppend } from "./history.ts";
-import { encodeBatch, recordsIn } from "./payload.ts";
+import type { Ground } from "./client.ts";
+import type { LogHistory } from "./history.ts";
+import { LogUser } from "./log-user.ts";
+import { recordsIn } from "./payload.ts";
 
 /** Creates, fills, trims, reads and deletes a log of its own, over and over. */
-export class Churner extends Client {
+export class Churner extends LogUser {
   readonly #log: LogHistory;
   #tokens = 0;
 
@@ -32,42 +32,27 @@ export class Churner extends Client {
       "read",
       "read",
     ] as const);
-    if (kind === "append") this.#append();
+    if (kind === "append") this.append(this.#log, { closes: false });
     else if (kind === "read") this.#read();
     else if (kind === "trim") this.#trim();
     else if (kind === "metadata") this.#metadata();
-    else if (kind === "fence") this.#command({ kind, name, token: `${name}/${this.#tokens++}` }, () => {});
-    else this.#command(kind === "create" ? createCommand(name) : { kind, name }, () => {});
+    else if (kind === "fence") this.command(this.#log, { kind, name, token: `${name}/${this.#tokens++}` });
+    else this.command(this.#log, kind === "create" ? createCommand(name) : { kind, name });
   }
 
-  #append(): void {
-    const { histories, world } = this.ground;
-    const records = histories.newRecords(world.random.between(1, world.plan.clients.batchMax));
-    const open = histories.invoke(this.#log, records, null);
-    const batch = { count: records.length, records: encodeBatch(records, world.random) };
-    this.#command(appendCommand(this.#log.name, batch), (answer) => this.#appended(open, answer));
-  }
+  /** It learns the tail only from its appends. */
+  protected override heard(): void {}
 
   #trim(): void {
     const before = this.ground.world.random.between(0, this.#log.knownTail);
-    this.#command({ kind: "trim", name: this.#log.name, before }, () => {});
+    this.command(this.#log, { kind: "trim", name: this.#log.name, before });
   }
 
   #metadata(): void {
     const { random } = this.ground.world;
     const value = random.chance(0.2) ? null : Uint8Array.of(random.between(0, 255));
     const key = random.pick(["a", "b"]);
-    this.#command({ kind: "metadata", name: this.#log.name, key, value, expectedVersion: null }, () => {});
-  }
-
-  #command(command: Command, done: (answer: Answer) => void): void {
-    this.ask({ kind: "command", command }, (answer) => {
-      if (answer !== null) {
-        this.countAnswer(answer);
-        done(answer);
-      }
-      this.start();
-    });
+    this.command(this.#log, { kind: "metadata", name: this.#log.name, key, value, expectedVersion: null });
   }
 
   /** From the beginning of the incarnation that the node has. */
@@ -83,10 +68,8 @@ export class Churner extends Client {
     } as const;
     const consistency = world.random.pick(["linearizable", "local"] as const);
     const invoked = histories.tick();
-    this.ask({ kind: "query", query, consistency, minIndex: toIndex(0) }, (answer) => {
-      if (answer !== null) this.countAnswer(answer);
-      if (answer?.kind === "result") this.#saw(answer, invoked, consistency === "linearizable");
-      this.start();
+    this.askOnce({ kind: "query", query, consistency, minIndex: toIndex(0) }, (answer) => {
+      if (answer.kind === "result") this.#saw(answer, invoked, consistency === "linearizable");
     });
   }
 
@@ -103,12 +86,5 @@ export class Churner extends Client {
     const returned = this.ground.histories.tick();
     this.#log.observations.push({ invoked, returned, from, records, tailMin: tail, tailMax });
     this.#log.tails.push({ index, tail });
-  }
-
-  #appended(open: OpenAppend, answer: Answer): void {
-    const outcome = outcomeOf(answer);
-    if (outcome.kind === "appended") this.ground.histories.acknowledge(this.#log, open, outcome);
-    else if (outcome.kind === "refused" || (outcome.kind === "failure" && isDefinite(outcome)))
-      this.ground.histories.fail(open);
   }
 }

@@ -9,9 +9,10 @@ import type { Answer, CommandRequest, Failure, Request } from "../../../src/prot
 import type { Identity } from "../../../src/raft/configuration.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { Finding } from "../checks/finding.ts";
+import { outside } from "../world/base-network.ts";
 import type { Bucket } from "../world/bucket.ts";
 import type { Machine } from "../world/machine.ts";
-import { type Network, outside } from "../world/network.ts";
+import type { Network } from "../world/network.ts";
 import type { World } from "../world/world.ts";
 import type { Histories } from "./history.ts";
 
@@ -84,17 +85,13 @@ export abstract class Client {
     const machine = this.#chooseMachine();
     // Mostly shorter than the client's own, so that the node's failure arrives in time.
     const nodeTimeoutMs = timeoutMs * (0.2 + random.float());
-    let isOver = false;
-    const finish = (answer: Answer | null, readable: number): void => {
-      if (isOver) return;
-      isOver = true;
-      timer.cancel();
-      if (answer === null) coverage.count("client: no answer");
+    const finish = scheduler.firstReply<readonly [Answer, number]>(timeoutMs, (reply) => {
+      const [answer, readable] = reply ?? [null, 0];
+      coverage.count(`client: ${answer === null ? "no answer" : summaryOf(answer)}`);
       if (answer === null && random.chance(0.5)) this.#favourite = 0;
       if (answer?.kind === "failure") this.#favourite = answer.leader ?? 0;
       done(answer, readable);
-    };
-    const timer = scheduler.after(timeoutMs, () => finish(null, 0));
+    });
     const sentAt = Math.floor(scheduler.now);
     const sent = request.kind === "command" ? this.#placed(request, machine, sentAt) : request;
     const arrive = (): void => {
@@ -106,13 +103,21 @@ export abstract class Client {
             arrivedAt,
             answeredAt: Math.floor(scheduler.now),
           });
-          finish(answer, readable);
+          finish([answer, readable]);
         }),
       );
     };
     const send = (): void => this.ground.network.travel(outside, machine.id, arrive);
     if (hangsMs === 0) send();
     else scheduler.after(hangsMs, () => this.ground.world.healed || send());
+  }
+
+  /** Asks, looks at the answer if one comes, and then goes on to its next act. */
+  protected askOnce(request: Request, answered: (answer: Answer, readable: number) => void): void {
+    this.ask(request, (answer, readable) => {
+      if (answer !== null) answered(answer, readable);
+      this.start();
+    });
   }
 
   /** With all that a Worker says about where and when a command began. */
@@ -122,18 +127,14 @@ export abstract class Client {
     if (world.plan.clock.isExact) histories.dated(request.command, beganAt ?? Number.POSITIVE_INFINITY);
     return { ...request, beganAt, ...(this.#home !== null && { near: this.#home }) };
   }
+}
 
-  /** Counts how a request went. */
-  protected countAnswer(answer: Answer): void {
-    const { coverage } = this.ground.world;
-    if (answer.kind === "failure") coverage.count(`client: ${answer.reason}`);
-    else if (answer.kind !== "outcome") coverage.count(`client: ${answer.kind}`);
-    else if (answer.outcome.kind === "refused")
-      coverage.count(`client: refused, ${answer.outcome.refusal.reason}`);
-    else if (answer.outcome.kind === "appended" && answer.outcome.duplicate)
-      coverage.count("client: appended, duplicate");
-    else coverage.count(`client: ${answer.outcome.kind}`);
-  }
+function summaryOf(answer: Answer): string {
+  if (answer.kind === "failure") return answer.reason;
+  if (answer.kind !== "outcome") return answer.kind;
+  const { outcome } = answer;
+  if (outcome.kind === "refused") return `refused, ${outcome.refusal.reason}`;
+  return outcome.kind === "appended" && outcome.duplicate ? "appended, duplicate" : outcome.kind;
 }
 
 /** Whether a failure says that nothing happened. */

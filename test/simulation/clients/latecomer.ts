@@ -1,6 +1,5 @@
 import { createCommand, plainSettings } from "../../../src/log/state.ts";
 import type { Command } from "../../../src/log/types.ts";
-import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { Client } from "./client.ts";
 import { LATE_LOG as name } from "./log-names.ts";
 
@@ -18,11 +17,7 @@ export class Latecomer extends Client {
   }
 
   #change(hangsMs: number, then: () => void): void {
-    const done = (answer: Answer | null): void => {
-      if (answer !== null) this.countAnswer(answer);
-      then();
-    };
-    this.ask({ kind: "command", command: this.#draw() }, done, hangsMs);
+    this.ask({ kind: "command", command: this.#draw() }, then, hangsMs);
   }
 
   /** Each command sets a new value, so the log's state shows which command took effect. */

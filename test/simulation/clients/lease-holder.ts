@@ -91,7 +91,6 @@ export class LeaseHolder extends Client {
 
   /** False if the write may still happen. */
   #answered(change: Change, answer: Answer): boolean {
-    this.countAnswer(answer);
     const outcome = outcomeOf(answer);
     if (outcome.kind === "failure") return isDefinite(outcome);
     if (outcome.kind === "refused") {
@@ -120,14 +119,11 @@ export class LeaseHolder extends Client {
     const least = consistency === "linearizable" ? histories.acknowledgedIndex : 0;
     const { name } = this.#log;
     const query = { kind: "metadata-list", name, prefix: CONSUMER_PREFIX, after: null, limit: 1 } as const;
-    this.ask({ kind: "query", query, consistency, minIndex: toIndex(0) }, (answer) => {
-      if (answer !== null) this.#saw(least, answer);
-      this.start();
-    });
+    const request = { kind: "query", query, consistency, minIndex: toIndex(0) } as const;
+    this.askOnce(request, (answer) => this.#saw(least, answer));
   }
 
   #saw(least: number, answer: Answer): void {
-    this.countAnswer(answer);
     if (answer.kind !== "result" || answer.result.kind !== "metadata-list") return;
     const { index, result } = answer;
     require(index >= least, "read covers what was acknowledged", () => `index ${index} is below ${least}`);

@@ -12,17 +12,13 @@ import { encodeBatch } from "./payload.ts";
 /** Uses logs that other clients may change at any time: every answer is judged by the index that it names. */
 export abstract class LogUser extends Client {
   protected command(log: LogHistory, command: Command, done: (answer: Answer) => void = () => {}): void {
-    this.ask({ kind: "command", command }, (answer) => {
-      if (answer !== null) {
-        this.countAnswer(answer);
-        this.#heard(log, outcomeOf(answer));
-        done(answer);
-      }
-      this.start();
+    this.askOnce({ kind: "command", command }, (answer) => {
+      this.heard(log, outcomeOf(answer));
+      done(answer);
     });
   }
 
-  #heard(log: LogHistory, outcome: Outcome | Failure): void {
+  protected heard(log: LogHistory, outcome: Outcome | Failure): void {
     if (outcome.kind === "created" || outcome.kind === "altered") {
       log.isThere = true;
       // A repeated fence answers with an earlier tail.
@@ -57,10 +53,8 @@ export abstract class LogUser extends Client {
     const query = { kind: "page", name, from, until: null, ...limits } as const;
     const consistency = random.pick(["linearizable", "local"] as const);
     const least = consistency === "linearizable" ? histories.acknowledgedIndex : 0;
-    this.ask({ kind: "query", query, consistency, minIndex: toIndex(0) }, (answer) => {
-      if (answer !== null) this.countAnswer(answer);
-      if (answer?.kind === "result") this.#saw(log, from, least, answer);
-      this.start();
+    this.askOnce({ kind: "query", query, consistency, minIndex: toIndex(0) }, (answer) => {
+      if (answer.kind === "result") this.#saw(log, from, least, answer);
     });
   }
 

@@ -6,13 +6,9 @@ export class Mover extends Client {
   protected act(): void {
     const { world, machines } = this.ground;
     const to = world.random.pick(machines).id;
-    this.ask({ kind: "transfer", to }, (answer) => {
-      if (answer !== null) {
-        const right = answer.kind === "transferring" || answer.kind === "failure";
-        require(right, "answers", () => `a transfer was answered by ${answer.kind}`);
-        this.countAnswer(answer);
-      }
-      this.start();
+    this.askOnce({ kind: "transfer", to }, (answer) => {
+      const right = answer.kind === "transferring" || answer.kind === "failure";
+      require(right, "answers", () => `a transfer was answered by ${answer.kind}`);
     });
   }
 }

@@ -85,7 +85,6 @@ export class Producer extends Client {
   }
 
   #answered(delivery: Delivery, invoked: number, answer: Answer): void {
-    this.countAnswer(answer);
     const outcome = outcomeOf(answer);
     if (outcome.kind === "appended") this.#appended(delivery, outcome);
     else if (outcome.kind === "refused") this.#refused(delivery, invoked, outcome.refusal);

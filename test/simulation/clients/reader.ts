@@ -43,10 +43,9 @@ export class Reader extends Client {
     const minIndex = toIndex(random.chance(0.25) ? random.pick([acknowledged, acknowledged, unreached]) : 0);
     const request = { kind: "query", query, consistency, minIndex } as const;
     const inquiry = { request, invoked: histories.tick(), acknowledged };
-    this.ask(request, (answer, readable) => {
-      if (answer !== null) this.#answered(inquiry, answer);
-      if (answer?.kind === "result") this.#waited(query, answer.result, readable);
-      this.start();
+    this.askOnce(request, (answer, readable) => {
+      this.#answered(inquiry, answer);
+      if (answer.kind === "result") this.#waited(query, answer.result, readable);
     });
   }
 
@@ -75,7 +74,6 @@ export class Reader extends Client {
   }
 
   #answered({ request, invoked, acknowledged }: Inquiry, answer: Answer): void {
-    this.countAnswer(answer);
     if (answer.kind === "failure") {
       const right = answer.reason !== "outcome-unknown" && answer.reason !== "superseded";
       require(right, "answers", () => `a query was answered by ${answer.reason}`);

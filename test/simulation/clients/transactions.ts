@@ -7,9 +7,9 @@ import { decide } from "../../../src/log/decide.ts";
 import type { LogEntry } from "../../../src/log/types.ts";
 import type { MemberDeps } from "../../../src/node/wiring.ts";
 import { require } from "../checks/finding.ts";
-import type { BaseMachine } from "../world/base-machine.ts";
+import type { Machine } from "../world/machine.ts";
 import { Random } from "../world/random.ts";
-import { repeat, type Surroundings } from "../world/world.ts";
+import type { Surroundings } from "../world/world.ts";
 
 const entriesMax = 6;
 const valueBytesMax = 120;
@@ -18,21 +18,25 @@ const valueBytesMax = 120;
 export const hasTransactions = (seed: number): boolean => new Random(seed ^ 0x71f7).chance(0.25);
 
 /** Every node that thinks that it leads takes part, even a deposed or a superseded one. */
-export function startTransactions(world: Surroundings, machines: () => readonly BaseMachine[]): void {
-  repeat(world, world.plan.options.electionTimeoutMs / 2, () => {
+export function startTransactions(
+  world: Surroundings,
+  machines: () => readonly Pick<Machine, "isInMemory" | "arrive">[],
+  prefix = "log-",
+): void {
+  world.repeat(world.plan.options.electionTimeoutMs / 2, () => {
     if (world.scheduler.now < world.quietUntil) return;
     for (const machine of machines().filter(({ isInMemory }) => isInMemory))
       machine.arrive(({ deps }) => {
-        if (deps?.raft.state.role.name === "leader") deps.enter(() => transact(deps, world.random));
+        if (deps?.raft.state.role.name === "leader") deps.enter(() => transact(deps, world.random, prefix));
       });
   });
 }
 
-function transact(deps: MemberDeps, random: Random): void {
+function transact(deps: MemberDeps, random: Random, prefix: string): void {
   const { raft, storageLimit, logs, now } = deps;
   if (raft.state.role.name !== "leader") return;
   raft.wake(now());
-  const drawn = Array.from({ length: 1 + random.below(entriesMax) }, () => `log-${random.below(3)}`);
+  const drawn = Array.from({ length: 1 + random.below(entriesMax) }, () => prefix + random.below(3));
   const names = drawn.filter((name) => {
     const entry = drawEntry(deps, name, random);
     return entry !== null && storageLimit.takes(entry, entriesMax * (300 + valueBytesMax), logs);

@@ -1,67 +1,25 @@
 import type { TimberlineOptions } from "../../../src/client/options.ts";
-import { handlerApi } from "../../../src/handlers/api/routes.ts";
-import { declarations } from "../../../src/handlers/isolate/declarations.ts";
-import { schemasOf } from "../../../src/handlers/rules/accepted.ts";
-import { viewsOf } from "../../../src/handlers/rules/views.ts";
-import { Clocks, reportingSlow, type SlowCall } from "../../../src/isolate/time.ts";
+import type { Env } from "../../../src/protocol/platform/env.ts";
 import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
-import { createApi } from "../../../src/routing/context.ts";
-import { isolate } from "../../../src/routing/isolate.ts";
-import type { Nodes } from "../../../src/routing/world.ts";
-import { createApp } from "../../../src/worker/api/app.ts";
-import * as probes from "../../../src/worker/api/service/probes.ts";
-import { routesWith } from "../../../src/worker/http/api-app.ts";
 import { require } from "../checks/finding.ts";
-import { nodesOf } from "../splits/isolate.ts";
-import type { SplitWorld } from "../splits/world.ts";
-import type { ClusterNetwork } from "./network.ts";
-import { varsOf } from "./plan.ts";
-import { SimulatedSocket, socketIn } from "./socket.ts";
+import { SimulatedSocket, socketIn } from "../platform/socket.ts";
+import { SimulatedWorker } from "../platform/worker.ts";
+import type { Build, Cluster } from "./cluster.ts";
+import { regions } from "./plan.ts";
+import type { ClusterWorld } from "./world.ts";
 
-const addProbes = routesWith(handlerApi.status, probes, "health", {
-  readyz: "get /readyz",
-  alertz: "get /alertz",
-});
+/** The deployed Worker in one region, and the way to it from the clients there. */
+export class Edge extends SimulatedWorker {
+  /** How the application has mounted the API, if it has. */
+  mount: Env["mount"];
+  readonly #world: ClusterWorld;
+  readonly #build: Build;
 
-/** The production Worker in one region, and the way to it from the clients there. */
-export class Edge {
-  /**
-   * Whether the status is a real call. Otherwise the Worker sees that of a node's last step. A call restores
-   * a lost alarm, which could hide a fault from the checks of liveness.
-   */
-  callsForStatus = false;
-  /** What the Worker gets beside its variables. */
-  readonly bindings: Record<string, object> = {};
-  readonly #world: SplitWorld;
-  #network: ClusterNetwork;
-  readonly #region: Region;
-  readonly #api = createApi({
-    now: isolate.now,
-    random: isolate.random,
-    sleep: isolate.sleep,
-    schemas: () => schemasOf(declarations()),
-    views: () => viewsOf(declarations()),
-    nodes: () => this.#nodes,
-  });
-  readonly #app = createApp(this.#api, handlerApi);
-  #nodes: Nodes;
-  /** How to break each request in flight. */
-  readonly #inFlight = new Set<() => void>();
-
-  constructor(world: SplitWorld, network: ClusterNetwork, region: Region) {
-    this.#world = world;
-    this.#network = network;
-    this.#region = region;
-    addProbes(this.#app, this.#api);
-    this.#nodes = this.#connect();
-  }
-
-  /** The isolate forgets all that it knew. Its clients lose their answers, but its calls may still arrive. */
-  restart(network = this.#network): void {
-    this.#network = network;
-    Object.assign(this.#api, createApi(this.#api.world));
-    this.#nodes = this.#connect();
-    for (const fail of this.#inFlight) this.#world.after(1, fail);
+  constructor(cluster: Cluster, region: Region = cluster.world.random.pick(regions)) {
+    super(cluster, region);
+    this.#world = cluster.world;
+    this.#build = cluster.build;
+    cluster.edges.push(this);
   }
 
   /** The options of a client in this region. */
@@ -80,30 +38,26 @@ export class Edge {
     };
   }
 
-  #connect(): Nodes {
-    const network = this.#network;
-    const clocks = new Clocks();
-    const nodes = nodesOf(this.#world, network);
-    const watched = <T>(call: Promise<T>, timeoutMs: number, slow?: SlowCall): Promise<T> =>
-      call.finally(slow && reportingSlow(slow)(timeoutMs, () => {}));
-    return {
-      ...nodes,
-      status: (to) => (this.callsForStatus ? network.status(to) : nodes.status(to)),
-      ask: (to, request, terms) =>
-        watched(
-          network.ask(null, clocks, to, request, { ...terms, region: this.#region }),
-          terms.timeoutMs,
-          terms.slow,
-        ),
-      socket: (to, opening, timeoutMs, slow) =>
-        watched(network.openSocket(to, opening, timeoutMs), timeoutMs, slow),
-    };
+  /** Hands a request straight to the Worker: see `respond`. */
+  serve(url: string, init: RequestInit, stopAfterMs = 0): Promise<Response> {
+    const { mount } = this;
+    const request = Object.assign(new Request(url, { ...init, signal: null }), {
+      cf: locations[this.region],
+    });
+    return this.respond(async (env) => {
+      const exports = { TimberlineNode: env.TIMBERLINE_NODES, TimberlineRunner: env.TIMBERLINE_RUNNERS };
+      const execution = { exports } as unknown as ExecutionContext;
+      const response = await this.#build.app().fetch(request, mount ? { ...env, mount } : env, execution);
+      const describe = (): string => `${this.name}: ${request.method} ${url}: ${response.status}`;
+      this.#world.say(describe);
+      require(![400, 421, 500].includes(response.status), "the Worker serves", describe);
+      return response;
+    }, stopAfterMs);
   }
 
   /** A connection may break at any time, and its request still runs. */
   #fetch(url: string, init: RequestInit): Promise<Response> {
     const world = this.#world;
-    const { random, plan } = world;
     const { promise, resolve, reject } = Promise.withResolvers<Response>();
     let isBroken = false;
     const fail = (): void => {
@@ -111,30 +65,17 @@ export class Edge {
       reject(new TypeError("fetch failed"));
     };
     const exchange = async (): Promise<void> => {
-      const isLate = world.strikes(plan.network.slow, "request late");
-      await world.sleep(random.float() * (isLate ? plan.network.extraDelayMsMax : 10));
-      const response = await this.serve(url, init);
-      this.#inFlight.delete(fail);
+      await world.sleep(world.random.float() * 10 + world.amountOf("request late", 4 * world.timeoutMs));
+      const response = await this.serve(url, init, world.amountOf("request stopped", 1_000)).catch(fail);
+      if (!response) return;
       if (!isBroken && !init.signal?.aborted) return resolve(response);
       socketIn(response)?.close();
       await response.body?.cancel();
     };
-    this.#inFlight.add(fail);
-    if (world.strikes(plan.network.lostResponse, "connection broken"))
-      world.after(random.float() * 100, fail);
+    const breaksAfterMs = world.amountOf("connection broken", 200);
+    if (breaksAfterMs > 0) world.after(breaksAfterMs, fail);
     world.spawn(exchange());
     return promise;
-  }
-
-  /** Hands a request straight to the Worker. */
-  async serve(url: string, init: RequestInit): Promise<Response> {
-    const env = { ...varsOf(this.#world.plan), ...this.bindings };
-    const request = new Request(url, { ...init, signal: null });
-    const response = await this.#app.fetch(Object.assign(request, { cf: locations[this.#region] }), env);
-    const describe = (): string => `${this.#region}: ${request.method} ${url}: ${response.status}`;
-    this.#world.say(describe);
-    require(![400, 421, 500].includes(response.status), "the Worker serves", describe);
-    return response;
   }
 
   async #dial(socket: SimulatedSocket, url: string): Promise<void> {

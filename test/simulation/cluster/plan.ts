@@ -1,99 +1,102 @@
-import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
-import type { SplitPlan } from "../splits/plan.ts";
+import { type NodeVars, optionsFrom } from "../../../src/protocol/platform/node-options.ts";
+import { defaultMemoryLimits } from "../../../src/store/memory.ts";
 import { drawPlan } from "../world/draw-plan.ts";
-import { Random } from "../world/random.ts";
+import type { MachinePlan } from "../world/plan.ts";
+import { streamOf } from "../world/random.ts";
+import { type Fault, type FaultName, faults } from "./faults.ts";
 
 export const regions = ["wnam", "enam", "weur", "eeur", "apac"] as const;
 
-/** The variables of the Worker. */
-export function varsOf({ regions, shards }: SplitPlan) {
-  return {
-    TIMBERLINE_LOCAL: "on",
-    TIMBERLINE_DISTANT: "on",
-    TIMBERLINE_REGIONS: regions.join(),
-    TIMBERLINE_SHARDS: String(shards),
-  };
+export type WorkloadName = "log" | "splits" | "handlers" | "states";
+
+/** What a seed decides before its run on the simulated platform begins. */
+export interface ClusterPlan extends MachinePlan {
+  readonly seed: number;
+  readonly workloads: readonly WorkloadName[];
+  /** The factor for the pauses between a client's requests. Below 1, the nodes can't keep up. */
+  readonly pace: number;
+  /** The factor for the events before the faults stop. */
+  readonly length: number;
+  /** The chance of each fault, or its mean interval in ms. With 0, it never strikes. */
+  readonly faults: Readonly<Record<FaultName, number>>;
+  /** The regions of each shard's first nodes. */
+  readonly regions: readonly string[];
+  /** The shards of the bootstrap. */
+  readonly shards: number;
+  readonly vars: NodeVars;
+  /** A way takes its usual time, give or take this share. */
+  readonly jitter: number;
+  /** Whether the run takes a backup amid its faults, and in the end restores it into a new cluster. */
+  readonly restores: boolean;
 }
 
-/** Handlers set alarms and wake shards, which could hide a fault. So every other seed runs without them. */
-export const hasHandlers = (seed: number): boolean => seed % 2 === 0;
-
-/** Whether a seed plays a scenario of `load/` instead. Those cost several times as much as the others. */
-export const hasOpenLoad = (seed: number): boolean => seed % 24 === 23;
-
-/** The seed of a run's random numbers. Runs without handlers count 1, 2, 3, so that they leave none out. */
-export const streamOf = (seed: number): number => (hasHandlers(seed) ? seed : (seed + 1) / 2);
-
-/** With handlers, a plan has more shards, and limits that a few records can reach. */
-export function drawClusterPlan(seed: number): SplitPlan {
-  const plan = drawPlainPlan(streamOf(seed));
-  if (!hasHandlers(seed)) return plan;
-  const random = new Random(seed ^ 0x4a2d);
-  const { appendBytesMax, uncommittedBytesMax, discovery, electionTimeoutMs } = plan.options;
-  const { loadedMax, loadedBytesMax, timersMax } = discovery;
-  return {
-    ...plan,
-    shards: random.pick([1, 2, 2]),
-    splitEveryMs: plan.splitEveryMs || random.pick([0, 0, 0, 3 * electionTimeoutMs]),
-    options: {
-      ...plan.options,
-      // Small messages part a cursor from the outputs behind it.
-      appendBytesMax: random.chance(0.2) ? 400 : appendBytesMax,
-      uncommittedBytesMax: random.chance(0.15) ? 1_500 : uncommittedBytesMax,
-      discovery: {
-        keysMax: random.pick([3, discovery.keysMax]),
-        queuedMax: random.chance(0.2) ? 2 : discovery.queuedMax,
-        ...random.pick([
-          { loadedMax: 4, loadedBytesMax: 10_000, timersMax: 8 },
-          { loadedMax, loadedBytesMax, timersMax },
-        ]),
-      },
-    },
-  };
+function drawRate(seed: number, name: string, fault: Fault): number {
+  const random = streamOf(seed, `rate of ${name}`);
+  if (!random.chance(fault.share)) return 0;
+  return "everyS" in fault ? 1_000 * fault.everyS * (0.5 + random.float()) : fault.chance * random.float();
 }
 
-/**
- * What a seed decides for a run of the whole path. The nodes have the timing of production, because the
- * client and the Worker have it too. Each fault is off in about half of the runs (swarm testing).
- */
-function drawPlainPlan(seed: number): SplitPlan {
-  const random = new Random(seed ^ 0xc105);
-  const production = optionsFrom({ TIMBERLINE_PLAN: random.pick(["free", "paid"]) });
-  const timeoutMs = production.electionTimeoutMs;
-  const plan = drawPlan(seed, timeoutMs);
-  const every = (timeouts: number, chance: number): number =>
-    random.chance(chance) ? timeoutMs * timeouts * (0.5 + random.float()) : 0;
-  const nodes = random.pick([1, 3, 3, 3, 3, 3, 3, 3, 3, 5]);
-  const { network, disk, clock, nemesis, clients, options } = plan;
+/** The nodes have the timing of production, because the client and the Worker have it too. */
+export function drawClusterPlan(seed: number, workloads: readonly WorkloadName[]): ClusterPlan {
+  const random = streamOf(seed, "cluster");
+  const rates = Object.fromEntries(
+    Object.entries(faults).map(([name, fault]) => [name, drawRate(seed, name, fault)]),
+  ) as ClusterPlan["faults"];
+  const vars = { TIMBERLINE_PLAN: random.pick(["free", "paid"]) };
+  const production = optionsFrom(vars);
+  // The sizes of the store and of the archive are as small as in the simulation of the core.
+  const { options, memory, disk, clock, archive } = drawPlan(seed, production.electionTimeoutMs);
   // A real client's batch alone could fill the smallest pin, or need hundreds of chunks.
   const store = { ...options.store, chunkBytes: 8 * options.store.chunkBytes };
+  const isExact = rates["clock drift"] + rates["clock jump"] === 0;
+  const restores = random.chance(0.25) && workloads.some((one) => one === "handlers" || one === "states");
+  const pace = random.pick([0.1, 1, 1, 1, 1, 1, 1, 1, 10, 100]);
   return {
-    ...plan,
-    nodes,
-    regions: regions.slice(0, nodes),
-    options: { ...production, archive: options.archive, store },
-    network: { ...network, loss: network.loss / 6, slow: network.slow / 2, timeoutMs },
-    disk: { ...disk, syncMsMax: random.pick([1, 20]), stall: disk.stall / 2 },
-    // A node that nobody calls depends on its alarm alone.
-    clock: { ...clock, jumpEveryMs: clock.jumpEveryMs / 5, alarmMissing: 0, alarmLate: clock.alarmLate / 3 },
-    nemesis: {
-      ...nemesis,
-      crashEveryMs: every(2, 0.4),
-      crashAllEveryMs: every(5, 0.3),
-      evictEveryMs: every(0.7, 0.5),
-      ringEveryMs: every(1.5, 0.5),
-    },
-    clients: { ...clients, loss: clients.loss / 3, thinkMsMax: random.pick([300, 1_000, 3_000]) },
+    seed,
+    workloads,
+    pace,
+    length: 1,
+    faults: { ...rates, "capacity limited": pace < 1 ? 500 : 0 },
+    regions: regions.slice(0, random.pick([1, 3, 3, 3, 3, 3, 3, 3, 3, 5])),
     shards: random.pick([1, 1, 1, 2]),
-    cause: "hand",
-    splitEveryMs: every(4, 0.25),
-    transferEveryMs: every(2, 0.5),
-    changeEveryMs: every(6, 0.2),
-    ambush: 0.2,
-    hasTurnover: false,
-    hasRelays: false,
-    hasRealClients: true,
-    decay: random.chance(0.15) ? "both" : null,
-    paddingMax: 0,
+    vars,
+    jitter: 0.5,
+    restores,
+    options: { ...production, archive: options.archive, store },
+    memory,
+    disk: {
+      ...disk,
+      syncMsMax: random.pick([1, 20]),
+      stall: rates["disk stalled"],
+      exception: rates["storage exception"],
+    },
+    clock: {
+      ...clock,
+      isExact,
+      drift: rates["clock drift"],
+      jumpMsMax: isExact ? 0 : 10_000,
+      alarmLate: rates["alarm late"],
+      alarmEarly: rates["alarm early"],
+      alarmDoubled: rates["alarm doubled"],
+      // A node that nobody calls depends on its alarm alone.
+      alarmMissing: 0,
+    },
+    archive: {
+      ...archive,
+      // A backup only refers to archived records, and the restored cluster has a bucket of its own.
+      isThere: archive.isThere && !restores,
+      loss: rates["call to the archive lost"],
+      lostAnswer: rates["answer of the archive lost"],
+      doubling: rates["call to the archive doubled"],
+      slow: rates["archive slow"],
+      damage: rates["bytes of the archive damaged"],
+    },
   };
+}
+
+/** For a scene that measures times: one shard with the limits of production, and steady clocks and ways. */
+export function steadyPlan(seed: number, regions: readonly string[], vars: NodeVars): ClusterPlan {
+  const plan = drawClusterPlan(seed, []);
+  const limits = { vars, options: optionsFrom(vars), memory: defaultMemoryLimits };
+  return { ...plan, ...limits, regions, shards: 1, pace: 1, jitter: 0, clock: { ...plan.clock, drift: 0 } };
 }

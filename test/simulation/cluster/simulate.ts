@@ -1,147 +1,93 @@
-/**
- * Runs one seed of `npm run sim -- --cluster`. This simulation includes the client library and the Worker, so
- * it also covers their retries and their handling of errors.
- */
+/** Runs one seed on the simulated platform. Start reading here: `../README.md` has the map. */
 
-import { Timberline } from "../../../src/client/timberline.ts";
-import { require } from "../checks/finding.ts";
-import { Histories } from "../clients/history.ts";
-import { endFaults, FinalPhase } from "../splits/final-phase.ts";
-import { Nemesis } from "../splits/nemesis.ts";
-import { Operator } from "../splits/operator.ts";
-import { bootstrap, judged } from "../splits/simulate.ts";
-import { SplitWorld } from "../splits/world.ts";
+import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import type { Run } from "../summary.ts";
-import { startQuietPeriods } from "../world/quiet-periods.ts";
-import { runApplication, type Scene, sceneOf, type Workload } from "./application.ts";
-import { bytesOf } from "./checker.ts";
-import { Edge } from "./edge.ts";
-import { simulateGlobals } from "./globals.ts";
-import { drainMs, Pipeline } from "./handlers/pipeline.ts";
-import { drawChain } from "./handlers/stage.ts";
-import { drawScenario } from "./load/scenario.ts";
-import { simulateLoad } from "./load/simulate.ts";
-import { ClusterNetwork } from "./network.ts";
-import { drawClusterPlan, hasHandlers, hasOpenLoad, regions, streamOf } from "./plan.ts";
-import { isPageOf, readers } from "./readers.ts";
+import { progressIn } from "../workloads/handlers/stored.ts";
+import { drawScenario, hasOpenLoad } from "../workloads/load/scenario.ts";
+import { simulateLoad } from "../workloads/load/simulate.ts";
+import { type Preset, planOf, type Workload, workloads } from "../workloads/workloads.ts";
+import { Backup } from "./backup.ts";
+import type { Cluster } from "./cluster.ts";
+import { Deployments } from "./deployments.ts";
+import type { Edge } from "./edge.ts";
+import { drainMs, FinalPhase } from "./final-phase.ts";
+import { startFaults } from "./nemesis.ts";
+import { Operator } from "./operator.ts";
+import { AlertMonitor } from "./promises/alert.ts";
+import { SleepMonitor } from "./promises/sleep.ts";
+import { runScene } from "./run.ts";
 import { checkVerdicts, drillOf } from "./verdicts/drill.ts";
-import { writers } from "./writers.ts";
+import type { ClusterWorld } from "./world.ts";
 
-/** How long the end of a run may take. */
-const endMsMax = 1_800_000;
-/** A busy loop lets no time pass, so the events have a limit too. */
-const endEventsMax = 20_000;
-
-/**
- * Runs the whole path for about `events` events: the real client, Worker, routing, nodes and storage, on a
- * simulated clock, network and disk. Then it ends the faults, and judges what the applications saw.
- */
-export async function simulateCluster(seed: number, events: number, readable = false): Promise<Run> {
-  if (hasOpenLoad(seed)) return simulateLoad(seed, drawScenario(seed), readable);
-  const world = new SplitWorld(streamOf(seed), readable, drawClusterPlan(seed));
-  const network = new ClusterNetwork(world);
-  const edges = Array.from({ length: 2 }, () => new Edge(world, network, world.random.pick(regions)));
-  const pipeline = hasHandlers(seed)
-    ? new Pipeline(world, network, drawChain(world, network.oracle, "*"))
-    : null;
-  const run = async (): Promise<void> => {
-    await play(world, network, edges, pipeline, events);
-    await runToEnd(
-      world,
-      checkVerdicts({ world, network }, world.random.pick(edges), drillOf("cluster", seed)),
-    );
-  };
-  const restoreGlobals = simulateGlobals(world);
-  return judged(seed, world, network, run).finally(restoreGlobals);
-}
-
-async function play(
-  world: SplitWorld,
-  network: ClusterNetwork,
-  edges: readonly Edge[],
-  pipeline: Pipeline | null,
+/** Runs a seed's workloads under its faults, for about `events` events. Then it heals, and judges. */
+export const simulateCluster = (
+  preset: Preset,
+  seed: number,
   events: number,
-) {
-  const { random, scheduler } = world;
-  bootstrap(world, network);
-  const scene = sceneOf(world, network);
-  const workloads = [...drawWorkloads(world), ...(pipeline?.drawWorkloads() ?? [])];
-  const newClient = () => new Timberline(random.pick(edges).clientOptions);
-  const shared = newClient();
-  const applications = Promise.all(
-    workloads.map((workload) => runApplication(scene, random.pick(edges), shared, workload)),
-  );
-  world.spawn(applications);
-  const operator = startFaults(world, network, edges);
-  await world.runUntil(() => scheduler.events >= events);
+  readable = false,
+): Promise<Run> =>
+  preset === "cluster" && hasOpenLoad(seed)
+    ? simulateLoad(seed, drawScenario(seed), readable)
+    : runScene(planOf(preset, seed), (world) => play(world, events), { readable });
 
-  const appendLate = () =>
-    newClient()
-      .log(`log-late-${random.below(100)}`)
-      .append([{ bytes: bytesOf(scene.unique()) }]);
-  const end = async (): Promise<void> => {
-    endFaults(world, network);
-    await applications;
-    await (pipeline?.settle(newClient()) ?? world.sleep(drainMs));
-    await new FinalPhase({ world, network, histories: new Histories() }, operator).run();
-    await readBack(scene, newClient());
-    await pipeline?.abandon(newClient(), appendLate);
-    scene.checker.finish();
-  };
-  await runToEnd(world, end());
+async function play(world: ClusterWorld, events: number): Promise<void> {
+  const { plan } = world;
+  const deployments = new Deployments(world);
+  const { cluster } = deployments;
+  const operator = new Operator(cluster);
+  const parts = plan.workloads.map((name) => workloads[name].create({ cluster, deployments, operator }));
+  await cluster.bootstrap();
+  // Retries during the first election use up a good part of the events, so few seeds have them.
+  if (world.random.chance(0.8)) await world.sleep(1_000);
+
+  new AlertMonitor(cluster);
+  const sleepMonitor = new SleepMonitor(cluster);
+  startFaults(cluster, operator);
+  const backup = plan.restores ? backUp(cluster, operator.edge, parts) : null;
+  const clients = Promise.all([backup, ...parts.map((part) => part.run())]);
+  world.spawn(clients);
+  const lastEvent = world.events + events * plan.length;
+  while (world.events < lastEvent) await world.sleep(200 * plan.pace);
+  await sleepMonitor.finish();
+
+  cluster.endFaults();
+  deployments.updateRunners();
+  await Promise.all([clients, ...parts.map((part) => part.recover?.())]);
+  await world.sleep(drainMs);
+  for (const part of parts) await part.settle();
+  await new FinalPhase(cluster).run();
+  for (const part of parts) await part.check();
+
+  if (backup !== null) await restore(await backup, deployments, operator.edge, parts);
+  await checkVerdicts({ world, cluster: deployments.cluster, deployments }, operator.edge, drillOf(plan));
+  deployments.cluster.shutDown();
 }
 
-export function startFaults(world: SplitWorld, network: ClusterNetwork, edges: readonly Edge[]): Operator {
-  const operator = new Operator(world, network);
-  operator.start();
-  startQuietPeriods(world);
-  new Nemesis(world, network, operator).start();
-  world.repeat(world.plan.nemesis.supersedeEveryMs, () => {
-    world.coverage.count("fault: a Worker restarts");
-    world.random.pick(edges).restart();
-  });
-  return operator;
+async function backUp({ world, oracle }: Cluster, edge: Edge, parts: readonly Workload[]): Promise<Backup> {
+  // The ids of records depend on a secret, which a backup lacks until the shard knows the handlers.
+  while (oracle.ledgers.some((ledger) => progressIn(ledger).length === 0)) await world.sleep(1_000);
+  const prepared = Promise.all(parts.map((part) => part.beforeBackup?.()));
+  world.spawn(prepared);
+  await world.sleep(world.random.float() * 5_000);
+  return Backup.take(world, edge).finally(() => prepared);
 }
 
-/** Runs events until `end` resolves. Throws its error, or a `Finding` if it takes too long. */
-export async function runToEnd(world: SplitWorld, end: Promise<void>): Promise<void> {
-  const deadline = world.scheduler.now + endMsMax;
-  const lastEvent = world.scheduler.events + endEventsMax;
-  let isOver = false;
-  world.spawn(
-    end.then(() => {
-      isOver = true;
-    }),
-  );
-  await world.runUntil(() => isOver || world.scheduler.now > deadline || world.scheduler.events > lastEvent);
-  require(isOver, "the run ends", () => "a call of the client never returns, or the nodes never rest");
-}
-
-/** Two live readers stay on a session, while producers come and go. */
-const sharedSession: Workload = async (turn) => {
-  const read = () => readers.liveReaders(turn, {});
-  const write = () => writers.sessions(turn);
-  if (turn.tail === 0) await write();
-  await Promise.all([read(), read(), write().then(write)]);
-};
-
-/** A random subset of the workloads, some twice. Plain appends are always on: they create the logs. */
-function drawWorkloads({ random }: SplitWorld) {
-  return Object.entries({ ...writers, ...readers, sharedSession })
-    .filter(([name]) => name === "appends" || random.chance(0.4))
-    .flatMap(([, workload]) => (random.chance(0.4) ? [workload, workload] : [workload]));
-}
-
-/** Reads the final logs through the client, byte for byte. */
-async function readBack({ names, oracle, checker }: Scene, client: Timberline): Promise<void> {
-  for (const name of names) {
-    const final = oracle.find(name);
-    if (final === null || final.deleted) continue;
-    for (let from: number = final.state.earliest; from < final.records.length; ) {
-      const read = () => client.log(name).page({ from });
-      const page = await checker.read(name, read, (one, version) => isPageOf(one, version, from));
-      require(page !== null, "all logs are read", () => `${name} can't be read from ${from}`);
-      from = page.next;
-    }
-  }
+/** The new cluster must finish the work that was in flight. */
+async function restore(backup: Backup, deployments: Deployments, edge: Edge, parts: readonly Workload[]) {
+  const { world } = deployments;
+  const { random } = world;
+  world.say(() => "the backup is restored");
+  // The steps of one request reach a leader together. A tiny limit would refuse the same ones at each retry.
+  Object.assign(world.plan.options, { uncommittedBytesMax: optionsFrom({}).uncommittedBytesMax });
+  deployments.replaceCluster();
+  const { cluster } = deployments;
+  const bootstrapped = cluster.bootstrap();
+  for (const part of parts) await part.moveTo?.(cluster, backup);
+  await bootstrapped;
+  const crash = () => random.pick(cluster.machines).crash(0);
+  const crashed = random.chance(0.3) && world.sleep(random.float() * 5_000).then(crash);
+  await backup.restore(edge);
+  for (const part of parts) await part.checkRestored?.();
+  await crashed;
+  world.coverage.count("reached: a backup was restored");
 }

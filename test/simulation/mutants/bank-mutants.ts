@@ -1,10 +1,12 @@
-import { ending, feature, type HandlerMutant } from "./handler-mutants.ts";
+import { ending, feature, twoShards } from "./handler-mutants.ts";
 import type { TestedMutant } from "./mutant.ts";
+import { all, type PlatformMutant } from "./needs.ts";
 
 /** Known faults of state, calls and timers. */
-export const bankMutants: readonly HandlerMutant[] = [
+export const bankMutants: readonly PlatformMutant[] = [
   {
     name: "bank: a call is answered before its result is committed",
+    needs: all("amid its outputs, a leader is deposed"),
     file: "src/handlers/leader/requests/calls.ts",
     original: "if (index > deps.indexes.committed) return;",
     fault: "",
@@ -48,18 +50,21 @@ export const bankMutants: readonly HandlerMutant[] = [
   },
   {
     name: "bank: a read of the state is not confirmed",
+    needs: all("amid its outputs, a leader is deposed"),
     file: "src/node/serving/serve-layer.ts",
     original: "confirmLeadership(deps, raft.state.lastIndex, pending, () => pending.answer(answer));",
     fault: "pending.answer(answer);",
   },
   {
     name: "bank: a timer fires early",
+    needs: all((plan) => plan.clock.isExact),
     file: "src/handlers/leader/outputs/due-timers.ts",
     original: "timeIn(due) <= now",
     fault: "timeIn(due) <= now + 200",
   },
   {
     name: "bank: a timer for another shard has no producer",
+    needs: all(twoShards, feature("timers"), "call doubled"),
     file: "src/handlers/leader/outputs/timers.ts",
     original: "output.log === log ? null :",
     fault: "true ? null :",

@@ -1,31 +1,37 @@
-import type { TestedMutant } from "./mutant.ts";
+import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Faults in a user's rate of calls (decision 76). */
 export const callRateMutants: readonly TestedMutant[] = [
-  {
-    name: "call rate: no call is charged",
-    file: "src/node/serving/serve-command.ts",
-    original: "if (rated) deps.callRates.charge(rated);",
-    fault: "",
-    tests: "test/handlers/api/call-rates.test.ts",
-    named: "fill the tenant",
-  },
-  {
-    name: "call rate: an eviction brings a new burst",
-    file: "src/node/wiring.ts",
-    original: "new CallRates(node, hints)",
-    fault: "new CallRates(node, {})",
-    tests: "test/handlers/api/call-rates.test.ts",
-    named: "waiting for an eviction",
-  },
-  {
-    name: "call rate: a largest call never fits",
-    file: "src/node/requests/call-rates.ts",
-    original: "Math.max(call.rate.burstBytes, bytes)",
-    fault: "call.rate.burstBytes",
-    tests: "test/handlers/api/call-rates.test.ts",
-    named: "the burst fits",
-  },
+  ...foundBy("test/handlers/api/call-rates.test.ts", [
+    {
+      name: "call rate: no call is charged",
+      file: "src/node/serving/serve-command.ts",
+      original: "if (rated) deps.callRates.charge(rated);",
+      fault: "",
+      named: "fill the tenant",
+    },
+    {
+      name: "call rate: an eviction brings a new burst",
+      file: "src/node/wiring.ts",
+      original: "new CallRates(node, hints)",
+      fault: "new CallRates(node, {})",
+      named: "waiting for an eviction",
+    },
+    {
+      name: "call rate: a largest call never fits",
+      file: "src/node/requests/call-rates.ts",
+      original: "Math.max(call.rate.burstBytes, bytes)",
+      fault: "call.rate.burstBytes",
+      named: "the burst fits",
+    },
+    {
+      name: "call rate: Retry-After is always one second",
+      file: "src/protocol/http/problem.ts",
+      original: ' && !headers.has("Retry-After")',
+      fault: "",
+      named: "Retry-After",
+    },
+  ]),
   {
     name: "call rate: a crowd erases all debts",
     file: "src/node/requests/call-rates.ts",
@@ -33,13 +39,5 @@ export const callRateMutants: readonly TestedMutant[] = [
     fault: "",
     tests: "test/node/call-rates.test.ts",
     named: "a crowd",
-  },
-  {
-    name: "call rate: Retry-After is always one second",
-    file: "src/protocol/http/problem.ts",
-    original: ' && !headers.has("Retry-After")',
-    fault: "",
-    tests: "test/handlers/api/call-rates.test.ts",
-    named: "Retry-After",
   },
 ];

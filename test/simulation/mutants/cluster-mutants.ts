@@ -1,4 +1,11 @@
-import type { Mutant } from "./mutant.ts";
+import type { ClusterPlan } from "../cluster/plan.ts";
+import { drawHabits, type HabitName, hasChain } from "../workloads/log/workload.ts";
+import { all, type PlatformMutant } from "./needs.ts";
+
+const habit =
+  (name: HabitName, times = 1) =>
+  (plan: ClusterPlan) =>
+    drawHabits(plan).filter((one) => one === name).length >= times && !hasChain(plan);
 
 const toLeader = "src/routing/to-leader.ts";
 
@@ -14,10 +21,11 @@ const numberIsReused = {
   fault: "this.#free.push(batch);",
 };
 
-/** Known faults in the client, the Worker and the routing. The simulation of the whole path finds them. */
-export const clusterMutants: readonly Mutant[] = [
+/** Known faults in the client, the Worker and the routing. The log's workload finds them. */
+export const clusterMutants: readonly PlatformMutant[] = [
   {
-    name: "whole path: a hedge's refusal is definite, and its number is used again",
+    name: "end to end: a hedge's refusal is definite, and its number is used again",
+    needs: all(habit("snapshots", 2), habit("appends", 2), "message late", "region lost"),
     ...everyRefusalIsDefinite,
     also: [
       {
@@ -28,63 +36,84 @@ export const clusterMutants: readonly Mutant[] = [
       { ...numberIsReused, fault: 'if (!isProblem(error, "outcome-unknown")) this.#free.push(batch);' },
     ],
   },
-  { name: "whole path: the client reuses a number after an unknown outcome", ...numberIsReused },
   {
-    name: "whole path: the client forgets an attempt that got no answer",
+    name: "end to end: the client reuses a number after an unknown outcome",
+    needs: all(habit("conditions"), "connection broken", "request stopped"),
+    ...numberIsReused,
+  },
+  {
+    name: "end to end: the client forgets an attempt that got no answer",
+    needs: all(habit("conditions"), "connection broken", "request late"),
     file: "src/client/connection.ts",
     original: 'if (fate !== "unknown") history.isUncertain = isUncertain;',
     fault: 'if (fate !== "unknown") history.isUncertain = false;',
   },
   {
-    name: "whole path: a producer forgets the batches of a broken session",
+    name: "end to end: a producer forgets the batches of a broken session",
+    needs: all(habit("sessions"), habit("fences"), "stream or socket broken"),
     file: "src/client/delivery.ts",
     original: "batch.isUncertain = true;",
     fault: "batch.isUncertain = false;",
   },
   {
-    name: "whole path: other records under a used id count as a duplicate",
+    name: "end to end: other records under a used id count as a duplicate",
+    needs: all(habit("ids")),
     file: "src/log/decide-append.ts",
     original: "if (hasOtherRecords(tuple, batch))",
     fault: "if (false)",
   },
   {
-    name: "whole path: a rival's equal records count as a duplicate",
+    name: "end to end: a rival's equal records count as a duplicate",
+    needs: all(habit("rivals")),
     file: "src/client/backlog.ts",
     original: "{ id: name, nonce: randomNonce() }",
     fault: "{ id: name }",
   },
   {
-    name: "whole path: a rival may send the next batch, though no duplicate",
+    name: "end to end: a rival may send the next batch, though no duplicate",
+    needs: all(habit("rivals")),
     file: "src/log/decide-append.ts",
     original: "last !== null && isOtherInstance(tuple, last)",
     fault: "last !== null && tuple.seq <= last.seq && isOtherInstance(tuple, last)",
   },
   {
-    name: "whole path: a session does not compare a duplicate",
+    name: "end to end: a session does not compare a duplicate",
+    needs: all(habit("rivals")),
     file: "src/node/sessions/appends.ts",
     original: "withFingerprint(message.producer ?? null, batch.records)",
     fault: "message.producer ?? null",
   },
   {
-    name: "whole path: a live reader goes on at its last record",
+    name: "end to end: a live reader goes on at its last record",
+    needs: all(habit("liveReaders")),
     file: "src/client/live-reader.ts",
     original: "(records.at(-1)?.seq ?? this.#next - 1) + 1",
     fault: "records.at(-1)?.seq ?? this.#next",
   },
   {
-    name: "whole path: the Worker drops the fencing token of an append",
+    name: "object: a sync does not wait for the disk",
+    needs: ({ regions }) => regions.length === 1,
+    file: "src/node/node-object.ts",
+    original: "sync: () => ctx.storage.sync(),",
+    fault: "sync: () => Promise.resolve(),",
+  },
+  {
+    name: "end to end: the Worker drops the fencing token of an append",
+    needs: all(habit("fences")),
     file: "src/worker/api/logs/append.ts",
     original: "query.fencing_token ?? null",
     fault: "null",
   },
   {
-    name: "whole path: the routing repeats an append without a producer",
+    name: "end to end: the routing repeats an append without a producer",
+    needs: all(habit("withoutProducer"), "restart"),
     file: "src/routing/attempts.ts",
     original: "return command.producer !== null;",
     fault: "return true;",
   },
   {
-    name: "whole path: the routing makes every read local",
+    name: "end to end: the routing makes every read local",
+    needs: all(habit("appends"), "node cut off"),
     file: "src/routing/context.ts",
     original: "  consistency,\n  minIndex",
     fault: '  consistency: "local",\n  minIndex',

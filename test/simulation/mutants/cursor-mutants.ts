@@ -1,31 +1,30 @@
-import type { TestedMutant } from "./mutant.ts";
+import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Known faults in how a leader stores cursors and finds work. */
 export const cursorMutants: readonly TestedMutant[] = [
-  {
-    name: "cursors: a cursor takes a log with uncommitted records off the list",
-    file: "src/handlers/leader/cursors/cursors.ts",
-    original: "tail?.seq ?? 0);",
-    fault: "item.tail);",
-    tests: "test/handlers/leader/unprocessed.test.ts",
-    named: "uncommitted",
-  },
-  {
-    name: "cursors: a deleted log stays listed as unprocessed",
-    file: "src/handlers/leader/cursors/unprocessed.ts",
-    original: 'entry.kind === "delete"',
-    fault: "false",
-    tests: "test/handlers/leader/unprocessed.test.ts",
-    named: "deleted log",
-  },
-  {
-    name: "cursors: a trim leaves a position in memory",
-    file: "src/handlers/leader/cursors/lifecycle.ts",
-    original: "isChanged && saved.position < earliest",
-    fault: "false",
-    tests: "test/handlers/leader/unprocessed.test.ts",
-    named: "only in memory",
-  },
+  ...foundBy("test/handlers/leader/unprocessed.test.ts", [
+    {
+      name: "cursors: a cursor takes a log with uncommitted records off the list",
+      file: "src/handlers/leader/cursors/cursors.ts",
+      original: "tail?.seq ?? 0);",
+      fault: "item.tail);",
+      named: "uncommitted",
+    },
+    {
+      name: "cursors: a deleted log stays listed as unprocessed",
+      file: "src/handlers/leader/cursors/unprocessed.ts",
+      original: 'entry.kind === "delete"',
+      fault: "false",
+      named: "deleted log",
+    },
+    {
+      name: "cursors: a trim leaves a position in memory",
+      file: "src/handlers/leader/cursors/lifecycle.ts",
+      original: "isChanged && saved.position < earliest",
+      fault: "false",
+      named: "only in memory",
+    },
+  ]),
   {
     name: "cursors: a log that finds no room in the queue is forgotten",
     file: "src/handlers/leader/cursors/cursors.ts",

@@ -1,80 +1,72 @@
-import type { TestedMutant } from "./mutant.ts";
-
-const tests = "test/backup/format/gaps.test.ts";
-const nodeTests = "test/node/trimmed-records.test.ts";
+import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Known faults in removing the records that neither a log nor its forks need (decision 8). */
 export const gapMutants: readonly TestedMutant[] = [
-  {
-    name: "gaps: only a prefix is freed",
-    file: "src/log/state-machine/derived.ts",
-    original: "if (end <= kept) return;",
-    fault: "if (kept > 0) return;",
-    tests: nodeTests,
-    named: "fill the shard",
-  },
-  {
-    name: "gaps: the batch in which a fork branches off is freed",
-    file: "src/log/state-machine/derived.ts",
-    original: "storedUntil(id, gap.from, view)",
-    fault: "gap.from",
-    tests,
-    named: "at once",
-  },
-  {
-    name: "gaps: a trim redacts nothing",
-    file: "src/log/state-machine/derived.ts",
-    original: "yield* changes;",
-    fault: "",
-    tests: nodeTests,
-    named: "a small batch",
-  },
-  {
-    name: "gaps: no vacuum follows a redaction",
-    file: "src/log/state-machine/redaction.ts",
-    original: "deleteRange({ from: batches.after(start).from, until: put.key }), ",
-    fault: "",
-    tests: nodeTests,
-    named: "a fork shares",
-  },
-  {
-    name: "gaps: the cleanup redacts nothing",
-    file: "src/log/state-machine/cleanup.ts",
-    original: "yield* this.#visitCutBatches(log);",
-    fault: "",
-    tests,
-    named: "after the cleanup",
-  },
-  {
-    name: "gaps: a restored source skips a gap before its fork begins",
-    file: "src/backup/format/replay.ts",
-    original: "state.start <= tail",
-    fault: "false",
-    tests,
-    named: "a restore",
-  },
-  {
-    name: "gaps: the archive waits at a gap",
-    file: "src/log/archive.ts",
-    original: "until === end && end < tail.seq",
-    fault: "false",
-    tests,
-    named: "the archive gets past",
-  },
-  {
-    name: "gaps: retention writes a large batch again for each append",
-    file: "src/node/propose.ts",
-    original: 'by === "task" && entry.kind === "alter"',
-    fault: "false",
-    tests: nodeTests,
-    named: "retention does not",
-  },
-  {
-    name: "gaps: the first needed record ignores forks of forks",
-    file: "src/log/view.ts",
-    original: "firstNeeded(fork, view, known)",
-    fault: "presentIncarnation(fork, view)?.state.earliest ?? Infinity",
-    tests: nodeTests,
-    named: "chain of forks",
-  },
+  ...foundBy("test/node/trimmed-records.test.ts", [
+    {
+      name: "gaps: only a prefix is freed",
+      file: "src/log/state-machine/derived.ts",
+      original: "if (end <= kept) return;",
+      fault: "if (kept > 0) return;",
+      named: "fill the shard",
+    },
+    {
+      name: "gaps: a trim redacts nothing",
+      file: "src/log/state-machine/derived.ts",
+      original: "yield* changes;",
+      fault: "",
+      named: "a small batch",
+    },
+    {
+      name: "gaps: no vacuum follows a redaction",
+      file: "src/log/state-machine/redaction.ts",
+      original: "deleteRange({ from: batches.after(start).from, until: put.key }), ",
+      fault: "",
+      named: "a fork shares",
+    },
+    {
+      name: "gaps: retention writes a large batch again for each append",
+      file: "src/node/propose.ts",
+      original: 'by === "task" && entry.kind === "alter"',
+      fault: "false",
+      named: "retention does not",
+    },
+    {
+      name: "gaps: the first needed record ignores forks of forks",
+      file: "src/log/view.ts",
+      original: "firstNeeded(fork, view, known)",
+      fault: "presentIncarnation(fork, view)?.state.earliest ?? Infinity",
+      named: "chain of forks",
+    },
+  ]),
+  ...foundBy("test/backup/format/gaps.test.ts", [
+    {
+      name: "gaps: the batch in which a fork branches off is freed",
+      file: "src/log/state-machine/derived.ts",
+      original: "storedUntil(id, gap.from, view)",
+      fault: "gap.from",
+      named: "at once",
+    },
+    {
+      name: "gaps: the cleanup redacts nothing",
+      file: "src/log/state-machine/cleanup.ts",
+      original: "yield* this.#visitCutBatches(log);",
+      fault: "",
+      named: "after the cleanup",
+    },
+    {
+      name: "gaps: a restored source skips a gap before its fork begins",
+      file: "src/backup/format/replay.ts",
+      original: "state.start <= tail",
+      fault: "false",
+      named: "a restore",
+    },
+    {
+      name: "gaps: the archive waits at a gap",
+      file: "src/log/archive.ts",
+      original: "until === end && end < tail.seq",
+      fault: "false",
+      named: "the archive gets past",
+    },
+  ]),
 ];

@@ -1,19 +1,18 @@
-import type { Feature, HandlerPlan } from "../cluster/handlers/plan.ts";
-import type { Mutant } from "./mutant.ts";
+import type { ClusterPlan } from "../cluster/plan.ts";
+import { drawHandlerPlan, type Feature, type HandlerPlan } from "../workloads/handlers/plan.ts";
+import { all, type PlatformMutant } from "./needs.ts";
 
-/** A known fault that the simulation of handlers finds. */
-export interface HandlerMutant extends Mutant {
-  /** Whether a seed's plan has what the fault needs. The search skips other seeds. */
-  readonly needs?: (plan: HandlerPlan) => boolean;
-}
+export const feature = (name: Feature) => (plan: ClusterPlan) =>
+  drawHandlerPlan(plan).features.includes(name);
+export const ending = (name: HandlerPlan["ending"]) => (plan: ClusterPlan) =>
+  drawHandlerPlan(plan).ending === name;
 
-export const feature = (name: Feature) => (plan: HandlerPlan) => plan.features.includes(name);
-export const ending = (name: HandlerPlan["ending"]) => (plan: HandlerPlan) => plan.ending === name;
+export const twoShards = ({ shards }: ClusterPlan) => shards === 2;
 
 const outputs = "src/handlers/rules/outputs.ts";
 const results = "src/handlers/rules/results.ts";
 
-export const handlerMutants: readonly HandlerMutant[] = [
+export const handlerMutants: readonly PlatformMutant[] = [
   {
     name: "handlers: retention waits only for handlers with state",
     file: "src/handlers/leader/cursors/retention.ts",
@@ -23,30 +22,35 @@ export const handlerMutants: readonly HandlerMutant[] = [
   },
   {
     name: "handlers: outputs go to another shard before their cursor is committed",
+    needs: all(twoShards, "amid its outputs, a leader is deposed"),
     file: "src/handlers/leader/turns/turn-context.ts",
     original: "while (this.deps.indexes.committed < index) yield;",
     fault: "",
   },
   {
     name: "handlers: an output without an answer counts as delivered",
+    needs: all(twoShards, "shards cut apart", "region lost"),
     file: outputs,
     original: 'return { kind: "delayed", why: answer };',
     fault: 'return { kind: "stored" };',
   },
   {
     name: "handlers: outputs have no producer",
+    needs: all(twoShards, "call doubled"),
     file: outputs,
     original: "producer: producer && { ...producer, seq: 0 },",
     fault: "producer: null,",
   },
   {
     name: "handlers: a retried letter stays open",
+    needs: all(ending("abandon"), "a handler fails for good"),
     file: results,
     original: "letters: [[id, null]]",
     fault: "letters: []",
   },
   {
     name: "handlers: a new leader takes an outbox for delivered",
+    needs: all(twoShards, "amid its outputs, a leader crashes"),
     file: "src/handlers/rules/position.ts",
     original: "{ ...stored, log, outbox, redrives }",
     fault: "{ ...stored, log, outbox: null, redrives }",
@@ -60,12 +64,14 @@ export const handlerMutants: readonly HandlerMutant[] = [
   },
   {
     name: "handlers: each leader makes other ids",
+    needs: all("amid its outputs, a leader is deposed"),
     file: "src/handlers/leader/turns/turn.ts",
     original: "secret: secretOf(source.control, source.incarnation),",
     fault: "secret: secretOf(source.control, source.incarnation) + turn.deps.indexes.termStart,",
   },
   {
     name: "handlers: records are handled before they are committed",
+    needs: all("amid its outputs, a leader is deposed"),
     file: "src/handlers/leader/turns/turn.ts",
     original: "deps.replica.tail(incarnation.id)",
     fault: "deps.logs.tail(incarnation.id).seq",
@@ -148,16 +154,17 @@ export const handlerMutants: readonly HandlerMutant[] = [
   },
   {
     name: "handlers: a handler that should stop goes on",
+    needs: all("a handler fails for good"),
     file: results,
     original: 'context.handler.onFailure === "stop"',
     fault: "false",
   },
   {
     name: "handlers: the letters of a moved log still count",
+    needs: all("split", "a handler fails for good"),
     file: "src/handlers/leader/metadata/cleanup.ts",
     original: "removeKey(cursors, parsed);",
     fault: "parsed.kind === 'letter' ? store.delete({ log: LAYER_LOG, key }) : removeKey(cursors, parsed);",
-    needs: ({ splitEveryMs }) => splitEveryMs > 0,
   },
   {
     name: "handlers: logs that hang fill the only runner",
@@ -168,17 +175,17 @@ export const handlerMutants: readonly HandlerMutant[] = [
   },
   {
     name: "handlers: a backup holds no outputs",
+    needs: all(twoShards, ending("restore")),
     file: "src/handlers/leader/outputs/hold.ts",
     original: "return this.#known.delay;",
     fault: "return null;",
-    needs: ending("restore"),
   },
   {
     name: "handlers: an erasure leaves the letters of refused outputs",
+    needs: all(feature("erasures"), feature("refusals")),
     file: "src/handlers/leader/requests/erasure.ts",
     original: "outputs.length === 0 ? [log]",
     fault: "true ? [log]",
-    needs: feature("erasures"),
   },
   {
     name: "handlers: a forgotten name begins at 0 again",
@@ -196,13 +203,14 @@ export const handlerMutants: readonly HandlerMutant[] = [
   },
   {
     name: "handlers: a late timer is retried with a new producer",
+    needs: all(twoShards, feature("clock leaps"), feature("timers")),
     file: "src/handlers/leader/turns/commit.ts",
     original: "oldId ?? ",
     fault: "",
-    needs: feature("clock leaps"),
   },
   {
     name: "handlers: a pass does not wait for the entries before its pattern",
+    needs: all(feature("early writers")),
     file: "src/handlers/leader/cursors/discovery.ts",
     original: "this.#deps.indexes.applied < this.#adoptedAt &&",
     fault: "false &&",

@@ -1,33 +1,30 @@
-import type { TestedMutant } from "./mutant.ts";
-
-const tests = "test/handlers/leader/key-table.test.ts";
+import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Faults in the code that works from the table of keys (decision 61). */
 export const keyMutants: readonly TestedMutant[] = [
-  {
-    name: "keys: those that outlive their log are free",
-    file: "src/handlers/map/map-keys.ts",
-    original: "? logOfKey(key) :",
-    fault: "? null :",
-    tests,
-    named: "still count",
-  },
-  {
-    name: "keys: a restore misses the kinds without an id",
-    file: "src/handlers/backup/found-handlers.ts",
-    original: ": [only]",
-    fault: ": []",
-    tests,
-    named: "brings back",
-  },
-  {
-    name: "keys: a restored cursor can lie beyond the tail",
-    file: "src/handlers/leader/requests/restore.ts",
-    original: "reachedBy(step.cursor) > tail",
-    fault: "false",
-    tests,
-    named: "does not restore",
-  },
+  ...foundBy("test/handlers/leader/key-table.test.ts", [
+    {
+      name: "keys: those that outlive their log are free",
+      file: "src/handlers/map/map-keys.ts",
+      original: "? logOfKey(key) :",
+      fault: "? null :",
+      named: "still count",
+    },
+    {
+      name: "keys: a restore misses the kinds without an id",
+      file: "src/handlers/backup/found-handlers.ts",
+      original: ": [only]",
+      fault: ": []",
+      named: "brings back",
+    },
+    {
+      name: "keys: a restored cursor can lie beyond the tail",
+      file: "src/handlers/leader/requests/restore.ts",
+      original: "reachedBy(step.cursor) > tail",
+      fault: "false",
+      named: "does not restore",
+    },
+  ]),
   {
     name: "keys: the layer does not check the steps of a restore",
     file: "src/backup/api/restore.ts",

@@ -1,4 +1,4 @@
-import type { TestedMutant } from "./mutant.ts";
+import { foundBy, type TestedMutant } from "./mutant.ts";
 
 const generated = { tests: "test/handlers/deployments/deployments.test.ts", named: "each balance is right" };
 
@@ -75,36 +75,34 @@ export const mixedCodeMutants: readonly TestedMutant[] = [
     tests: "test/handlers/leader/versions.test.ts",
     named: "too early",
   },
-  {
-    name: "mixed code: an output has no version",
-    file: "src/handlers/rules/outputs.ts",
-    original: "output.schemas && ",
-    fault: "false && ",
-    tests: "test/handlers/leader/mixed-code.test.ts",
-    named: "a timer takes",
-  },
-  {
-    name: "mixed code: coalesced appends have the version of the first",
-    file: "src/log/decide-append.ts",
-    original: "schemas.length > 0",
-    fault: "false",
-    tests: "test/handlers/leader/mixed-code.test.ts",
-    named: "shares its entry",
-  },
-  {
-    name: "mixed code: a log that has queued ignores its backoff",
-    file: "src/handlers/leader/turns/early-retry.ts",
-    original: "hasNewRecord && ",
-    fault: "",
-    tests: "test/handlers/leader/mixed-code.test.ts",
-    named: "keeps its backoff",
-  },
-  {
-    name: "mixed code: a trim drops the version of a dead letter",
-    file: "src/handlers/leader/metadata/accepted.ts",
-    original: "letter?.seq ?? Infinity",
-    fault: "Infinity",
-    tests: "test/handlers/leader/mixed-code.test.ts",
-    named: "keeps the range",
-  },
+  ...foundBy("test/handlers/leader/mixed-code.test.ts", [
+    {
+      name: "mixed code: an output has no version",
+      file: "src/handlers/rules/outputs.ts",
+      original: "output.schemas && ",
+      fault: "false && ",
+      named: "a timer takes",
+    },
+    {
+      name: "mixed code: coalesced appends have the version of the first",
+      file: "src/log/decide-append.ts",
+      original: "schemas.length > 0",
+      fault: "false",
+      named: "shares its entry",
+    },
+    {
+      name: "mixed code: a log that has queued ignores its backoff",
+      file: "src/handlers/leader/turns/early-retry.ts",
+      original: "hasNewRecord && ",
+      fault: "",
+      named: "keeps its backoff",
+    },
+    {
+      name: "mixed code: a trim drops the version of a dead letter",
+      file: "src/handlers/leader/metadata/accepted.ts",
+      original: "letter?.seq ?? Infinity",
+      fault: "Infinity",
+      named: "keeps the range",
+    },
+  ]),
 ];

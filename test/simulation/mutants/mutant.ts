@@ -49,3 +49,7 @@ export interface TestedMutant extends Mutant {
   readonly tests: string;
   readonly named: string;
 }
+
+/** Faults that the tests of one file must find. */
+export const foundBy = (tests: string, mutants: readonly Omit<TestedMutant, "tests">[]): TestedMutant[] =>
+  mutants.map((mutant) => ({ ...mutant, tests }));

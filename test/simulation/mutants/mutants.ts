@@ -4,120 +4,96 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { globSync } from "node:fs";
+import { globSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, URL } from "node:url";
-import { parseCommandLine, runProgram } from "../../../scripts/options.ts";
-import { drawHandlerPlan } from "../cluster/handlers/plan.ts";
-import { hasHandlers, hasOpenLoad } from "../cluster/plan.ts";
-import { drillOf } from "../cluster/verdicts/drill.ts";
-import { handlerFaults } from "../cluster/verdicts/handler-faults.ts";
-import { type Simulation, simulations } from "../replay-command.ts";
+import { integerOption, parseCommandLine, runProgram } from "../../../scripts/options.ts";
+import type { Simulation } from "../replay-command.ts";
 import { search } from "../search.ts";
-import type { RunReport } from "../summary.ts";
+import type { Run } from "../summary.ts";
+import { type Preset, planOf } from "../workloads/workloads.ts";
 import { drawPlan } from "../world/draw-plan.ts";
-import { bankMutants } from "./bank-mutants.ts";
-import { clusterMutants } from "./cluster-mutants.ts";
-import { type HandlerMutant, handlerMutants } from "./handler-mutants.ts";
-import { loadMutants } from "./load-mutants.ts";
+import { simulatedMutants } from "./all-mutants.ts";
+import foundBy from "./found-by.json" with { type: "json" };
 import type { Mutant, TestedMutant } from "./mutant.ts";
-import { mutants } from "./mutant-list.ts";
 import { MutatedCopy } from "./mutated-copy.ts";
-import { snapshotMutants } from "./snapshot-mutants.ts";
-import { type SplitMutant, splitMutants } from "./split-mutants.ts";
-import { hasFeatureFor, stateMutants } from "./state-mutants.ts";
+import type { PlatformMutant } from "./needs.ts";
 import { testedMutants } from "./tested-mutants.ts";
-import { type VerdictMutant, verdictMutants } from "./verdict-mutants.ts";
 
-const seedsMax = 5_000;
+const SEEDS = "5000";
 
 const USAGE = `Usage: npm run sim:mutants -- [options]
 
 Puts known faults into a copy of the core, one at a time, and prints after how many seeds the simulator finds each.
-Exits with 1 if a fault survives ${seedsMax} seeds, or if the seed that finds it also fails without the fault.
+Exits with 1 if a fault survives, if it only throws a TypeError, or if the seed that finds it also fails without the fault.
 Faults that the simulator does not reach must fail their tests instead.
 
   --only REGEX   Only the faults whose names match
+  --seeds N      How many seeds a fault may survive (default ${SEEDS})
+  --jobs N       The number of threads (default: one for each core)
+  --remember     Saves the seed that finds each fault on the simulated platform. Later searches try it first
   --help         Shows this help`;
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 
-const wholePathMutants = [...clusterMutants, ...loadMutants];
-const allHandlerMutants = [...handlerMutants, ...bankMutants];
+const remembered: Record<string, number> = foundBy;
 
-const hasSplits = (mutant: Mutant): mutant is SplitMutant => "seed" in mutant;
-const hasDrill = (mutant: Mutant): mutant is VerdictMutant => "drill" in mutant;
-const drillSimulationOf = ({ drill }: VerdictMutant) => (drill in handlerFaults ? "handlers" : "cluster");
+/** Such a fault has not tested the check that it was written for. */
+const isBroken = (finding: string): boolean => /\b(Type|Reference|Syntax)Error\b/.test(finding);
 
-function simulationOf(mutant: Mutant): Simulation {
-  if (hasDrill(mutant)) return drillSimulationOf(mutant);
-  if (snapshotMutants.includes(mutant)) return "snapshots";
-  if (stateMutants.includes(mutant)) return "states";
-  if (allHandlerMutants.includes(mutant)) return "handlers";
-  if (wholePathMutants.includes(mutant)) return "cluster";
-  return hasSplits(mutant) ? "splits" : "core";
+function* seedsFor(simulation: Simulation, { suits, needs }: PlatformMutant): Generator<number> {
+  for (let seed = 1; ; seed++)
+    if (suits?.(drawPlan(seed)) ?? needs?.(planOf(simulation as Preset, seed)) ?? true) yield seed;
 }
 
-/**
- * The first seed that finds something in a copy of the project, and how many seeds ran. `mutant` chooses the
- * simulation.
- */
-async function searchIn(directory: string, mutant: Mutant, seeds: Iterable<number>) {
-  const runs: RunReport[] = [];
-  // The remembered seed of a fault of splits usually finds it, so a second thread would only waste time.
-  const jobs = hasSplits(mutant) || hasDrill(mutant) ? 1 : availableParallelism();
-  const simulation = simulationOf(mutant);
-  const { events } = simulations[simulation];
-  const program = join(directory, "test/simulation", simulations[simulation].program);
-  await search(seeds, { events, jobs, stopAtFirst: true, program }, (run) => runs.push(run));
-  return { found: runs.find(({ finding }) => finding !== null), count: runs.length };
+interface Effort {
+  readonly seeds: number;
+  readonly jobs: number;
 }
 
-/** The faults that a seed of the whole path looks for. */
-function mutantsOf(seed: number): readonly Mutant[] {
-  if (hasOpenLoad(seed)) return loadMutants;
-  return hasHandlers(seed) ? [] : clusterMutants;
-}
-
-/** Seeds that suit the fault. */
-function* seedsFor(mutant: HandlerMutant): Generator<number> {
-  const { suits = () => true, needs } = mutant;
-  const isOfItsKind = (seed: number): boolean =>
-    hasDrill(mutant)
-      ? drillOf(drillSimulationOf(mutant), seed) === mutant.drill
-      : !wholePathMutants.includes(mutant) || mutantsOf(seed).includes(mutant);
-  const hasWhatItNeeds = (seed: number): boolean =>
-    hasFeatureFor(mutant, seed) && (needs?.(drawHandlerPlan(seed)) ?? true);
-  for (let seed = hasSplits(mutant) ? mutant.seed : 1; ; seed++)
-    if (isOfItsKind(seed) && suits(drawPlan(seed)) && hasWhatItNeeds(seed)) yield seed;
-}
-
-/** The seeds that find nothing in the project itself, each after the name of its simulation. */
-const cleanSeeds = new Set<string>();
-
-/** Whether a seed finds nothing without the fault. Many faults share a seed, which then runs only once. */
-async function isCleanWithout(mutant: Mutant, seed: number): Promise<boolean> {
-  const key = `${simulationOf(mutant)} ${seed}`;
-  if (cleanSeeds.has(key)) return true;
-  const { found } = await searchIn(root, mutant, [seed]);
-  if (found === undefined) cleanSeeds.add(key);
-  else console.log(`  without the fault: ${found.finding}`);
-  return found === undefined;
-}
-
-/** Whether the simulator finds the fault, by a seed that finds nothing without it. */
-async function hunt(copy: MutatedCopy, mutant: Mutant): Promise<boolean> {
+/** Returns a seed that finds the fault, or null. */
+async function hunt(copy: MutatedCopy, simulation: Simulation, mutant: Mutant, effort: Effort) {
+  const runs: Run[] = [];
+  const folder = join(copy.directory, "test/simulation");
+  const firstIn = async (seeds: Iterable<number>, jobs: number) => {
+    await search(simulation, seeds, { jobs, stopAtFirst: true, folder }, (run) => runs.push(run));
+    return runs.find(({ finding }) => finding !== null);
+  };
   const takeOut = copy.put(mutant);
-  const seeds = seedsFor(mutant).take(seedsMax);
-  const { found, count } = await searchIn(copy.directory, mutant, seeds).finally(takeOut);
-  const text = found === undefined ? "nothing found" : `seed ${found.seed}: ${found.finding?.slice(0, 80)}`;
-  console.log(`${mutant.name.padEnd(72)} ${String(count).padStart(5)}  ${text}`);
-  if (found === undefined) {
-    console.log(`  npm run sim:mutants -- --only "${RegExp.escape(mutant.name).replaceAll("\\x20", " ")}"`);
-    return false;
+  const last = remembered[mutant.name];
+  const found =
+    (last && (await firstIn([last], 1))) ||
+    (await firstIn(seedsFor(simulation, mutant).take(effort.seeds), effort.jobs));
+  takeOut();
+  const finding = found?.finding?.split("\n")[0] ?? "";
+  const text = found
+    ? `${isBroken(finding) ? "is broken, " : ""}seed ${found.seed}: ${finding}`
+    : "nothing found";
+  console.log(`${mutant.name.padEnd(72)} ${String(runs.length).padStart(5)}  ${text.slice(0, 100)}`);
+  return found && !isBroken(finding) ? found.seed : null;
+}
+
+/** Whether a simulation finds each fault, by a seed that finds nothing without it. */
+async function areFound(
+  copy: MutatedCopy,
+  simulation: Simulation,
+  mutants: readonly Mutant[],
+  effort: Effort,
+) {
+  const seeds = new Set<number>();
+  let isRight = true;
+  for (const mutant of mutants) {
+    const seed = await hunt(copy, simulation, mutant, effort);
+    if (seed === null) isRight = false;
+    else seeds.add(seed);
+    if (seed !== null && simulation !== "core" && simulation !== "snapshots") remembered[mutant.name] = seed;
   }
-  return isCleanWithout(mutant, found.seed);
+  await search(simulation, seeds, { jobs: effort.jobs }, ({ seed, finding }) => {
+    if (finding !== null) console.log(`seed ${seed} of ${simulation} fails without a fault: ${finding}`);
+    isRight &&= finding === null;
+  });
+  return isRight;
 }
 
 /** Whether the tests of each fault pass without it, and fail with it. */
@@ -154,28 +130,35 @@ function failTheirTests(tested: readonly TestedMutant[]): boolean {
 }
 
 await runProgram(USAGE, async () => {
-  const { only = "" } = parseCommandLine({ options: { only: { type: "string" } } }).values;
-  const isChosen = ({ name }: Mutant): boolean => new RegExp(only).test(name);
-  const simulated = [
-    ...mutants,
-    ...splitMutants,
-    ...wholePathMutants,
-    ...allHandlerMutants,
-    ...stateMutants,
-    ...snapshotMutants,
-    ...verdictMutants,
-  ];
-  const [chosen, tested] = [simulated.filter(isChosen), testedMutants.filter(isChosen)];
+  const { values } = parseCommandLine({
+    options: {
+      only: { type: "string", default: "" },
+      seeds: { type: "string", default: SEEDS },
+      jobs: { type: "string", default: String(availableParallelism()) },
+      remember: { type: "boolean", default: false },
+    },
+  });
+  const effort = {
+    seeds: integerOption("seeds", values.seeds, 0, 1e9),
+    jobs: integerOption("jobs", values.jobs, 1, 1_000),
+  };
+  const isChosen = ({ name }: Mutant): boolean => new RegExp(values.only).test(name);
+  const chosen = Object.values(simulatedMutants).flat().filter(isChosen);
+  const tested = testedMutants.filter(isChosen);
   const copy = new MutatedCopy();
   // Each fault needs a new thread, which would otherwise spend seconds on compiling the same modules.
   process.env.NODE_COMPILE_CACHE ??= join(copy.directory, "compiled");
   let isRight = true;
   try {
     // All texts first, so that a stale one shows at once.
-    for (const mutant of simulated) copy.checkApplies(mutant);
+    for (const mutant of chosen) copy.checkApplies(mutant);
     console.log(`${"fault".padEnd(72)} seeds  finding`);
-    for (const mutant of chosen) if (!(await hunt(copy, mutant))) isRight = false;
-    if (!failTheirTests(tested)) isRight = false;
+    for (const [simulation, mutants] of Object.entries(simulatedMutants))
+      if (!(await areFound(copy, simulation as Simulation, mutants.filter(isChosen), effort)))
+        isRight = false;
+    if (values.remember)
+      writeFileSync(new URL("found-by.json", import.meta.url), `${JSON.stringify(remembered, null, 2)}\n`);
+    if (tested.length > 0 && !failTheirTests(tested)) isRight = false;
   } finally {
     copy.remove();
   }

@@ -1,4 +1,4 @@
-import type { TestedMutant } from "./mutant.ts";
+import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Faults in the rules for a quiet shard with sick members (decision 73). */
 export const quietMutants: readonly TestedMutant[] = [
@@ -18,62 +18,59 @@ export const quietMutants: readonly TestedMutant[] = [
     tests: "test/explore/explore.test.ts",
     named: "absent member campaigns",
   },
-  {
-    name: "quiet shard: a slow peer cancels each attempt to sleep",
-    file: "src/raft/sleep.ts",
-    original: "if (leader.sleepRound !== null) return true;",
-    fault: "",
-    tests: "test/node/absent-member.test.ts",
-    named: "writes take 2.5 s",
-  },
-  {
-    name: "quiet shard: a node that can't write answers heartbeats",
-    file: "src/node/member.ts",
-    original: "if (this.#mustWrite) this.#proveWritable();",
-    fault: "",
-    tests: "test/node/absent-member.test.ts",
-    named: "writes fail",
-  },
-  {
-    name: "quiet shard: a member that can't win keeps campaigning",
-    file: "src/node/alarm-scheduler.ts",
-    original: "contact.isBehind || ",
-    fault: "",
-    tests: "test/node/absent-member.test.ts",
-    named: "round trips take 2.5 s",
-  },
-  {
-    name: "quiet shard: a sleeper does not check on its leader",
-    file: "src/node/failure-detector.ts",
-    original: "if (leaderIn(answer) !== leader) enter(() => this.ping());",
-    fault: "",
-    tests: "test/node/absent-member.test.ts",
-    named: "dead leader",
-  },
-  {
-    name: "quiet shard: the status overlooks a member without a leader",
-    file: "src/worker/api/cluster/cluster-status.ts",
-    original: "own.leader === null || ",
-    fault: "",
-    tests: "test/worker/api/failing-writes.test.ts",
-    named: "stays down",
-  },
-  {
-    name: "quiet shard: a failed wake is forgotten",
-    file: "src/node/history.ts",
-    original: "this.#awakeAt !== null || this.#hasEnded",
-    fault: "false",
-    tests: "test/worker/api/failing-writes.test.ts",
-    named: "stays down",
-  },
-  {
-    name: "quiet shard: each probe wakes a shard that has an absent member",
-    file: "src/worker/api/cluster/cluster-status.ts",
-    original: "!isCutOff && ",
-    fault: "",
-    tests: "test/worker/api/failing-writes.test.ts",
-    named: "copes",
-  },
+  ...foundBy("test/node/absent-member.test.ts", [
+    {
+      name: "quiet shard: a slow peer cancels each attempt to sleep",
+      file: "src/raft/sleep.ts",
+      original: "if (leader.sleepRound !== null) return true;",
+      fault: "",
+      named: "writes take 2.5 s",
+    },
+    {
+      name: "quiet shard: a node that can't write answers heartbeats",
+      file: "src/node/member.ts",
+      original: "if (this.#mustWrite) this.#proveWritable();",
+      fault: "",
+      named: "writes fail",
+    },
+    {
+      name: "quiet shard: a member that can't win keeps campaigning",
+      file: "src/node/alarm-scheduler.ts",
+      original: "contact.isBehind || ",
+      fault: "",
+      named: "round trips take 2.5 s",
+    },
+    {
+      name: "quiet shard: a sleeper does not check on its leader",
+      file: "src/node/failure-detector.ts",
+      original: "if (leaderIn(answer) !== leader) enter(() => this.ping());",
+      fault: "",
+      named: "dead leader",
+    },
+  ]),
+  ...foundBy("test/worker/api/failing-writes.test.ts", [
+    {
+      name: "quiet shard: the status overlooks a member without a leader",
+      file: "src/worker/api/cluster/cluster-status.ts",
+      original: "own.leader === null || ",
+      fault: "",
+      named: "stays down",
+    },
+    {
+      name: "quiet shard: a failed wake is forgotten",
+      file: "src/node/history.ts",
+      original: "this.#awakeAt !== null || this.#hasEnded",
+      fault: "false",
+      named: "stays down",
+    },
+    {
+      name: "quiet shard: each probe wakes a shard that has an absent member",
+      file: "src/worker/api/cluster/cluster-status.ts",
+      original: "!isCutOff && ",
+      fault: "",
+      named: "copes",
+    },
+  ]),
   {
     name: "quiet shard: heartbeats without entries keep a reader",
     file: "src/node/leader-contact.ts",

@@ -1,4 +1,4 @@
-import type { TestedMutant } from "./mutant.ts";
+import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Faults in how users share their tenant's part (decision 75). */
 export const shareMutants: readonly TestedMutant[] = [
@@ -18,38 +18,36 @@ export const shareMutants: readonly TestedMutant[] = [
     tests: "test/isolate/permit-pool.test.ts",
     named: "who holds little",
   },
-  {
-    name: "user shares: everybody waits for one user's debt",
-    file: "src/isolate/time-balance.ts",
-    original: "this.#paidAt - excusedMs",
-    fault: "this.#paidAt",
-    tests: "test/isolate/rate-limiter.test.ts",
-    named: "hardly wait",
-  },
-  {
-    name: "user shares: busy users excuse each other",
-    file: "src/isolate/time-balance.ts",
-    original: " - this.#debtOf(user?.owesUntil ?? now, now)",
-    fault: "",
-    tests: "test/isolate/rate-limiter.test.ts",
-    named: "subjects buy",
-  },
-  {
-    name: "user shares: one user can use all of a leader",
-    file: "src/isolate/time-balance.ts",
-    original: "? 0 : sharedMs",
-    fault: "? 0 : 0",
-    tests: "test/isolate/rate-limiter.test.ts",
-    named: "beside other users",
-  },
-  {
-    name: "user shares: nobody passes a user who waits",
-    file: "src/isolate/rate-limiter.ts",
-    original: "if (waitOf() > 0) return waitOf();",
-    fault: "return waitMs;",
-    tests: "test/isolate/rate-limiter.test.ts",
-    named: "hardly wait",
-  },
+  ...foundBy("test/isolate/rate-limiter.test.ts", [
+    {
+      name: "user shares: everybody waits for one user's debt",
+      file: "src/isolate/time-balance.ts",
+      original: "this.#paidAt - excusedMs",
+      fault: "this.#paidAt",
+      named: "hardly wait",
+    },
+    {
+      name: "user shares: busy users excuse each other",
+      file: "src/isolate/time-balance.ts",
+      original: " - this.#debtOf(user?.owesUntil ?? now, now)",
+      fault: "",
+      named: "subjects buy",
+    },
+    {
+      name: "user shares: one user can use all of a leader",
+      file: "src/isolate/time-balance.ts",
+      original: "? 0 : sharedMs",
+      fault: "? 0 : 0",
+      named: "beside other users",
+    },
+    {
+      name: "user shares: nobody passes a user who waits",
+      file: "src/isolate/rate-limiter.ts",
+      original: "if (waitOf() > 0) return waitOf();",
+      fault: "return waitMs;",
+      named: "hardly wait",
+    },
+  ]),
   {
     name: "user shares: a busy user's readers stay in front",
     file: "src/node/reading/fan-out.ts",

@@ -1,33 +1,30 @@
-import type { TestedMutant } from "./mutant.ts";
-
-const monitorTests = "test/node/sickness/monitor.test.ts";
+import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Known faults that make an incident slower or dearer. None of them breaks safety. */
 export const sicknessMutants: readonly TestedMutant[] = [
-  {
-    name: "sickness: leadership follows the writers to a sick node",
-    file: "src/node/tasks/placement.ts",
-    original: "this.#deps.sickness.of(to) !== undefined",
-    fault: "false",
-    tests: monitorTests,
-    named: "follows its writers back",
-  },
-  {
-    name: "sickness: reads wait for a sick voter",
-    file: "src/node/serving/context.ts",
-    original: "mayWrite || sickness.sickNodes.length > 0",
-    fault: "mayWrite",
-    tests: monitorTests,
-    named: "does not wait for a sick voter",
-  },
-  {
-    name: "sickness: an eviction counts as a restart",
-    file: "src/node/sickness/monitor.ts",
-    original: "sleepState === null && currentTerm > 0",
-    fault: "currentTerm > 0",
-    tests: monitorTests,
-    named: "evictions",
-  },
+  ...foundBy("test/node/sickness/monitor.test.ts", [
+    {
+      name: "sickness: leadership follows the writers to a sick node",
+      file: "src/node/tasks/placement.ts",
+      original: "this.#deps.sickness.of(to) !== undefined",
+      fault: "false",
+      named: "follows its writers back",
+    },
+    {
+      name: "sickness: reads wait for a sick voter",
+      file: "src/node/serving/context.ts",
+      original: "mayWrite || sickness.sickNodes.length > 0",
+      fault: "mayWrite",
+      named: "does not wait for a sick voter",
+    },
+    {
+      name: "sickness: an eviction counts as a restart",
+      file: "src/node/sickness/monitor.ts",
+      original: "sleepState === null && currentTerm > 0",
+      fault: "currentTerm > 0",
+      named: "evictions",
+    },
+  ]),
   {
     name: "sickness: slow links are not compared with the others",
     file: "src/node/sickness/diagnosis.ts",

@@ -1,21 +1,15 @@
-import { drawStatePlan, type Feature } from "../cluster/states/plan.ts";
-import type { Mutant } from "./mutant.ts";
+import type { ClusterPlan } from "../cluster/plan.ts";
+import { drawStatePlan, type Feature } from "../workloads/states/plan.ts";
+import { all, type PlatformMutant } from "./needs.ts";
 
-/** A known fault that the simulation of state readers and named timers finds. */
-export interface StateMutant extends Mutant {
-  /** The search skips the seeds without this feature. */
-  readonly feature?: Feature;
-}
-
-export const hasFeatureFor = ({ feature }: StateMutant, seed: number): boolean =>
-  feature === undefined || drawStatePlan(seed).features.has(feature);
+const feature = (name: Feature) => (plan: ClusterPlan) => drawStatePlan(plan).features.has(name);
 
 const job = "src/handlers/runner/job.ts";
 const schedule = "src/handlers/rules/schedule.ts";
 const committedStates = "src/handlers/leader/committed-states.ts";
 const stateReader = "src/client/state-reader.ts";
 
-export const stateMutants: readonly StateMutant[] = [
+export const stateMutants: readonly PlatformMutant[] = [
   {
     name: "lots: a job gets a timer that it has just replaced",
     file: job,
@@ -30,6 +24,7 @@ export const stateMutants: readonly StateMutant[] = [
   },
   {
     name: "lots: a failed tick ends its timer",
+    needs: all("a handler fails for good"),
     file: job,
     original: "if (thrown !== null) return this.#fail(thrown, count, failsFast);",
     fault: `const tag = records[0]?.timer;
@@ -48,49 +43,49 @@ export const stateMutants: readonly StateMutant[] = [
     file: "src/handlers/runner/ids.ts",
     original: "sign(untaggedId(outputId),",
     fault: 'sign(untaggedId(outputId) + (outputId.includes("@") ? timestamp : ""),',
-    feature: "restore",
+    needs: (plan) => plan.restores,
   },
   {
     name: "lots: a backup lacks the names of timers",
     file: "src/handlers/rules/key-table.ts",
     original: "!incarnation.deleted && !isCopy",
     fault: "false",
-    feature: "restore",
+    needs: (plan) => plan.restores,
   },
   {
     name: "lots: readers miss a repair, because its position is the same",
     file: committedStates,
     original: "stored?.version ?? log ?? 0",
     fault: "cursor?.position ?? 0",
-    feature: "repairs",
+    needs: feature("repairs"),
   },
   {
     name: "lots: a node applies its list of fields to an older state",
     file: "src/handlers/rules/views.ts",
     original: "stored.version === initial.version && ",
     fault: "",
-    feature: "deployments",
+    needs: feature("deployments"),
   },
   {
     name: "lots: a node with old code still sends a hidden field",
     file: committedStates,
     original: "isAgreed(newest, view) && ",
     fault: "",
-    feature: "deployments",
+    needs: feature("deployments"),
   },
   {
     name: "lots: a reader stays with a log that has ended",
     file: "src/node/reading/followed-states.ts",
     original: 'if (reading.kind !== "reading") return reading;',
     fault: 'if (reading.kind !== "reading") return reading.kind === "deleted" ? null : reading;',
-    feature: "erasures",
+    needs: feature("erasures"),
   },
   {
     name: "lots: a reader takes a split for the end of its log",
     file: "src/node/reading/followed-states.ts",
     original: 'slots) !== null) return { kind: "moved" };',
     fault: 'slots) !== null) return { kind: "deleted" };',
-    feature: "splits",
+    needs: feature("splits"),
   },
   {
     name: "lots: the client repeats its last read when a connection ends",

@@ -1,61 +1,70 @@
-import type { TestedMutant } from "./mutant.ts";
+import { foundBy, type TestedMutant } from "./mutant.ts";
 
 const views = "src/handlers/rules/views.ts";
 const committed = "src/handlers/leader/committed-states.ts";
 const followed = "src/node/reading/followed-states.ts";
-const hiddenTests = "test/handlers/leader/hidden-fields.test.ts";
 const readerTests = "test/handlers/leader/followed-states.test.ts";
 
 /** Faults in what a node sends to the readers of a state (decision 65). */
 export const stateReaderMutants: readonly TestedMutant[] = [
-  {
-    name: "sent states: a node trusts its own list of fields",
-    file: committed,
-    original: "isAgreed(newest, view) && ",
-    fault: "",
-    tests: hiddenTests,
-    named: "hides a field.*gradual deployment",
-  },
-  {
-    name: "sent states: a rollback hides nothing",
-    file: views,
-    original: " && !known.dispute?.views.includes(view)",
-    fault: "",
-    tests: hiddenTests,
-    named: "hides a field.*gradual rollback",
-  },
-  {
-    name: "sent states: a dispute ends while older code still writes",
-    file: views,
-    original: " && Math.abs(now - at) < DISPUTE_MS",
-    fault: "",
-    tests: hiddenTests,
-    named: "has been silent",
-  },
-  {
-    name: "sent states: the list is applied to a state of another version",
-    file: views,
-    original: "stored.version === initial.version && ",
-    fault: "",
-    tests: hiddenTests,
-    named: "new version.*hibernated",
-  },
-  {
-    name: "sent states: a socket of unknown code gets the old fields",
-    file: committed,
-    original: "if (version > knownVersion) return signal;",
-    fault: "",
-    tests: hiddenTests,
-    named: "does not know yet",
-  },
-  {
-    name: "sent states: a deployment concerns no quiet state",
-    file: followed,
-    original: "this.#deployment === before ?",
-    fault: "true ?",
-    tests: hiddenTests,
-    named: "quiet state",
-  },
+  ...foundBy("test/handlers/leader/hidden-fields.test.ts", [
+    {
+      name: "sent states: a node trusts its own list of fields",
+      file: committed,
+      original: "isAgreed(newest, view) && ",
+      fault: "",
+      named: "hides a field.*gradual deployment",
+    },
+    {
+      name: "sent states: a rollback hides nothing",
+      file: views,
+      original: " && !known.dispute?.views.includes(view)",
+      fault: "",
+      named: "hides a field.*gradual rollback",
+    },
+    {
+      name: "sent states: a dispute ends while older code still writes",
+      file: views,
+      original: " && Math.abs(now - at) < DISPUTE_MS",
+      fault: "",
+      named: "has been silent",
+    },
+    {
+      name: "sent states: the list is applied to a state of another version",
+      file: views,
+      original: "stored.version === initial.version && ",
+      fault: "",
+      named: "new version.*hibernated",
+    },
+    {
+      name: "sent states: a socket of unknown code gets the old fields",
+      file: committed,
+      original: "if (version > knownVersion) return signal;",
+      fault: "",
+      named: "does not know yet",
+    },
+    {
+      name: "sent states: a deployment concerns no quiet state",
+      file: followed,
+      original: "this.#deployment === before ?",
+      fault: "true ?",
+      named: "quiet state",
+    },
+    {
+      name: "sent states: a deployment just after a read is no news",
+      file: committed,
+      original: "Math.max(changedAt, deployedAt)",
+      fault: "changedAt",
+      named: "before the subscription",
+    },
+    {
+      name: "sent states: the end of a rollout is no news",
+      file: committed,
+      original: "Number(newest?.dispute !== undefined)",
+      fault: "0",
+      named: "once that code is gone",
+    },
+  ]),
   {
     name: "sent states: a reader goes on in a new log of the same name",
     file: followed,
@@ -79,22 +88,6 @@ export const stateReaderMutants: readonly TestedMutant[] = [
     fault: "false",
     tests: "test/simulation/cut-off-readers.test.ts",
     named: "a state via",
-  },
-  {
-    name: "sent states: a deployment just after a read is no news",
-    file: committed,
-    original: "Math.max(changedAt, deployedAt)",
-    fault: "changedAt",
-    tests: hiddenTests,
-    named: "before the subscription",
-  },
-  {
-    name: "sent states: the end of a rollout is no news",
-    file: committed,
-    original: "Number(newest?.dispute !== undefined)",
-    fault: "0",
-    tests: hiddenTests,
-    named: "once that code is gone",
   },
   {
     name: "sent states: one user who does not read holds up the others",

@@ -99,7 +99,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/serving/serve.ts",
     original: "deps.recent.accepts(window)",
     fault: "true",
-    tests: "test/simulation/splits/regions.test.ts",
+    tests: "test/simulation/workloads/splits/regions.test.ts",
     named: "a hedged append",
   },
   {

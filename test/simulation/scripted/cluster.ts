@@ -200,7 +200,6 @@ export class ScriptedCluster {
   /** The node loses its storage too. */
   wipe(name: NodeName): void {
     this.machine(name).wipe();
-    this.machine(name).alarm.clear();
   }
 
   /** Changes a node's database behind its back. */

@@ -2,21 +2,21 @@ import type { DatedReply } from "../../../src/protocol/transport/request-codec.t
 import type { NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Message } from "../../../src/raft/messages.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
-import type { Frame } from "../cluster/socket.ts";
-import type { Machine, Terms, Wire } from "../splits/machine.ts";
-import { BaseNetwork } from "../world/base-network.ts";
-import { Bucket } from "../world/bucket.ts";
-import type { ScriptedMachine } from "./machine.ts";
+import type { OpenCall } from "../world/base-machine.ts";
+import type { ScriptedMachine, Terms } from "./machine.ts";
 import type { ScriptedWorld } from "./world.ts";
 
 /** Whether a call or its answer gets from one node to another. A forwarded request has no messages. */
 export type Filter = (from: string, to: string, messages: readonly Message[]) => boolean;
 
+/** Null stands for a Worker, or for the test itself. */
+type End = ScriptedMachine | null;
+
 /** How much longer than its time limit a caller waits, so that the node's own timeout comes first. */
 const graceMs = 10;
 
-/** A network that only fails where a test says so. Null stands for a Worker, or for the test itself. */
-export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire {
+/** A network that only fails where a test says so. */
+export class ScriptedNetwork {
   /** What does not pass is lost, and its caller times out. Only applies between nodes. */
   passes: Filter = () => true;
   /** Nodes that are cut off from all others, whatever `passes` says. */
@@ -31,30 +31,23 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
    * In a manual cluster, the calls and answers that wait for the test. A crash of their sender loses them.
    */
   held: ((passes: Filter) => void)[] | null = null;
-  readonly bucket: Bucket;
-  /** A test makes its own assertions. */
-  readonly oracle = { asked: () => () => {}, committed: () => {}, left: () => {}, sampleMap: () => {} };
   /** The nodes that take time to start. `readyAt` is set when the first call arrives. */
-  readonly #starting = new Map<Machine | null, { readonly ms: number; readyAt?: number }>();
+  readonly #starting = new Map<End, { readonly ms: number; readyAt?: number }>();
   readonly #world: ScriptedWorld;
   readonly #machine: (name: string) => ScriptedMachine;
 
   constructor(world: ScriptedWorld, machine: (name: string) => ScriptedMachine) {
-    super(world, null);
-    this.bucket = new Bucket(world);
     this.#world = world;
     this.#machine = machine;
   }
 
-  stepped(): void {}
-
   /** Holds the calls to a node until `ms` after the next one has arrived. */
-  delayStart(machine: Machine, ms: number): void {
+  delayStart(machine: ScriptedMachine, ms: number): void {
     this.#starting.set(machine, { ms });
   }
 
   /** A call has arrived. Runs it once the node has started. */
-  whenStarted(machine: Machine | null, run: () => void): void {
+  whenStarted(machine: End, run: () => void): void {
     const { scheduler } = this.#world;
     const start = this.#starting.get(machine);
     if (start !== undefined) start.readyAt ??= scheduler.now + start.ms;
@@ -64,11 +57,10 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
   }
 
   send(
-    from: Machine,
+    from: ScriptedMachine,
     id: NodeId,
     messages: readonly Message[],
-    failed: () => void,
-    answered: () => boolean,
+    { failed, answered }: OpenCall,
   ): void {
     const to = this.#machine(`${from.shard}/${id}`);
     const { scheduler, timeoutMs } = this.#world;
@@ -89,14 +81,14 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
 
   /** Calls `done` once: with null if the node is stopped, crashes, or does not answer in time. */
   call(
-    from: Machine | null,
+    from: End,
     { shard, id }: Pick<NodeAddress, "shard" | "id">,
     request: Request,
     { timeoutMs, mayForward, knownIndex }: Terms,
     done: (reply: DatedReply | null) => void,
   ): void {
     const to = this.#machine(`${shard}/${id}`);
-    const settle = this.firstReply<DatedReply | null>(timeoutMs + graceMs, done);
+    const settle = this.#world.scheduler.firstReply<DatedReply>(timeoutMs + graceMs, done);
     const respond = (reply: DatedReply | null): void => {
       to.openCalls.delete(fail);
       this.#carry(to, from, [], () => settle(reply));
@@ -113,33 +105,23 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
     });
   }
 
-  /** One direction of a WebSocket, for `SocketHost`. */
-  connection(_from: Machine | null, _to: Machine | null, arrive: (frame: Frame) => void) {
-    return (frame: Frame): void => void this.#world.after(0, () => arrive(frame));
-  }
-
   /** What a node had in flight to other nodes is lost when it stops. */
-  protected isCut(from: Machine | null, to: Machine | null): boolean {
-    if (from === null || to === null) return false;
+  #isCut(from: ScriptedMachine, to: ScriptedMachine): boolean {
     return !from.isUp || this.down.has(from.name) || this.down.has(to.name);
   }
 
-  protected drawLatencyMs(): number {
-    return 0;
-  }
-
-  #carry(from: Machine | null, to: Machine | null, messages: readonly Message[], run: () => void): void {
+  #carry(from: End, to: End, messages: readonly Message[], run: () => void): void {
     const arrive = (): void => this.whenStarted(to, run);
     if (from === null || to === null) {
-      this.travel(from, to, arrive);
+      this.#world.scheduler.after(0, arrive);
       return;
     }
     const deliver = (passes: Filter): void => {
-      if (!this.isCut(from, to) && passes(from.name, to.name, messages)) arrive();
+      if (!this.#isCut(from, to) && passes(from.name, to.name, messages)) arrive();
     };
     const { instance } = from;
     const delayMs = from.id === to.id ? 0 : this.latencyMs + this.transferMs(messages);
     if (this.held !== null) this.held.push((passes) => from.instance === instance && deliver(passes));
-    else this.travel(from, to, () => deliver(this.passes), delayMs);
+    else this.#world.scheduler.after(delayMs, () => deliver(this.passes));
   }
 }

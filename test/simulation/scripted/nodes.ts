@@ -12,10 +12,10 @@ import { TransportError } from "../../../src/protocol/transport/transport-error.
 import type { Identity } from "../../../src/raft/configuration.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import type { AskOptions, Nodes, World } from "../../../src/routing/world.ts";
-import { simulateWebSockets } from "../cluster/globals.ts";
-import { type SimulatedSocket, socketIn } from "../cluster/socket.ts";
-import { SocketHost } from "../cluster/socket-host.ts";
+import { simulateWebSockets } from "../platform/globals.ts";
+import { type SimulatedSocket, socketIn } from "../platform/socket.ts";
 import type { ScriptedCluster } from "./cluster.ts";
+import { SocketHost } from "./socket-host.ts";
 
 /**
  * What goes wrong with one call. With `lost-after`, the node serves the request, but its answer is lost.
@@ -216,8 +216,8 @@ export class ScriptedNodes implements Nodes {
   }
 
   #upgrade(name: string, opening: string): Promise<Response> {
-    const { world, network } = this.cluster;
-    const host = this.#socketHosts.get(name) ?? new SocketHost(this.cluster.machine(name), world, network);
+    const host =
+      this.#socketHosts.get(name) ?? new SocketHost(this.cluster.machine(name), this.cluster.world);
     this.#socketHosts.set(name, host);
     const restoreGlobals = simulateWebSockets();
     try {

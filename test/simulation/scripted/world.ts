@@ -7,8 +7,8 @@ import {
   pools,
 } from "../../../src/protocol/platform/node-options.ts";
 import { defaultMemoryLimits } from "../../../src/store/memory.ts";
-import { drawSplitPlan } from "../splits/plan.ts";
-import { SplitWorld } from "../splits/world.ts";
+import { AsyncWorld } from "../world/async-world.ts";
+import { drawPlan } from "../world/draw-plan.ts";
 import { Random } from "../world/random.ts";
 
 /** Round times, and limits that a test can reach with a few requests. Nodes don't sleep. */
@@ -57,23 +57,19 @@ class NoChance extends Random {
 /**
  * The simulator's world without chance: clocks are exact, disks take no time, and nothing fails by itself.
  */
-export class ScriptedWorld extends SplitWorld {
+export class ScriptedWorld extends AsyncWorld {
   override readonly random: Random = new NoChance(0);
   override healed = true;
 
   constructor(options: NodeOptions, regions: readonly string[]) {
     // A healed world ignores the plan's rates of faults, so any seed will do for those.
-    const plan = drawSplitPlan(0);
+    const plan = drawPlan(0);
     super(0, false, {
       ...plan,
       options,
       memory: defaultMemoryLimits,
       regions,
       nodes: regions.length,
-      shards: 1,
-      hasRelays: false,
-      decay: null,
-      archive: { ...plan.archive, isThere: false },
       disk: { ...plan.disk, syncMsMin: 0, syncMsMax: 0 },
       clock: { ...plan.clock, drift: 0, jumpMsMax: 0, alarmLostAfterMs: 2_000 },
       nemesis: { ...plan.nemesis, downMsMax: 0 },

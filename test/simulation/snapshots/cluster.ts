@@ -11,8 +11,7 @@ import { SnapshotMachine } from "./machine.ts";
 import { SnapshotOracle } from "./oracle.ts";
 import { type SnapshotWorld, TIMEOUT_MS } from "./plan.ts";
 
-export class SnapshotCluster extends BaseNetwork<NodeId> {
-  readonly world: SnapshotWorld;
+export class SnapshotCluster extends BaseNetwork<SnapshotWorld> {
   readonly oracle: SnapshotOracle;
   /** By `id - 1`. Removed ones stay. */
   readonly machines: SnapshotMachine[] = [];
@@ -21,9 +20,8 @@ export class SnapshotCluster extends BaseNetwork<NodeId> {
   afterChunk = (_: InstallSnapshot): void => {};
 
   constructor(world: SnapshotWorld) {
-    super(world, 0);
+    super(world);
     const configuration = initialConfiguration(Array.from({ length: world.plan.nodes }, () => "weur"));
-    this.world = world;
     this.oracle = new SnapshotOracle(configuration);
     while (this.machines.length < world.plan.nodes) this.hire({ configuration, index: toIndex(0) });
   }

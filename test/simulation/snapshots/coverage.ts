@@ -41,7 +41,7 @@ export const rareCases = [
 
 /** Runs seeds that must find nothing, and returns the cases that none of them has reached. */
 export function missedBy(seeds: readonly number[], cases: readonly string[]): readonly string[] {
-  const { events } = simulations.snapshots;
+  const events = simulations.snapshots;
   const runs = seeds.map((seed) => simulateSnapshots(seed, events));
   for (const { seed, finding } of runs) expect(finding, replayCommand(seed, events, "snapshots")).toBeNull();
   return cases.filter((name) => !runs.some(({ coverage }) => coverage.has(name)));

@@ -2,7 +2,7 @@
 
 import type { InstallSnapshot } from "../../../src/raft/messages.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
-import { repeat, strikes } from "../world/world.ts";
+import { strikes } from "../world/world.ts";
 import type { SnapshotCluster } from "./cluster.ts";
 import type { SnapshotMachine } from "./machine.ts";
 import { TIMEOUT_MS } from "./plan.ts";
@@ -50,7 +50,7 @@ function strike(cluster: SnapshotCluster, victim: SnapshotMachine, when: string)
 export function startFaults(cluster: SnapshotCluster): void {
   const { world } = cluster;
   const { random, plan } = world;
-  repeat(world, TIMEOUT_MS * random.pick([4, 10]), () => strike(cluster, random.pick(cluster.members), ""));
+  world.repeat(TIMEOUT_MS * random.pick([4, 10]), () => strike(cluster, random.pick(cluster.members), ""));
   const chunks: InstallSnapshot[] = [];
   cluster.afterChunk = (chunk) => {
     const { from, to, term } = chunk;

@@ -31,9 +31,7 @@ export interface SnapshotPlan extends Plan {
   readonly lateApply: number;
 }
 
-export interface SnapshotWorld extends Surroundings {
-  readonly plan: SnapshotPlan;
-}
+export type SnapshotWorld = Surroundings<SnapshotPlan>;
 
 /** All sizes are tiny, so that a hundred keys take many pages, steps and chunks. */
 export function drawSnapshotPlan(seed: number): SnapshotPlan {

@@ -10,9 +10,7 @@ import { InvariantError } from "../../../src/raft/types.ts";
 import { StorageError } from "../../../src/store/errors.ts";
 import { Finding, require } from "../checks/finding.ts";
 import type { Run } from "../summary.ts";
-import { Random } from "../world/random.ts";
-import { Scheduler } from "../world/scheduler.ts";
-import { Coverage, Trace } from "../world/trace.ts";
+import { Surroundings } from "../world/world.ts";
 import { SnapshotCluster } from "./cluster.ts";
 import type { SnapshotMachine } from "./machine.ts";
 import { endFaults, startFaults } from "./nemesis.ts";
@@ -24,21 +22,14 @@ const RECOVERY_MS = 300 * TIMEOUT_MS;
 const RECOVERY_EVENTS = 100_000;
 
 export function simulateSnapshots(seed: number, events: number, readable = false): Run {
-  const [scheduler, trace, coverage] = [new Scheduler(), new Trace(readable), new Coverage()];
-  const plan = drawSnapshotPlan(seed);
-  const world = { plan, random: new Random(~seed), scheduler, trace, coverage, healed: false, quietUntil: 0 };
-  const finding = attempt(() => play(world, events));
-  const lines = trace.lines ?? [];
-  return { seed, events: scheduler.events, finding, traceHash: trace.hash, lines, coverage: coverage.counts };
-}
-
-function attempt(run: () => void): string | null {
+  const world = new Surroundings(seed, readable, drawSnapshotPlan(seed));
   try {
-    run();
-    return null;
+    play(world, events);
+    return world.result(seed, null);
   } catch (error) {
-    if (error instanceof Finding) return error.message;
-    if (error instanceof InvariantError || error instanceof StorageError) return String(error);
+    if (error instanceof Finding) return world.result(seed, error.message);
+    if (error instanceof InvariantError || error instanceof StorageError)
+      return world.result(seed, String(error));
     throw error;
   }
 }

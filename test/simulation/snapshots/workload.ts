@@ -4,8 +4,7 @@ import { copyStart, decodeChanges, isCopyStart } from "../../../src/backup/forma
 import { backupPart } from "../../../src/node/backup.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
-import { startQuietPeriods } from "../world/quiet-periods.ts";
-import { repeat, strikes } from "../world/world.ts";
+import { startQuietPeriods, strikes } from "../world/world.ts";
 import type { SnapshotCluster } from "./cluster.ts";
 import { afterChanges, drawTransaction, machine, plainMapOf } from "./commands.ts";
 import type { SnapshotMachine } from "./machine.ts";
@@ -25,7 +24,7 @@ export class SnapshotWorkload {
     this.#every(world.plan.vacuumEveryMs, () => this.#vacuum());
     this.#every(TIMEOUT_MS / 2, () => backups.next());
     this.#every(3 * TIMEOUT_MS, () => this.#atLeaders((raft) => this.#replaceLost(raft)));
-    repeat(world, world.plan.changeEveryMs, () => this.#atLeaders((raft) => this.#changeAtRandom(raft)));
+    world.repeat(world.plan.changeEveryMs, () => this.#atLeaders((raft) => this.#changeAtRandom(raft)));
     startQuietPeriods(world);
   }
 

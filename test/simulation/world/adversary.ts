@@ -8,7 +8,7 @@ import type { NodeId } from "../../../src/raft/types.ts";
 import type { Machine } from "./machine.ts";
 import type { Nemesis } from "./nemesis.ts";
 import type { Network } from "./network.ts";
-import type { World } from "./world.ts";
+import { strikes, type World } from "./world.ts";
 
 /** Strikes at the moments when consensus is easiest to hurt. Random faults rarely hit them. */
 export class Adversary {
@@ -92,10 +92,10 @@ export class Adversary {
     const { holdAcknowledgements, holdVotes } = plan.nemesis;
     const isVote = type === "PreVoteResponse" || type === "RequestVote" || type === "RequestVoteResponse";
     const isAcknowledgement = type === "AppendEntriesAccepted" || type === "AppendEntriesRejected";
-    const strikes =
+    const isHeld =
       (isVote && this.#strikes(holdVotes, "vote held back")) ||
       (isAcknowledgement && this.#strikes(holdAcknowledgements, "acknowledgement held back"));
-    return strikes ? random.float() * plan.options.electionTimeoutMs * 6 : 0;
+    return isHeld ? random.float() * plan.options.electionTimeoutMs * 6 : 0;
   }
 
   /** At a random moment within `delays` times the usual delay of disk and network. */
@@ -109,9 +109,6 @@ export class Adversary {
   }
 
   #strikes(probability: number, name: string): boolean {
-    const { healed, random, coverage } = this.#world;
-    if (healed || !random.chance(probability)) return false;
-    coverage.count(`fault: ${name}`);
-    return true;
+    return strikes(this.#world, probability, name);
   }
 }

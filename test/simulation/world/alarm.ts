@@ -1,7 +1,7 @@
 import { require } from "../checks/finding.ts";
 import type { Timer } from "./scheduler.ts";
 import type { WallClock } from "./wall-clock.ts";
-import type { Surroundings } from "./world.ts";
+import { amountOf, type Surroundings, strikes } from "./world.ts";
 
 /** Alarms that are due at once still take a moment, as they do on the platform. */
 const alarmMsMin = 0.1;
@@ -17,13 +17,13 @@ export class Alarm {
   isManual = false;
   readonly #world: Surroundings;
   readonly #clock: WallClock;
-  readonly #fire: () => void;
+  readonly #fire: (at: number) => void;
   #set: { readonly timer: Timer; readonly at: number } | null = null;
   /** While the object is down, nothing fires before this. */
   #notBefore = 0;
   #overdue = 0;
 
-  constructor(world: Surroundings, clock: WallClock, fire: () => void) {
+  constructor(world: Surroundings, clock: WallClock, fire: (at: number) => void) {
     this.#world = world;
     this.#clock = clock;
     this.#fire = fire;
@@ -51,12 +51,17 @@ export class Alarm {
   /** Fires it now, whether or not it is due. */
   fire(): void {
     this.clear();
-    this.#fire();
+    this.#fire(this.#clock.now());
+  }
+
+  /** Its object is down until this virtual time. */
+  holdUntil(time: number): void {
+    this.#notBefore = time;
   }
 
   /** An alarm that was being handled may be tried again. An alarm that has not fired yet survives. */
   crash(downMs: number): void {
-    this.#notBefore = this.#world.scheduler.now + downMs;
+    this.holdUntil(this.#world.scheduler.now + downMs);
     if (this.#set === null && this.#world.random.chance(0.5)) this.#arm(downMs, 0);
   }
 
@@ -68,38 +73,27 @@ export class Alarm {
 
   #arm(ms: number, at: number): void {
     this.#set?.timer.cancel();
-    this.#set = { timer: this.#world.scheduler.after(ms, () => this.#due()), at };
+    this.#set = { timer: this.#world.scheduler.after(ms, () => this.#due(at)), at };
   }
 
-  #due(): void {
+  #due(at: number): void {
     if (this.isManual) return;
-    const { random, plan, scheduler, healed, coverage } = this.#world;
+    const world = this.#world;
+    const { plan, scheduler } = world;
     this.#set = null;
     if (scheduler.now < this.#notBefore) {
       this.#arm(this.#notBefore - scheduler.now + alarmMsMin, 0);
       return;
     }
-    if (!healed && random.chance(plan.clock.alarmMissing)) {
-      coverage.count("fault: alarm missing");
-      return;
-    }
-    if (!healed && random.chance(plan.clock.alarmDoubled)) {
-      coverage.count("fault: alarm doubled");
-      scheduler.after(random.float() * plan.clock.alarmLateMsMax, this.#fire);
-    }
-    this.#fire();
+    if (strikes(world, plan.clock.alarmMissing, "alarm missing")) return;
+    const againMs = amountOf(world, plan.clock.alarmDoubled, "alarm doubled", plan.clock.alarmLateMsMax);
+    if (againMs > 0) scheduler.after(againMs, () => this.#fire(at));
+    this.#fire(at);
   }
 
   #error(): number {
-    const { random, plan, healed, coverage } = this.#world;
-    const { alarmLate, alarmLateMsMax, alarmEarly } = plan.clock;
-    if (healed) return 0;
-    if (random.chance(alarmLate)) {
-      coverage.count("fault: alarm late");
-      return random.float() * alarmLateMsMax;
-    }
-    if (!random.chance(alarmEarly)) return 0;
-    coverage.count("fault: alarm early");
-    return -random.float() * alarmLateMsMax;
+    const world = this.#world;
+    const { alarmLate, alarmLateMsMax: max, alarmEarly } = world.plan.clock;
+    return amountOf(world, alarmLate, "alarm late", max) || -amountOf(world, alarmEarly, "alarm early", max);
   }
 }

@@ -87,6 +87,7 @@ export abstract class BaseDisk extends UnsyncedDisk {
     const { sql } = this.database;
     const tables = "SELECT name FROM sqlite_master WHERE type = 'table'";
     for (const { name } of sql.exec(tables).toArray()) sql.exec(`DELETE FROM ${name}`);
+    this.database.kv.clear();
     this.database.markDurable(this.unit);
     this.durableUnit = this.unit;
   }

@@ -1,6 +1,6 @@
 /**
- * The simulator's stand-in for the Durable Object runtime. It hosts a production `Node`, and is shared by all
- * the simulations.
+ * A fast, synchronous `Host` for a production `Node`, in the simulation of the core and in `ScriptedCluster`.
+ * The deployed classes run on `../platform/` instead.
  */
 
 import { Alarm as NodeAlarm } from "../../../src/isolate/timers.ts";
@@ -8,7 +8,6 @@ import type { NodeTables } from "../../../src/node/database/node-tables.ts";
 import { NodeHistory } from "../../../src/node/history.ts";
 import type { Host, ObjectStore, PeerCall } from "../../../src/node/host.ts";
 import { Node } from "../../../src/node/node.ts";
-import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { Identity } from "../../../src/raft/configuration.ts";
 import { describeEvent, type RaftTrace } from "../../../src/raft/trace.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
@@ -16,17 +15,25 @@ import { noLayer } from "../../node/no-layer.ts";
 import { Finding } from "../checks/finding.ts";
 import { Alarm } from "./alarm.ts";
 import type { BaseDisk } from "./base-disk.ts";
-import type { Bucket } from "./bucket.ts";
 import { DiskFaults } from "./disk-faults.ts";
+import type { StorageSetup } from "./instance-storage.ts";
 import { OutputGate } from "./output-gate.ts";
+import type { Plan } from "./plan.ts";
+import type { Timer } from "./scheduler.ts";
 import type { Symptoms } from "./sickness.ts";
 import { SupersededInstance } from "./superseded-instance.ts";
-import type { Thread } from "./thread.ts";
 import { WallClock } from "./wall-clock.ts";
 import type { Surroundings } from "./world.ts";
 
 /** One event for a node. */
 export type Input = (node: Node) => void;
+
+/** How the network reports the end of a call of `Host.send`. */
+export interface OpenCall {
+  failed(): void;
+  /** Returns whether the answers reach the node. */
+  answered(): boolean;
+}
 
 /**
  * One Durable Object: its storage, its alarm and its output gate outlive the node in its memory. The first
@@ -37,12 +44,10 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   /** It belongs to the isolate, so a deployment replaces it. */
   history = new NodeHistory();
   ballast: Host["ballast"] = null;
-  /** Null if work takes no time. */
-  thread: Thread | null = null;
   readonly name: string;
   readonly disk: Disk;
   readonly faults: DiskFaults;
-  archive: ObjectStore | null;
+  archive: ObjectStore | null = null;
   readonly clock: WallClock;
   readonly alarm: Alarm;
   readonly gate: OutputGate;
@@ -53,28 +58,26 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   isInStep = false;
   protected node: Node | null = null;
   protected readonly oldInstance: SupersededInstance;
-  readonly #world: Surroundings;
+  /** The timers of the node that have yet to run. */
+  protected readonly timers = new Set<Timer>();
+  protected readonly world: Surroundings<Plan>;
   #nodeAlarm: NodeAlarm;
   #downUntil = 0;
   #restarts = false;
   #symptoms: Symptoms | null = null;
 
-  constructor(name: string, world: Surroundings, bucket: Bucket, createDisk: (faults: DiskFaults) => Disk) {
+  constructor(name: string, world: Surroundings<Plan>, createDisk: (setup: StorageSetup) => Disk) {
     this.name = name;
-    this.#world = world;
+    this.world = world;
     this.trace = world.trace.lines === null ? null : (event) => this.say(() => describeEvent(event));
     this.clock = new WallClock(world);
     this.faults = new DiskFaults(world);
-    this.disk = createDisk(this.faults);
+    const { options, memory } = world.plan;
+    this.disk = createDisk({ options: options.store, memory, drawFault: () => this.faults.draw() });
     this.oldInstance = new SupersededInstance(world);
-    this.gate = new OutputGate(this.disk, world, (done) => {
-      const { instance } = this;
-      this.#inTurn(() => this.stepOf(instance, done));
-    });
-    this.alarm = new Alarm(world, this.clock, () => this.#inTurn(() => this.#fire()));
+    this.gate = new OutputGate(this.disk, world, (done) => this.step(done));
+    this.alarm = new Alarm(world, this.clock, () => this.#fire());
     this.#nodeAlarm = this.#loadAlarm();
-    const way = () => ({ leave: (effect: () => void) => this.leave(effect), back: this.wayBack() });
-    this.archive = world.plan.archive.isThere ? bucket.from(way) : null;
   }
 
   abstract send(...call: Parameters<Host["send"]>): PeerCall;
@@ -100,7 +103,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   }
 
   get isUp(): boolean {
-    return this.#world.scheduler.now >= this.#downUntil;
+    return this.world.scheduler.now >= this.#downUntil;
   }
 
   /** The instance that is at work now. It may be a superseded one. */
@@ -126,7 +129,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     this.#restarts = false;
     // What was sent before a failed write still leaves. Only then does the platform end the object.
     this.gate.open();
-    const downMsMax = this.#world.healed ? 0 : this.#world.plan.nemesis.downMsMax;
+    const downMsMax = this.world.healed ? 0 : this.world.plan.nemesis.downMsMax;
     if (outcome === "failed") this.crash(this.random() * downMsMax);
   }
 
@@ -152,40 +155,18 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   }
 
   /** Loses its memory, all unsynced writes but the next `kept` units, and all that waited for them. */
-  crash(downMs: number, kept = this.#world.random.below(this.disk.unsyncedUnits + 1)): void {
+  crash(downMs: number, kept = this.world.random.below(this.disk.unsyncedUnits + 1)): void {
     this.say(() => `crashes for ${downMs.toFixed(1)} ms`);
     this.oldInstance.end();
     this.forget();
     this.disk.crash(Math.min(kept, this.disk.unsyncedUnits));
-    this.#downUntil = this.#world.scheduler.now + downMs;
+    this.#downUntil = this.world.scheduler.now + downMs;
     this.alarm.crash(downMs);
-  }
-
-  /**
-   * The platform begins another instance of the object, and the old one goes on for `overlapMs`. This only
-   * happens if all writes are on disk, because the others would be lost, as in a crash. If `isStale`, the old
-   * instance goes on reading a copy of the database, and only a write shows it that it is superseded.
-   */
-  supersede(overlapMs: number, isStale = false): void {
-    if (this.node === null || this.disk.unsyncedUnits > 0) return;
-    this.say(() => "begins another instance");
-    const storage = this.disk.supersede(isStale);
-    this.oldInstance.begin({ node: this.node, instance: this.instance, storage, isStale }, overlapMs);
-    this.superseded();
-    this.forget();
-  }
-
-  /** Tells the checks that the current instance is becoming the old one. */
-  protected abstract superseded(): void;
-
-  /** Runs again at once, even if it was down. */
-  revive(): void {
-    this.#downUntil = 0;
   }
 
   /** Ends all faults of this machine. Its alarm fires soon. */
   heal(): void {
-    this.revive();
+    this.#downUntil = 0;
     this.symptoms = null;
     this.faults.heal();
     this.oldInstance.end();
@@ -198,10 +179,10 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   }
 
   random(): number {
-    return this.#world.random.float();
+    return this.world.random.float();
   }
 
-  /** The bootstrap record misses all changes of members. See `recordedId` in `splits/isolate.ts`. */
+  /** The bootstrap record misses all changes of members. */
   updateBootstrapRecord(_id: NodeId): void {}
 
   restart(): void {
@@ -217,13 +198,13 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
 
   after(ms: number, run: () => void): () => void {
     const back = this.wayBack();
-    let isCancelled = false;
-    const fire = (): void => {
-      if (!isCancelled) back(run);
-    };
-    const timer = this.#world.scheduler.after(ms, () => this.#inTurn(fire));
+    const timer = this.world.scheduler.after(ms, () => {
+      this.timers.delete(timer);
+      back(run);
+    });
+    this.timers.add(timer);
     return () => {
-      isCancelled = true;
+      this.timers.delete(timer);
       timer.cancel();
     };
   }
@@ -232,8 +213,8 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     if (!this.oldInstance.isActive) this.#nodeAlarm.ensure(at, this.now());
   }
 
-  /** Begins a call of `Host.send`. The network reports its end with `answered` or `failed`. */
-  protected openCall(to: NodeId) {
+  /** Begins a call of `Host.send`. */
+  protected openCall(to: NodeId): PeerCall & OpenCall {
     const instance = this.workingInstance;
     const sentAt = this.now();
     const report = (): void => this.stepOf(instance, (node) => node.unreachable(to));
@@ -243,13 +224,12 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
       abort: (): void => {
         call.isOpen = false;
         isAborted = true;
-        this.#world.scheduler.after(0, report);
+        this.world.scheduler.after(0, report);
       },
       failed: (): void => {
         call.isOpen = false;
         if (!isAborted) report();
       },
-      /** Returns whether the answers reach the node. */
       answered: (): boolean => {
         call.isOpen = false;
         if (!isAborted && instance === this.instance) this.node?.answered(to, this.now() - sentAt);
@@ -260,10 +240,10 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   }
 
   /** The node in memory, which is made from storage if there is none. */
-  protected loadNode(options: NodeOptions): Node {
+  protected loadNode(): Node {
     if (this.node === null) {
       this.#nodeAlarm = this.#loadAlarm();
-      this.node = new Node(this, options);
+      this.node = new Node(this, this.world.plan.options);
     }
     return this.node;
   }
@@ -273,22 +253,13 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     this.instance += 1;
     this.node = null;
     this.gate.crash();
-  }
-
-  /** An event from outside may go to the old instance, if there is one. */
-  arrive(input: Input, chanceOfOld = 0.5): void {
-    const old = this.oldInstance.instance;
-    this.stepOf(old !== null && this.#world.random.chance(chanceOfOld) ? old : this.instance, input);
+    this.timers.clear();
   }
 
   /** Continues the work of an instance, unless it is gone. */
   protected stepOf(instance: number, input: Input): void {
     if (instance === this.instance) this.step(input);
-    else if (instance === this.oldInstance.instance) this.stepOfOld(input);
-  }
-
-  protected stepOfOld(input: Input): void {
-    this.oldInstance.step(input);
+    else if (instance === this.oldInstance.instance) this.oldInstance.step(input);
   }
 
   /** The finding for an exception that no injected fault explains. */
@@ -298,13 +269,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   }
 
   protected say(describe: () => string): void {
-    this.#world.trace.say(this.#world.scheduler.now, () => `${this.name} ${describe()}`);
-  }
-
-  /** Timers, alarms and the disk wait for the thread, as calls do. */
-  #inTurn(event: () => void): void {
-    if (this.thread === null) event();
-    else this.thread.enqueue(event);
+    this.world.say(() => `${this.name} ${describe()}`);
   }
 
   #fire(): void {
@@ -315,7 +280,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   }
 
   #loadAlarm(): NodeAlarm {
-    const alarm = new NodeAlarm((at) => this.alarm.set(at), this.#world.plan.clock.alarmLostAfterMs);
+    const alarm = new NodeAlarm((at) => this.alarm.set(at), this.world.plan.clock.alarmLostAfterMs);
     alarm.loaded(this.alarm.at);
     return alarm;
   }

@@ -1,6 +1,6 @@
 import type { ObjectStore } from "../../../src/node/host.ts";
 import { withWrongBit } from "./damage.ts";
-import type { Surroundings } from "./world.ts";
+import { type Surroundings, strikes } from "./world.ts";
 
 /** Names on one page of a list. */
 const pageMax = 5;
@@ -51,10 +51,9 @@ export class Bucket {
   }
 
   #arrived(bytes: Uint8Array): Uint8Array {
-    const { healed, random, plan, coverage } = this.#world;
-    if (healed || !random.chance(plan.archive.damage)) return bytes;
-    coverage.count("fault: bytes of the archive damaged");
-    return withWrongBit(bytes, random);
+    const world = this.#world;
+    const isDamaged = strikes(world, world.plan.archive.damage, "bytes of the archive damaged");
+    return isDamaged ? withWrongBit(bytes, world.randomFor("archive")) : bytes;
   }
 
   #put(name: string, bytes: Uint8Array): void {
@@ -79,32 +78,24 @@ export class Bucket {
 
   /** `done` gets undefined if no answer came in time. The call may take effect all the same, also later. */
   #call<T>({ leave, back }: Way, effect: () => T, done: (result: T | undefined) => void): void {
-    const { random, scheduler, plan, healed, coverage } = this.#world;
+    const world = this.#world;
+    const { scheduler, plan } = world;
+    const random = world.randomFor("archive");
     const { loss, lostAnswer, doubling, slow, timeoutMs } = plan.archive;
-    let isOver = false;
-    const settle = (result: T | undefined): void => {
-      if (isOver) return;
-      isOver = true;
-      timer.cancel();
-      back(() => done(result));
-    };
-    const timer = scheduler.after(timeoutMs, () => settle(undefined));
-    const strikes = (chance: number, fault: string): boolean => {
-      const doesStrike = !healed && random.chance(chance);
-      if (doesStrike) coverage.count(`fault: ${fault}`);
-      return doesStrike;
-    };
+    const settle = scheduler.firstReply<T>(timeoutMs, (result) => back(() => done(result ?? undefined)));
     leave(() => {
-      if (strikes(loss, "call to the archive lost")) return;
-      const isAnswered = !strikes(lostAnswer, "answer of the archive lost");
+      if (strikes(world, loss, "call to the archive lost")) return;
+      const isAnswered = !strikes(world, lostAnswer, "answer of the archive lost");
       // Slow calls outlast leaders, and some of them outlast their caller's timeout.
-      const delayMsMax = strikes(slow, "archive slow") ? 2 * timeoutMs : 0.1 * plan.options.electionTimeoutMs;
+      const delayMsMax = strikes(world, slow, "archive slow")
+        ? 2 * timeoutMs
+        : 0.1 * plan.options.electionTimeoutMs;
       const delayMs = random.float() * delayMsMax;
       scheduler.after(delayMs, () => {
         const result = effect();
         if (isAnswered) settle(result);
       });
-      if (strikes(doubling, "call to the archive doubled"))
+      if (strikes(world, doubling, "call to the archive doubled"))
         scheduler.after(delayMs + random.float() * timeoutMs * 10, effect);
     });
   }

@@ -6,16 +6,19 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
+import { hasSchema } from "../../../src/node/database/node-row.ts";
 import { decodeConfiguration } from "../../../src/raft/configuration.ts";
 import type { Persist } from "../../../src/raft/ready.ts";
 import type { IncomingSnapshot } from "../../../src/raft/snapshot.ts";
 import type { IndexedConfiguration } from "../../../src/raft/state.ts";
 import type { Entry, HardState, SleepState } from "../../../src/raft/types.ts";
+import { damageRow } from "../../node/database/simulated-damage.ts";
+import { logsWithBatches } from "../../node/database/stored.ts";
 import { type Chain, ChainedLog, chainOf, type Link } from "../checks/chain.ts";
 import { require } from "../checks/finding.ts";
-import { requireWhole } from "../checks/transactions.ts";
 import { BaseDisk } from "./base-disk.ts";
 import type { StorageSetup } from "./instance-storage.ts";
+import type { Random } from "./random.ts";
 
 /** One write, with the chains of the entries that it adds. */
 export interface Written {
@@ -88,7 +91,7 @@ export interface DiskObserver {
   durable(written: Written): void;
 }
 
-/** A node's disk in the simulation of the core. The oracle sees each write, and when it is durable. */
+/** A node's disk. The oracle sees each write, and when it is durable. */
 export class Disk extends BaseDisk {
   readonly written = new Image();
   readonly onDisk = new Image();
@@ -99,7 +102,7 @@ export class Disk extends BaseDisk {
   /** The writes that are not durable yet, by their units. */
   readonly #pending = new Map<number, Written>();
 
-  constructor(setup: StorageSetup, observer: DiskObserver, bytesMax: number) {
+  constructor(setup: StorageSetup, observer: DiskObserver, bytesMax = Number.MAX_SAFE_INTEGER) {
     super(setup);
     this.#observer = observer;
     this.#bytesMax = bytesMax;
@@ -137,9 +140,21 @@ export class Disk extends BaseDisk {
     );
   }
 
+  /** The incarnations that have records in rows here. */
+  get incarnationsWithRecords(): readonly number[] {
+    return hasSchema(this.database.sql) ? logsWithBatches(this.database) : [];
+  }
+
+  /** Flips a bit in a row, and returns where. Returns null if there is none, or a write is in flight. */
+  damage(random: Random): string | null {
+    if (this.unsyncedUnits > 0) return null;
+    const where = damageRow(this.database.sql, random);
+    if (where !== null) this.markNextDurable();
+    return where;
+  }
+
   protected wrote(persist: Persist): void {
     const { truncateFrom, snapshot, append } = persist;
-    requireWhole(append, "a write");
     if (append.length > 0) this.#requireRoom();
     const { log } = this.written;
     const length = snapshot?.kind === "end" ? snapshot.base.index : 0;
@@ -152,7 +167,7 @@ export class Disk extends BaseDisk {
     const written = { persist, filled, chains };
     this.#observer.writing(this.written, written);
     this.written.apply(written);
-    this.#pending.set(this.unit, written);
+    this.#pending.set(this.database.latestUnit, written);
     this.persisted += 1;
   }
 

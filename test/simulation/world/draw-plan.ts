@@ -21,59 +21,69 @@ const on = 0.5;
 
 const regions = ["weur", "enam", "apac"];
 
+/** A plan that is still being drawn. */
+type Draft = Writable<{ [Part in keyof Plan]: Writable<Plan[Part]> }>;
+type Writable<T> = { -readonly [Key in keyof T]: T[Key] };
+
+class PlanRandom extends Random {
+  /** The chance of a fault, or 0 if it is off. */
+  rate(max: number): number {
+    return this.chance(on) ? this.float() * max : 0;
+  }
+
+  /** The mean interval of a fault, or 0 if it is off. */
+  every(ms: number): number {
+    return this.chance(on) ? ms * (0.3 + this.float()) : 0;
+  }
+}
+
 /** Draws all that a seed decides before the run begins. All times scale with the election timeout. */
-export function drawPlan(seed: number, timeoutMs?: number): Plan {
-  const random = new Random(seed);
-  const rate = (max: number): number => (random.chance(on) ? random.float() * max : 0);
+export function drawPlan(seed: number, electionTimeoutMs?: number): Plan {
+  const random = new PlanRandom(seed);
   const nodes = random.pick([1, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 5]);
-  const electionTimeoutMs = timeoutMs ?? random.between(50, 300);
-  const every = (timeouts: number): number =>
-    random.chance(on) ? electionTimeoutMs * timeouts * (0.3 + random.float()) : 0;
+  const timeoutMs = electionTimeoutMs ?? random.between(50, 300);
   const sizes = new Random(seed ^ 0x5702e);
-  const plan = {
+  // Simulated batches are tiny. Three seeds in four store them like large ones.
+  const store = { ...drawStore(sizes, timeoutMs), ...(seed % 4 !== 0 && { blobBytesMin: 1 }) };
+  const plan: Draft = {
     nodes,
     regions: Array.from({ length: nodes }, () => random.pick(regions)),
-    options: {
-      ...drawOptions(random, electionTimeoutMs),
-      // Simulated batches are tiny. Three seeds in four store them like large ones.
-      store: { ...drawStore(sizes, electionTimeoutMs), ...(seed % 4 !== 0 && { blobBytesMin: 1 }) },
-      ...endless,
-      sleepAfterMs: 0,
-      forgetting: forgettingOf(seed, electionTimeoutMs),
-      ...speedOf(seed, electionTimeoutMs),
-    },
+    options: drawOptions(seed, random, timeoutMs, store),
     memory: {
       cacheBytes: sizes.pick([30_000, 1_000_000, 1_000_000]),
       changeBytes: sizes.pick([1_500, 6_000, 1_000_000]),
     },
-    network: drawNetwork(random, electionTimeoutMs, rate),
-    disk: drawDisk(random, electionTimeoutMs, rate, every),
-    clock: drawClock(random, electionTimeoutMs, rate, every),
-    nemesis: {
-      ...drawNemesis(random, electionTimeoutMs, every),
-      ...sleepUndisturbed,
-      sickEveryMs: hasSickNodes(seed) ? 4 * electionTimeoutMs : 0,
-      nonMemberEveryMs: 0,
-      splitInstancesEveryMs: 0,
-    },
-    clients: { ...drawClients(random, electionTimeoutMs), ...drawnLater },
+    network: drawNetwork(random, timeoutMs),
+    disk: drawDisk(random, timeoutMs),
+    clock: drawClock(random, timeoutMs),
+    nemesis: drawNemesis(seed, random, timeoutMs),
+    clients: drawClients(random, timeoutMs),
     sleepsAtEnd: false,
-    archive: noArchive,
+    archive: { isThere: false, loss: 0, lostAnswer: 0, doubling: 0, slow: 0, damage: 0, timeoutMs: 0 },
   };
-  const whole = withForks(random.chance(0.6) ? withSleep(plan, random) : plan, random);
-  const peopled = withCrowd(withLeases(withNonMember(whole, every(2)), random), random);
-  const timed = withExactClocks(withArchive(withSmallDisks(peopled, random), random), random);
-  return withSummarizers({ ...timed, nemesis: { ...timed.nemesis, splitInstancesEveryMs: every(4) } }, seed);
+  addFeatures(plan, seed, random);
+  return plan;
 }
 
-/** A ping may be shorter than a round trip, so that many suspicions are wrong. The rule draws nothing. */
-const speedOf = (seed: number, timeoutMs: number) => ({
-  queueDelayMsMax: timeoutMs,
-  pingMs: timeoutMs * (seed % 3 === 0 ? 0.25 : 1),
-  writesForReads: seed % 5 < 2,
-  // Diagnoses are hasty, so that a short run has many, and many are wrong.
-  sickness: { isDetected: hasSickNodes(seed), intervalMs: timeoutMs / 5, slowMs: timeoutMs / 50 },
-});
+/** These are drawn last, so that the rest of the plan is the same with and without them. */
+function addFeatures(plan: Draft, seed: number, random: PlanRandom): void {
+  const { clients, nemesis, clock, options } = plan;
+  if (random.chance(0.6)) addSleep(plan, random);
+  if (random.chance(on)) {
+    clients.expirers = random.below(3);
+    clients.forkers = random.between(clients.expirers > 0 ? 0 : 1, 4);
+  }
+  nemesis.nonMemberEveryMs = random.every(2 * options.electionTimeoutMs);
+  if (random.chance(on)) clients.leaseHolders = random.between(2, 3);
+  // Of many appends at once, some share an entry.
+  if (random.chance(0.2)) clients.appenders = random.between(6, 12);
+  if (random.chance(0.3)) shrinkDisks(plan, random);
+  if (random.chance(on)) addArchive(plan, random);
+  if (random.chance(0.3)) plan.clock = { ...clock, isExact: true, drift: 0, jumpEveryMs: 0, jumpMsMax: 0 };
+  nemesis.splitInstancesEveryMs = random.every(4 * options.electionTimeoutMs);
+  // This rule draws nothing, and leaves out the seeds that tests have chosen.
+  if (seed % 18 === 15) plan.clients = { ...clients, summarizers: 2, forkers: Math.max(1, clients.forkers) };
+}
 
 const hasSickNodes = (seed: number): boolean => new Random(seed ^ 0x51c4).chance(1 / 3);
 
@@ -88,96 +98,32 @@ function forgettingOf(seed: number, timeoutMs: number): NodeOptions["forgetting"
   };
 }
 
-const endless = { storageBytesMax: Number.MAX_SAFE_INTEGER };
-
-const noArchive = { isThere: false, loss: 0, lostAnswer: 0, doubling: 0, slow: 0, damage: 0, timeoutMs: 0 };
-
-const drawnLater = {
-  quietEveryMs: 0,
-  quietMsMax: 0,
-  forkers: 0,
-  expirers: 0,
-  leaseHolders: 0,
-  fillers: 0,
-  summarizers: 0,
-};
-
-const sleepUndisturbed = { evictSleepers: 0, crashSleeper: 0, cutSleeper: 0 };
-
-/** Drawn after the rest, so that the rest of the plan is the same with and without it. */
-function withSleep(plan: Plan, random: Random): Plan {
-  const { electionTimeoutMs } = plan.options;
-  const targeted = (): number => (random.chance(on) ? random.float() : 0);
-  return {
-    ...plan,
-    options: { ...plan.options, sleepAfterMs: electionTimeoutMs * random.pick([0.1, 0.5, 2]) },
-    nemesis: {
-      ...plan.nemesis,
-      evictSleepers: targeted(),
-      crashSleeper: targeted(),
-      cutSleeper: targeted(),
-    },
-    clients: {
-      ...plan.clients,
-      quietEveryMs: electionTimeoutMs * (5 + random.float() * 20),
-      quietMsMax: electionTimeoutMs * random.pick([5, 15]),
-    },
-    sleepsAtEnd: random.chance(0.5),
-  };
+function addSleep(plan: Draft, random: PlanRandom): void {
+  const { options, nemesis, clients } = plan;
+  options.sleepAfterMs = options.electionTimeoutMs * random.pick([0.1, 0.5, 2]);
+  nemesis.evictSleepers = random.rate(1);
+  nemesis.crashSleeper = random.rate(1);
+  nemesis.cutSleeper = random.rate(1);
+  clients.quietEveryMs = options.electionTimeoutMs * (5 + random.float() * 20);
+  clients.quietMsMax = options.electionTimeoutMs * random.pick([5, 15]);
+  plan.sleepsAtEnd = random.chance(0.5);
 }
 
-/** Drawn after that, for the same reason. */
-function withForks(plan: Plan, random: Random): Plan {
-  if (!random.chance(on)) return plan;
-  const expirers = random.below(3);
-  return {
-    ...plan,
-    clients: { ...plan.clients, expirers, forkers: random.between(expirers > 0 ? 0 : 1, 4) },
-  };
-}
-
-/** Drawn late, so that the earlier draws stay the same. */
-function withNonMember(plan: Plan, nonMemberEveryMs: number): Plan {
-  return { ...plan, nemesis: { ...plan.nemesis, nonMemberEveryMs } };
-}
-
-/** Drawn late, so that the earlier draws stay the same. */
-function withLeases(plan: Plan, random: Random): Plan {
-  if (!random.chance(on)) return plan;
-  return { ...plan, clients: { ...plan.clients, leaseHolders: random.between(2, 3) } };
-}
-
-/** Drawn late, so that the earlier draws stay the same. Of many appends at once, some share an entry. */
-function withCrowd(plan: Plan, random: Random): Plan {
-  if (!random.chance(0.2)) return plan;
-  return { ...plan, clients: { ...plan.clients, appenders: random.between(6, 12) } };
-}
-
-/**
- * Drawn late, so that the earlier draws stay the same. The schema and the logs of the other clients can take
- * 200 kB, and must leave room.
- */
-function withSmallDisks(plan: Plan, random: Random): Plan {
-  if (!random.chance(0.3)) return plan;
-  const storageBytesMax = random.between(300_000, 600_000);
+/** The schema and the logs of the other clients can take 200 kB, and must leave room. */
+function shrinkDisks({ options, disk, clients }: Draft, random: Random): void {
+  disk.bytesMax = random.between(300_000, 600_000);
+  options.storageBytesMax = disk.bytesMax;
   // As in production, the reserve has room for several messages to a node that lags.
-  const appendBytesMax = Math.min(plan.options.appendBytesMax, storageBytesMax / 32);
-  return {
-    ...plan,
-    options: { ...plan.options, storageBytesMax, appendBytesMax },
-    disk: { ...plan.disk, bytesMax: storageBytesMax },
-    clients: { ...plan.clients, fillers: random.between(1, 2) },
-  };
+  options.appendBytesMax = Math.min(options.appendBytesMax, disk.bytesMax / 32);
+  clients.fillers = random.between(1, 2);
 }
 
-/** Drawn late, so that the earlier draws stay the same. A segment has a few records, or a few dozen. */
-function withArchive(plan: Plan, random: Random): Plan {
-  if (!random.chance(on)) return plan;
+/** A segment has a few records, or a few dozen. */
+function addArchive(plan: Draft, random: PlanRandom): void {
   const { electionTimeoutMs } = plan.options;
-  const rate = (max: number): number => (random.chance(on) ? random.float() * max : 0);
   const afterBytes = random.pick([null, 1, 1, 200]);
   const afterAgeMs = afterBytes === null ? electionTimeoutMs * random.between(1, 10) : null;
-  const archive = {
+  plan.options.archive = {
     rule: { afterBytes, afterAgeMs },
     segmentBytes: random.pick([1, 50, 50, 200]),
     blockBytes: random.pick([1, 50, 1_000]),
@@ -185,33 +131,17 @@ function withArchive(plan: Plan, random: Random): Plan {
     retryMs: electionTimeoutMs,
     orphanScanMs: electionTimeoutMs * random.between(1, 5),
   };
-  const faults = { loss: rate(0.3), lostAnswer: rate(0.3), doubling: rate(0.3), slow: rate(0.5) };
-  const timeoutMs = electionTimeoutMs * random.pick([0.5, 3, 20]);
-  return {
-    ...plan,
-    options: { ...plan.options, archive },
-    archive: { isThere: true, ...faults, damage: rate(0.2), timeoutMs },
-    // Forks are what makes it hard to tell which objects are needed.
-    clients: { ...plan.clients, forkers: Math.max(plan.clients.forkers, random.below(4)) },
+  plan.archive = {
+    isThere: true,
+    loss: random.rate(0.3),
+    lostAnswer: random.rate(0.3),
+    doubling: random.rate(0.3),
+    slow: random.rate(0.5),
+    timeoutMs: electionTimeoutMs * random.pick([0.5, 3, 20]),
+    damage: random.rate(0.2),
   };
-}
-
-/** Drawn late, so that the earlier draws stay the same. */
-function withExactClocks(plan: Plan, random: Random): Plan {
-  if (!random.chance(0.3)) return plan;
-  return { ...plan, clock: { ...plan.clock, isExact: true, drift: 0, jumpEveryMs: 0, jumpMsMax: 0 } };
-}
-
-/**
- * One seed in 18 has clients that save snapshots. The rule draws nothing, and leaves out the seeds that tests
- * have chosen.
- */
-function withSummarizers(plan: Plan, seed: number): Plan {
-  if (seed % 18 !== 15) return plan;
-  return {
-    ...plan,
-    clients: { ...plan.clients, summarizers: 2, forkers: Math.max(1, plan.clients.forkers) },
-  };
+  // Forks are what makes it hard to tell which objects are needed.
+  plan.clients.forkers = Math.max(plan.clients.forkers, random.below(4));
 }
 
 /** In half of the runs the log is so short that a node that falls behind for a moment needs a snapshot. */
@@ -232,17 +162,20 @@ function drawStore(random: Random, timeoutMs: number): StoreOptions {
   };
 }
 
-type DrawnLater =
-  | "store"
-  | keyof ReturnType<typeof speedOf>
-  | "forgetting"
-  | "sleepAfterMs"
-  | "storageBytesMax";
-
-function drawOptions(random: Random, electionTimeoutMs: number): Omit<NodeOptions, DrawnLater> {
+function drawOptions(seed: number, random: Random, timeoutMs: number, store: StoreOptions): NodeOptions {
   return {
-    electionTimeoutMs,
-    heartbeatMs: electionTimeoutMs / random.pick([2, 4, 8]),
+    store,
+    electionTimeoutMs: timeoutMs,
+    queueDelayMsMax: timeoutMs,
+    // A ping may be shorter than a round trip, so that many suspicions are wrong.
+    pingMs: timeoutMs * (seed % 3 === 0 ? 0.25 : 1),
+    writesForReads: seed % 5 < 2,
+    // Diagnoses are hasty, so that a short run has many, and many are wrong.
+    sickness: { isDetected: hasSickNodes(seed), intervalMs: timeoutMs / 5, slowMs: timeoutMs / 50 },
+    forgetting: forgettingOf(seed, timeoutMs),
+    sleepAfterMs: 0,
+    storageBytesMax: Number.MAX_SAFE_INTEGER,
+    heartbeatMs: timeoutMs / random.pick([2, 4, 8]),
     checkQuorum: random.chance(0.5),
     inflightMax: random.pick([1, 2, 4, 64]),
     appendBytesMax: random.pick([1, 60, 300, 65_536]),
@@ -258,11 +191,11 @@ function drawOptions(random: Random, electionTimeoutMs: number): Omit<NodeOption
     leaderRegions: random.pick([[], [], ["weur"], ["enam", "weur"]]),
     followWriters: random.chance(on),
     writers: {
-      windowMs: electionTimeoutMs * random.pick([0.5, 2]),
+      windowMs: timeoutMs * random.pick([0.5, 2]),
       windows: random.between(1, 3),
       share: random.pick([0.5, 0.8]),
       appendsMin: random.between(1, 4),
-      coolDownMs: electionTimeoutMs * random.pick([0, 2, 10]),
+      coolDownMs: timeoutMs * random.pick([0, 2, 10]),
     },
     archive: {
       rule: { afterBytes: null, afterAgeMs: null },
@@ -275,94 +208,82 @@ function drawOptions(random: Random, electionTimeoutMs: number): Omit<NodeOption
   };
 }
 
-function drawNetwork(random: Random, timeoutMs: number, rate: (max: number) => number): NetworkPlan {
+function drawNetwork(random: PlanRandom, timeoutMs: number): NetworkPlan {
   return {
     latencyMsMin: 0.1,
     latencyMsMax: timeoutMs * random.pick([0.02, 0.1, 0.3]),
-    slow: rate(0.1),
+    slow: random.rate(0.1),
     extraDelayMsMax: timeoutMs * random.pick([1, 4]),
-    loss: rate(0.3),
-    doubling: rate(0.2),
-    replay: rate(0.2),
-    lostResponse: rate(0.2),
-    silentLoss: rate(0.5),
-    damage: rate(0.1),
+    loss: random.rate(0.3),
+    doubling: random.rate(0.2),
+    replay: random.rate(0.2),
+    lostResponse: random.rate(0.2),
+    silentLoss: random.rate(0.5),
+    damage: random.rate(0.1),
     timeoutMs: timeoutMs * random.pick([0.5, 1, 3]),
   };
 }
 
-function drawDisk(
-  random: Random,
-  timeoutMs: number,
-  rate: (max: number) => number,
-  every: (timeouts: number) => number,
-): DiskPlan {
+function drawDisk(random: PlanRandom, timeoutMs: number): DiskPlan {
   return {
     syncMsMin: 0.1,
     syncMsMax: random.pick([0.2, 1, timeoutMs / 10]),
-    stall: rate(0.02),
+    stall: random.rate(0.02),
     stallMsMax: timeoutMs * 2,
-    exception: rate(0.01),
-    fullEveryMs: every(30),
+    exception: random.rate(0.01),
+    fullEveryMs: random.every(30 * timeoutMs),
     fullMsMax: timeoutMs * random.pick([1, 4]),
     bytesMax: Number.MAX_SAFE_INTEGER,
   };
 }
 
-function drawClock(
-  random: Random,
-  timeoutMs: number,
-  rate: (max: number) => number,
-  every: (timeouts: number) => number,
-): ClockPlan {
+function drawClock(random: PlanRandom, timeoutMs: number): ClockPlan {
   return {
     isExact: false,
     drift: random.pick([0, 0.05, 0.5]),
-    jumpEveryMs: every(20),
+    jumpEveryMs: random.every(20 * timeoutMs),
     jumpMsMax: timeoutMs * 5,
-    alarmLate: rate(0.3),
+    alarmLate: random.rate(0.3),
     alarmLateMsMax: timeoutMs * random.pick([0.1, 1, 5]),
-    alarmEarly: rate(0.3),
-    alarmDoubled: rate(0.3),
-    alarmMissing: rate(0.1),
+    alarmEarly: random.rate(0.3),
+    alarmDoubled: random.rate(0.3),
+    alarmMissing: random.rate(0.1),
     alarmLostAfterMs: timeoutMs * random.pick([0.5, 3]),
   };
 }
 
-function drawNemesis(
-  random: Random,
-  timeoutMs: number,
-  every: (timeouts: number) => number,
-): Omit<
-  NemesisPlan,
-  keyof typeof sleepUndisturbed | "sickEveryMs" | "nonMemberEveryMs" | "splitInstancesEveryMs"
-> {
-  const targeted = (max: number): number => (random.chance(on) ? random.float() * max : 0);
+function drawNemesis(seed: number, random: PlanRandom, timeoutMs: number): NemesisPlan {
   return {
-    crashEveryMs: every(6),
-    crashAllEveryMs: every(30),
+    crashEveryMs: random.every(6 * timeoutMs),
+    crashAllEveryMs: random.every(30 * timeoutMs),
     downMsMax: timeoutMs * random.pick([0.1, 2, 6]),
-    evictEveryMs: every(15),
-    partitionEveryMs: every(8),
-    isolateLeaderEveryMs: every(6),
-    oneWayEveryMs: every(8),
-    bridgeEveryMs: every(12),
-    ringEveryMs: every(12),
-    supersedeEveryMs: every(6),
+    evictEveryMs: random.every(15 * timeoutMs),
+    partitionEveryMs: random.every(8 * timeoutMs),
+    isolateLeaderEveryMs: random.every(6 * timeoutMs),
+    oneWayEveryMs: random.every(8 * timeoutMs),
+    bridgeEveryMs: random.every(12 * timeoutMs),
+    ringEveryMs: random.every(12 * timeoutMs),
+    supersedeEveryMs: random.every(6 * timeoutMs),
     overlapMsMax: timeoutMs * random.pick([1, 4]),
     healAfterMsMax: timeoutMs * random.pick([2, 4, 8]),
-    crashVoter: targeted(0.3),
-    cutNewLeader: targeted(0.3),
-    cutAppender: targeted(0.03),
-    replayAtElection: targeted(1),
-    crashAcknowledger: targeted(0.02),
-    holdAcknowledgements: targeted(0.05),
-    holdVotes: targeted(0.3),
-    cutConfigurer: targeted(0.5),
+    crashVoter: random.rate(0.3),
+    cutNewLeader: random.rate(0.3),
+    cutAppender: random.rate(0.03),
+    replayAtElection: random.rate(1),
+    crashAcknowledger: random.rate(0.02),
+    holdAcknowledgements: random.rate(0.05),
+    holdVotes: random.rate(0.3),
+    cutConfigurer: random.rate(0.5),
+    sickEveryMs: hasSickNodes(seed) ? 4 * timeoutMs : 0,
+    nonMemberEveryMs: 0,
+    splitInstancesEveryMs: 0,
+    evictSleepers: 0,
+    crashSleeper: 0,
+    cutSleeper: 0,
   };
 }
 
-function drawClients(random: Random, timeoutMs: number): Omit<ClientsPlan, keyof typeof drawnLater> {
+function drawClients(random: PlanRandom, timeoutMs: number): ClientsPlan {
   return {
     appenders: random.between(1, 3),
     producers: random.between(1, 3),
@@ -376,5 +297,12 @@ function drawClients(random: Random, timeoutMs: number): Omit<ClientsPlan, keyof
     logs: random.between(1, 2),
     movers: random.chance(0.3) ? 1 : 0,
     changers: random.chance(0.4) ? random.between(1, 2) : 0,
+    quietEveryMs: 0,
+    quietMsMax: 0,
+    forkers: 0,
+    expirers: 0,
+    leaseHolders: 0,
+    fillers: 0,
+    summarizers: 0,
   };
 }

@@ -6,14 +6,15 @@ import type { Identity } from "../../../src/raft/configuration.ts";
 import { type Database, firstValue, type Sql } from "../../../src/store/database.ts";
 import { StoreMemory } from "../../../src/store/memory.ts";
 import type { Write } from "../../../src/store/raft-store.ts";
+import { refusals } from "../../../src/tools/strict/rules.ts";
 import { isRead } from "../../node/database/node-database.ts";
 import type { Plan } from "./plan.ts";
 
 /** A storage exception that the simulation raised on purpose. */
 export class DiskFault extends Error {}
 
-/** Whether a transaction fails: before or after it takes effect. */
-export type Fault = "none" | "before" | "after";
+/** Whether a transaction fails: before or after it takes effect, or by a reset or the account's limit. */
+export type Fault = "none" | "before" | "after" | "reset" | "limit";
 
 /** The platform has started another instance of this object: the storage belongs to that one now. */
 export class SupersededError extends Error {}
@@ -29,7 +30,7 @@ export class InstanceStorage extends NodeTables {
   /** Pushes all pages and rows out of the cache, as a busy neighbor in the isolate would. */
   readonly evictCache: () => void;
   readonly memory: StoreMemory;
-  readonly #connection: Connection;
+  readonly connection: Connection;
   readonly #wrote: (write: Write) => void;
 
   /** `wrote` sees each of Raft's writes that takes effect, even if it then throws. */
@@ -39,45 +40,45 @@ export class InstanceStorage extends NodeTables {
     super(connection, memory, setup.options);
     this.evictCache = () => memory.cache({}, setup.memory.cacheBytes, () => {});
     this.memory = memory;
-    this.#connection = connection;
+    this.connection = connection;
     this.#wrote = wrote;
   }
 
   /** From now on, writes throw `SupersededError`. So do reads, unless there is a `stale` copy for them. */
   supersede(stale: Database | null): void {
-    this.#connection.supersede(stale);
+    this.connection.supersede(stale);
   }
 
   override write(write: Write): void {
-    this.#connection.write(() => {
+    this.connection.write(() => {
       super.write(write);
       this.#wrote(write);
     });
   }
 
   override prepare(identity: Identity): void {
-    this.#connection.write(() => super.prepare(identity), "none");
+    this.connection.write(() => super.prepare(identity), "none");
   }
 
   override start(): void {
-    this.#connection.write(() => super.start(), "none");
+    this.connection.write(() => super.start(), "none");
   }
 
   override markDamaged(...mark: Parameters<NodeTables["markDamaged"]>): void {
-    this.#connection.write(() => super.markDamaged(...mark), "none");
+    this.connection.write(() => super.markDamaged(...mark), "none");
   }
 
   override recheck(): boolean {
-    return this.#connection.write(() => super.recheck(), "none");
+    return this.connection.write(() => super.recheck(), "none");
   }
 
   override reset(identity: Identity): boolean {
-    return this.#connection.write(() => super.reset(identity), "none");
+    return this.connection.write(() => super.reset(identity), "none");
   }
 
   /** The database may have the empty tables of an earlier run. */
   protected override get isBlank(): boolean {
-    const { sql } = this.#connection;
+    const { sql } = this.connection;
     return !hasSchema(sql) || firstValue(sql, "SELECT 1 FROM schema_version") === null;
   }
 }
@@ -119,6 +120,8 @@ class Connection implements Database {
     if (this.#isSuperseded) throw new SupersededError("a superseded object writes");
     if (this.#isWriting) return body();
     const fault = chosen ?? this.#drawFault();
+    if (fault === "reset") throw Object.assign(new DiskFault("reset"), { durableObjectReset: true });
+    if (fault === "limit") throw new DiskFault(refusals.rowsWritten);
     if (fault === "before") throw new DiskFault("before the write");
     this.#isWriting = true;
     try {

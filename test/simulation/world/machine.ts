@@ -1,34 +1,21 @@
 import { Clocks } from "../../../src/isolate/time.ts";
-import type { PeerCall } from "../../../src/node/host.ts";
+import type { Host, PeerCall } from "../../../src/node/host.ts";
 import { Decommissioner } from "../../../src/node/tasks/decommissioner.ts";
 import type { Answer, NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import type { Message } from "../../../src/raft/messages.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { Watch } from "../checks/watch.ts";
-import { BaseMachine, type Input } from "./base-machine.ts";
+import { BaseMachine, type Input, type OpenCall } from "./base-machine.ts";
 import type { Bucket } from "./bucket.ts";
 import { Disk } from "./disk.ts";
-import type { DiskFaults } from "./disk-faults.ts";
 import { DiskFault } from "./instance-storage.ts";
 import type { World } from "./world.ts";
 
 /** How a machine reaches the others. */
-export interface Wire {
-  send(
-    from: Machine,
-    to: NodeId,
-    messages: readonly Message[],
-    failed: () => void,
-    answered: () => boolean,
-  ): void;
-  forward(
-    from: Machine,
-    to: NodeId,
-    request: Request,
-    timeoutMs: number,
-    answer: (answer: Answer | null) => void,
-  ): void;
+interface Wire {
+  send(from: Machine, to: NodeId, messages: readonly Message[], call: OpenCall): void;
+  forward(from: Machine, ...call: Parameters<Host["forward"]>): void;
 }
 
 /** A machine in the simulation of the core. The oracle sees its writes, its restarts and its steps. */
@@ -47,15 +34,14 @@ export class Machine extends BaseMachine<Disk> {
 
   constructor(id: NodeId, world: World, wire: Wire, bucket: Bucket) {
     const { oracle, plan } = world;
-    const sizes = { options: plan.options.store, memory: plan.memory };
-    const createDisk = (faults: DiskFaults): Disk =>
-      new Disk({ ...sizes, drawFault: () => faults.draw() }, oracle.observer(id), plan.disk.bytesMax);
-    super(`n${id}`, world, bucket, createDisk);
+    super(`n${id}`, world, (setup) => new Disk(setup, oracle.observer(id), plan.disk.bytesMax));
+    const way = () => ({ leave: (effect: () => void) => this.leave(effect), back: this.wayBack() });
+    this.archive = plan.archive.isThere ? bucket.from(way) : null;
     this.id = id;
     this.#world = world;
     this.#wire = wire;
     oracle.attach(id, this.disk, () => this.now());
-    this.watch = new Watch(id, this.disk, world);
+    this.watch = new Watch(id, this.disk, world, this.timers);
   }
 
   /** The status of the node in memory; null while there is none. */
@@ -79,7 +65,7 @@ export class Machine extends BaseMachine<Disk> {
   }
 
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
-    this.#arrive(
+    this.arrive(
       (node) => {
         this.#mayCheckLeader ||= messages.some(({ type }) => type === "PreVote");
         node.receive(messages, (answer) => this.leave(() => reply(answer)));
@@ -95,7 +81,7 @@ export class Machine extends BaseMachine<Disk> {
     mayForward: boolean,
     answer: (answer: Answer, readable: number) => void,
   ): void {
-    this.#arrive(
+    this.arrive(
       (node) =>
         node.request(request, timeoutMs, mayForward, (result) => {
           const readable = node.replica?.readableIndex ?? 0;
@@ -114,14 +100,24 @@ export class Machine extends BaseMachine<Disk> {
     this.#world.oracle.restarted(this.id);
   }
 
-  protected superseded(): void {
+  /**
+   * The platform begins another instance of the object, and the old one goes on for `overlapMs`. This only
+   * happens if all writes are on disk, because the others would be lost, as in a crash. If `isStale`, the old
+   * instance goes on reading a copy of the database, and only a write shows it that it is superseded.
+   */
+  supersede(overlapMs: number, isStale = false): void {
+    if (this.node === null || this.disk.unsyncedUnits > 0) return;
+    this.say(() => "begins another instance");
+    const storage = this.disk.supersede(isStale);
+    this.oldInstance.begin({ node: this.node, instance: this.instance, storage, isStale }, overlapMs);
     this.#world.oracle.restarted(this.id);
+    this.forget();
   }
 
   send(to: NodeId, messages: readonly Message[]): PeerCall {
     if (!this.#sleepsWithout.includes(to)) this.watch.deeds += 1;
     const call = this.openCall(to);
-    this.leave(() => this.#wire.send(this, to, messages, call.failed, call.answered));
+    this.leave(() => this.#wire.send(this, to, messages, call));
     return call;
   }
 
@@ -136,25 +132,11 @@ export class Machine extends BaseMachine<Disk> {
 
   /**
    * There is only one shard here. Its former members keep their rows and are not told to stop, because that
-   * is harder on consensus. The simulation of splits decommissions them.
+   * is harder on consensus. On the simulated platform, they are decommissioned.
    */
   ask({ shard }: NodeAddress, { kind }: Request, _timeoutMs: number, answer: (answer: Answer) => void): void {
     if (kind !== "decommission") throw new Error(`there is no shard ${shard}`);
     this.after(0, () => answer({ kind, isDone: true }));
-  }
-
-  /** The watch must know which timers are pending, to tell whether an awake node will go on by itself. */
-  override after(ms: number, run: () => void): () => void {
-    const back = this.wayBack();
-    const timer = this.#world.scheduler.after(ms, () => {
-      this.watch.timers.delete(timer);
-      back(run);
-    });
-    this.watch.timers.add(timer);
-    return () => {
-      this.watch.timers.delete(timer);
-      timer.cancel();
-    };
   }
 
   override wakeAt(at: number): void {
@@ -186,14 +168,16 @@ export class Machine extends BaseMachine<Disk> {
   protected override forget(): void {
     super.forget();
     this.#status = null;
-    this.watch.timers.clear();
   }
 
-  /** An old instance that still reads gets mostly the events that keep it unaware: they do the most harm. */
-  #arrive(input: Input, keepsUnaware: (staleTerm: number) => boolean): void {
-    const { staleTerm } = this.oldInstance;
-    if (staleTerm === null) this.arrive(input);
-    else this.arrive(input, keepsUnaware(staleTerm) ? 0.95 : 0.02);
+  /**
+   * An event from outside may go to the old instance. One that still reads gets mostly the events that keep
+   * it unaware: they do the most harm.
+   */
+  arrive(input: Input, keepsUnaware?: (staleTerm: number) => boolean): void {
+    const { staleTerm, instance: old } = this.oldInstance;
+    const chanceOfOld = staleTerm === null || !keepsUnaware ? 0.5 : keepsUnaware(staleTerm) ? 0.95 : 0.02;
+    this.stepOf(old !== null && this.#world.random.chance(chanceOfOld) ? old : this.instance, input);
   }
 
   protected runAndCheck(input: Input): "done" | "failed" {
@@ -201,7 +185,7 @@ export class Machine extends BaseMachine<Disk> {
     const before = this.watch.stillness();
     this.#status = null;
     try {
-      input(this.loadNode(this.#world.plan.options));
+      input(this.loadNode());
     } catch (error) {
       if (!(error instanceof DiskFault)) throw this.findingFor(error);
       const { status } = this;

@@ -5,14 +5,14 @@
 
 import type { Message } from "../../../src/raft/messages.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
-import { BaseNemesis } from "./base-nemesis.ts";
 import type { Machine } from "./machine.ts";
 import type { Network } from "./network.ts";
 import { interfere } from "./non-member.ts";
-import { repeat, type World } from "./world.ts";
+import { sicken, sicknessesAt } from "./sickness.ts";
+import type { World } from "./world.ts";
 
 /** Breaks things at random moments. */
-export class Nemesis extends BaseNemesis<Machine> {
+export class Nemesis {
   readonly #world: World;
   readonly #machines: readonly Machine[];
   readonly #network: Network;
@@ -23,33 +23,40 @@ export class Nemesis extends BaseNemesis<Machine> {
   #split = { partner: 0, term: 0, until: Number.NEGATIVE_INFINITY };
 
   constructor(world: World, machines: readonly Machine[], network: Network) {
-    super(world, () => machines);
     this.#world = world;
     this.#machines = machines;
     this.#network = network;
   }
 
+  /** Starting a fault draws a random number, so another order would give all known seeds another meaning. */
   start(): void {
-    const { nemesis } = this.#world.plan;
-    this.startCrashes();
-    this.startCrashesOfAll();
-    this.startEvictions(Number.POSITIVE_INFINITY);
-    this.startOverlaps(nemesis.supersedeEveryMs);
-    this.startFullDisks();
-    this.startClockJumps();
-    this.startSickness();
-    this.every(nemesis.nonMemberEveryMs, "a non-member's message", () =>
-      interfere(this.anyone(), this.#world.random),
+    const { random, plan } = this.#world;
+    const { nemesis, disk, clock } = plan;
+    this.#every(nemesis.crashEveryMs, "crash", () => this.crash(this.#anyone()));
+    this.#every(nemesis.crashAllEveryMs, "crash of all", () => {
+      for (const machine of this.#machines) this.crash(machine);
+    });
+    this.#every(nemesis.evictEveryMs, "eviction", () => this.#anyone().crash(0, Number.POSITIVE_INFINITY));
+    this.#every(nemesis.supersedeEveryMs, "overlap of two instances", () =>
+      this.#anyone().supersede(random.float() * nemesis.overlapMsMax),
     );
+    this.#every(disk.fullEveryMs, "disk full", () =>
+      this.#anyone().faults.fill(random.float() * disk.fullMsMax),
+    );
+    this.#every(clock.jumpEveryMs, "clock jump", () =>
+      this.#anyone().clock.jump((2 * random.float() - 1) * clock.jumpMsMax),
+    );
+    this.#every(nemesis.sickEveryMs, "sick node", () => this.#sicken());
+    this.#every(nemesis.nonMemberEveryMs, "a non-member's message", () => interfere(this.#anyone(), random));
     const isAlone = this.#machines.length === 1 && this.#world.plan.clients.changers === 0;
     if (isAlone) return;
-    this.startPartitions(0.5);
-    this.every(nemesis.bridgeEveryMs, "bridge between two halves", () => this.#bridge());
-    this.every(nemesis.oneWayEveryMs, "one-way cut", () => this.#cutOneWay());
-    this.every(nemesis.isolateLeaderEveryMs, "leader cut off", () => this.#isolateLeader());
-    this.every(nemesis.splitInstancesEveryMs, "old instance that still reads", () => this.#splitInstances());
+    this.#every(nemesis.partitionEveryMs, "partition", () => this.#partition());
+    this.#every(nemesis.bridgeEveryMs, "bridge between two halves", () => this.#partition(this.#anyone().id));
+    this.#every(nemesis.oneWayEveryMs, "one-way cut", () => this.#cutOneWay());
+    this.#every(nemesis.isolateLeaderEveryMs, "leader cut off", () => this.#isolateLeader());
+    this.#every(nemesis.splitInstancesEveryMs, "old instance that still reads", () => this.#splitInstances());
     // In a ring of three, all are neighbours.
-    if (this.#machines.length > 3) this.every(nemesis.ringEveryMs, "ring of majorities", () => this.#ring());
+    if (this.#machines.length > 3) this.#every(nemesis.ringEveryMs, "ring of majorities", () => this.#ring());
   }
 
   /** Loses the writes that are not durable, or keeps a random part of them. */
@@ -63,24 +70,30 @@ export class Nemesis extends BaseNemesis<Machine> {
   isolate(machine: Machine): void {
     const { random } = this.#world;
     const way = random.pick(["both", "both", "out", "in"] as const);
-    const friend = random.chance(0.4) ? this.anyone().id : machine.id;
+    const friend = random.chance(0.4) ? this.#anyone().id : machine.id;
     const others = this.#machines.filter(({ id }) => id !== machine.id && id !== friend);
     if (way !== "in") this.#cutFor(others.map(({ id }) => [machine.id, id]));
     if (way !== "out") this.#cutFor(others.map(({ id }) => [id, machine.id]));
   }
 
-  protected every(everyMs: number, fault: string, strike: () => void): void {
-    const { scheduler, coverage, trace } = this.#world;
-    repeat(this.#world, everyMs, () => {
-      coverage.count(`fault: ${fault}`);
-      trace.say(scheduler.now, () => `fault: ${fault}`);
+  #every(everyMs: number, fault: string, strike: () => void): void {
+    this.#world.repeat(everyMs, () => {
+      this.#world.coverage.count(`fault: ${fault}`);
+      this.#world.say(() => `fault: ${fault}`);
       strike();
     });
   }
 
-  protected cut(isCut: (from: Machine, to: Machine) => boolean): void {
-    const network = this.#network;
-    this.#cutFor(this.#links().filter(([from, to]) => isCut(network.machine(from), network.machine(to))));
+  #anyone(): Machine {
+    return this.#world.random.pick(this.#machines);
+  }
+
+  /** Mostly, the last patient recovers when the next falls sick. */
+  #sicken(): void {
+    const { random, plan } = this.#world;
+    const sicknesses = Object.values(sicknessesAt(plan.options.electionTimeoutMs));
+    for (const machine of this.#machines) if (random.chance(0.7)) machine.symptoms = null;
+    sicken(this.#world, this.#anyone(), { ...random.pick(sicknesses), ...random.pick(sicknesses) });
   }
 
   /**
@@ -90,7 +103,7 @@ export class Nemesis extends BaseNemesis<Machine> {
    */
   #splitInstances(): void {
     const { random, plan, scheduler } = this.#world;
-    const [leader, follower] = [this.#machines.find(({ leads }) => leads), this.anyone()];
+    const [leader, follower] = [this.#machines.find(({ leads }) => leads), this.#anyone()];
     const mayStillRead = scheduler.now < this.#split.until + plan.clients.timeoutMsMax;
     if (leader === undefined || leader === follower || mayStillRead) return;
     const { voters = [], outgoing = [] } = leader.status?.configuration ?? {};
@@ -116,10 +129,9 @@ export class Nemesis extends BaseNemesis<Machine> {
     return isHeld && !this.#world.healed ? Math.max(0, until - this.#world.scheduler.now) : 0;
   }
 
-  /** Two halves, and a node that reaches both. */
-  #bridge(): void {
+  /** Two halves, and maybe a node that reaches both. */
+  #partition(bridge?: NodeId): void {
     const { random } = this.#world;
-    const bridge = this.anyone().id;
     const side = new Map(this.#machines.map(({ id }) => [id, random.chance(0.5)]));
     const isBetween = ([from, to]: readonly [NodeId, NodeId]): boolean =>
       from !== bridge && to !== bridge && side.get(from) !== side.get(to);

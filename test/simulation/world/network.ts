@@ -6,15 +6,12 @@
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Message } from "../../../src/raft/messages.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
+import type { OpenCall } from "./base-machine.ts";
 import { BaseNetwork } from "./base-network.ts";
 import { damage, hasEntries } from "./damage.ts";
-import type { Machine, Wire } from "./machine.ts";
-import type { Timer } from "./scheduler.ts";
+import type { Machine } from "./machine.ts";
 import { sickCall } from "./sickness.ts";
 import type { World } from "./world.ts";
-
-/** The clients' end of a link: nothing cuts them off, but their calls get lost. */
-export const outside: NodeId = 0;
 
 /** How many calls are remembered. */
 const pastMax = 16;
@@ -23,8 +20,7 @@ const pastMax = 16;
 export type Eavesdropper = (from: Machine, messages: readonly Message[]) => number;
 
 /** Calls between the machines of one shard. The oracle and the adversary see every message. */
-export class Network extends BaseNetwork<NodeId> implements Wire {
-  readonly #world: World;
+export class Network extends BaseNetwork<World> {
   readonly #machines: readonly Machine[];
   readonly #cuts = new Set<number>();
   /** Some calls of the past, any of which may come once more. */
@@ -35,8 +31,7 @@ export class Network extends BaseNetwork<NodeId> implements Wire {
   onForward: (request: Request) => void = () => {};
 
   constructor(world: World, machines: readonly Machine[]) {
-    super(world, outside);
-    this.#world = world;
+    super(world);
     this.#machines = machines;
   }
 
@@ -61,32 +56,26 @@ export class Network extends BaseNetwork<NodeId> implements Wire {
     this.#cuts.clear();
   }
 
-  send(
-    from: Machine,
-    to: NodeId,
-    messages: readonly Message[],
-    failed: () => void,
-    answered: () => boolean,
-  ): void {
-    const call = new Call(this, this.#world, from, to, answered, failed);
+  send(from: Machine, to: NodeId, messages: readonly Message[], open: OpenCall): void {
+    const deliver = this.#openCall(from, to, open);
     const delay = this.inspect(from, messages);
-    this.sendOnceOrTwice(() => call.deliver(messages, delay));
-    if (this.#world.healed) return;
-    this.#past[this.#world.random.below(pastMax)] = { from, to, messages };
-    this.maybeReplay(20, () => new Call(this, this.#world, from, to).deliver(messages, 0));
+    this.sendOnceOrTwice(() => deliver(messages, delay));
+    if (this.world.healed) return;
+    this.#past[this.world.random.below(pastMax)] = { from, to, messages };
+    this.maybeReplay(20, () => this.#replay(from, to, messages));
   }
 
   /** Past calls arrive again, or for the first time. */
   replayPast(): void {
     for (const { from, to, messages } of Object.values(this.#past)) {
-      new Call(this, this.#world, from, to).deliver(messages, 0);
+      this.#replay(from, to, messages);
     }
   }
 
   /** All messages pass here when they leave, answers too. */
   inspect(from: Machine, messages: readonly Message[]): number {
-    for (const message of messages) this.#world.oracle.left(message, from);
-    this.#world.trace.say(this.#world.scheduler.now, () => messages.map(describe).join("; "));
+    for (const message of messages) this.world.oracle.left(message, from);
+    this.world.say(() => messages.map(describe).join("; "));
     return this.eavesdrop(from, messages);
   }
 
@@ -98,7 +87,7 @@ export class Network extends BaseNetwork<NodeId> implements Wire {
     answer: (answer: Answer | null) => void,
   ): void {
     const target = this.machine(to);
-    const settle = this.firstReply(timeoutMs, answer);
+    const settle = this.world.scheduler.firstReply(timeoutMs, answer);
     const sentAt = from.now();
     const node = String(to);
     const beganAt = "beganAt" in request ? (request.beganAt ?? null) : null;
@@ -119,79 +108,54 @@ export class Network extends BaseNetwork<NodeId> implements Wire {
     return this.#machines[id - 1] as Machine;
   }
 
-  /** Public here, because the clients of this simulation make their own calls. */
-  override travel(from: NodeId, to: NodeId, arrive: () => void, delayMs = 0): void {
-    super.travel(from, to, arrive, delayMs);
-  }
-
   protected isCut(from: NodeId, to: NodeId): boolean {
     return this.#cuts.has(linkOf(from, to));
   }
 
   protected drawLatencyMs(): number {
-    const { random, plan, healed } = this.#world;
+    const { random, plan, healed } = this.world;
     const { latencyMsMin, latencyMsMax, slow, extraDelayMsMax } = plan.network;
     const usual = latencyMsMin + random.float() * (latencyMsMax - latencyMsMin);
     return !healed && random.chance(slow) ? usual + random.float() * extraDelayMsMax : usual;
   }
-}
 
-/** One call and its response. Its sender may hear that it failed, even after it was delivered. */
-class Call {
-  readonly #network: Network;
-  readonly #world: World;
-  readonly #from: Machine;
-  readonly #to: NodeId;
-  readonly #answered: () => boolean;
-  #timeout: Timer | null = null;
-
-  constructor(
-    network: Network,
-    world: World,
-    from: Machine,
-    to: NodeId,
-    answered = (): boolean => true,
-    failed?: () => void,
-  ) {
-    this.#answered = answered;
-    this.#network = network;
-    this.#world = world;
-    this.#from = from;
-    this.#to = to;
+  #replay(from: Machine, to: NodeId, messages: readonly Message[]): void {
     const { instance } = from;
-    const { random, plan, healed, scheduler } = world;
-    if (!healed && random.chance(plan.network.silentLoss)) return;
-    this.#timeout = scheduler.after(plan.network.timeoutMs, failed ?? (() => from.unreachable(to, instance)));
-  }
-
-  deliver(messages: readonly Message[], delayMs: number): void {
-    const { random, plan, healed, coverage } = this.#world;
-    const target = this.#network.machine(this.#to);
-    // Here the sender learns of a failure by its timeout.
-    const { there, back } = sickCall(this.#world, this.#from, target, () => {});
-    const respond = (answers: readonly Message[]): void => {
-      const delay = this.#network.inspect(target, answers);
-      if (!healed && random.chance(plan.network.lostResponse))
-        coverage.count("fault: call failed after delivery");
-      else back(() => this.#network.travel(this.#to, this.#from.id, () => this.#settle(answers), delay));
-    };
-    const arriving = this.#damaged(messages);
-    there(() =>
-      this.#network.travel(this.#from.id, this.#to, () => target.receive(arriving, respond), delayMs),
+    this.#openCall(from, to, { failed: () => from.unreachable(to, instance), answered: () => true })(
+      messages,
+      0,
     );
   }
 
+  /** Returns a function that delivers the call. Its sender may hear that it failed, even after that. */
+  #openCall(from: Machine, to: NodeId, { failed, answered }: OpenCall) {
+    const { random, plan, healed, scheduler } = this.world;
+    const isSilent = !healed && random.chance(plan.network.silentLoss);
+    const timeout = isSilent ? null : scheduler.after(plan.network.timeoutMs, failed);
+    const settle = (answers: readonly Message[]): void => {
+      timeout?.cancel();
+      if (answered() && answers.length > 0) from.receive(answers, (more) => this.inspect(from, more));
+    };
+    return (messages: readonly Message[], delayMs: number): void => {
+      const target = this.machine(to);
+      // Here the sender learns of a failure by its timeout.
+      const { there, back } = sickCall(this.world, from, target, () => {});
+      const respond = (answers: readonly Message[]): void => {
+        const delay = this.inspect(target, answers);
+        if (!healed && random.chance(plan.network.lostResponse))
+          this.world.coverage.count("fault: call failed after delivery");
+        else back(() => this.travel(to, from.id, () => settle(answers), delay));
+      };
+      const arriving = this.#damaged(messages);
+      there(() => this.travel(from.id, to, () => target.receive(arriving, respond), delayMs));
+    };
+  }
+
   #damaged(messages: readonly Message[]): readonly Message[] {
-    const { random, plan, healed, coverage } = this.#world;
+    const { random, plan, healed, coverage } = this.world;
     if (healed || !messages.some(hasEntries) || !random.chance(plan.network.damage)) return messages;
     coverage.count("fault: entry damaged on its way");
     return messages.map((message) => (hasEntries(message) ? damage(message, random) : message));
-  }
-
-  #settle(answers: readonly Message[]): void {
-    this.#timeout?.cancel();
-    if (this.#answered() && answers.length > 0)
-      this.#from.receive(answers, (more) => this.#network.inspect(this.#from, more));
   }
 }
 

@@ -6,26 +6,14 @@ import { Oracle } from "../checks/oracle.ts";
 import { Disk } from "./disk.ts";
 import { drawPlan } from "./draw-plan.ts";
 import { OutputGate } from "./output-gate.ts";
-import { Random } from "./random.ts";
-import { Scheduler } from "./scheduler.ts";
-import { Coverage, Trace } from "./trace.ts";
+import { Surroundings } from "./world.ts";
 
 /** A gate over the disk of a member, and what came out of the gate. */
 function setUp() {
-  const plan = drawPlan(1);
-  const coverage = new Coverage();
+  const world = new Surroundings(1, false, drawPlan(1));
+  world.healed = true;
+  const { plan, coverage, scheduler } = world;
   const oracle = new Oracle(plan.options, coverage);
-  const scheduler = new Scheduler();
-  const world = {
-    plan,
-    coverage,
-    oracle,
-    scheduler,
-    random: new Random(1),
-    trace: new Trace(false),
-    healed: true,
-    quietUntil: 0,
-  };
   const setup = { options: plan.options.store, memory: plan.memory, drawFault: () => "none" as const };
   const disk = new Disk(setup, oracle.observer(1), plan.disk.bytesMax);
   const out: string[] = [];

@@ -1,6 +1,6 @@
 import type { UnsyncedDisk } from "./base-disk.ts";
 import type { Timer } from "./scheduler.ts";
-import type { Surroundings } from "./world.ts";
+import { amountOf, type Surroundings } from "./world.ts";
 
 interface Held {
   /** It leaves once this unit is on disk. */
@@ -86,12 +86,10 @@ export class OutputGate {
 
   #flushMs(): number {
     if (this.isManual) return Number.POSITIVE_INFINITY;
-    const { random, plan, healed, coverage } = this.#world;
+    const { random, plan } = this.#world;
     const { syncMsMin, syncMsMax, stall, stallMsMax } = plan.disk;
     const usual = Math.max(this.flushMsMin, syncMsMin + random.float() * (syncMsMax - syncMsMin));
-    if (healed || !random.chance(stall)) return usual;
-    coverage.count("fault: disk stalled");
-    return usual + random.float() * stallMsMax;
+    return usual + amountOf(this.#world, stall, "disk stalled", stallMsMax);
   }
 
   /** Unit by unit, so that each message is judged by what is on disk when it leaves. */

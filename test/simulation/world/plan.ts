@@ -24,6 +24,9 @@ export interface Plan {
   readonly sleepsAtEnd: boolean;
 }
 
+/** What disks, clocks, alarms and buckets need, in any simulation. */
+export type MachinePlan = Pick<Plan, "options" | "memory" | "disk" | "clock" | "archive">;
+
 export interface NetworkPlan {
   readonly latencyMsMin: number;
   readonly latencyMsMax: number;

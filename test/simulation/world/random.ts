@@ -1,3 +1,4 @@
+import crc32 from "crc-32";
 import { xoroshiro128plus } from "pure-rand/generator/xoroshiro128plus";
 
 const warmUp = 16;
@@ -36,3 +37,7 @@ export class Random {
     return items[this.below(items.length)] as T;
   }
 }
+
+/** The random numbers that a seed has for one purpose. They don't depend on what else it draws. */
+export const streamOf = (seed: number, name: string): Random =>
+  new Random(crc32.str(name) ^ Math.imul(seed, 0x85ebca6b));

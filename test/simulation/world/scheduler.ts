@@ -32,6 +32,19 @@ export class Scheduler {
     return timer;
   }
 
+  /** Returns a function that takes a call's replies. `done` gets the first, or null if none comes in time. */
+  firstReply<T>(timeoutMs: number, done: (reply: T | null) => void): (reply: T | null) => void {
+    let isSettled = false;
+    const settle = (reply: T | null): void => {
+      if (isSettled) return;
+      isSettled = true;
+      timer.cancel();
+      done(reply);
+    };
+    const timer = this.after(timeoutMs, () => settle(null));
+    return settle;
+  }
+
   /** When the next timer runs. Infinity if there is none. */
   get nextAt(): number {
     while (this.#heap[0]?.run === null) this.#pop();

@@ -17,8 +17,11 @@ export interface Symptoms {
   readonly restartEveryMs?: number;
 }
 
-interface Patient {
+interface End {
   symptoms: Symptoms | null;
+}
+
+interface Patient extends End {
   readonly isUp: boolean;
   crash(downMs: number): void;
 }
@@ -57,9 +60,9 @@ const healthyCall = { there: atOnce, back: atOnce };
 
 /** What the sickness of its ends adds to a call. Null stands for a Worker or a client. */
 export function sickCall(
-  { random, scheduler }: Surroundings,
-  from: Patient | null,
-  to: Patient,
+  { random, scheduler }: Pick<Surroundings, "random" | "scheduler">,
+  from: End | null,
+  to: End,
   fail: () => void,
 ): { readonly there: Leg; readonly back: Leg } {
   if (!from?.symptoms && !to.symptoms) return healthyCall;
@@ -77,5 +80,5 @@ export function sickCall(
 }
 
 /** What slow links add to one way. */
-export const sickWayMs = (from: Patient | null, to: Patient | null): number =>
+export const sickWayMs = (from: End | null, to: End | null): number =>
   Math.max(from?.symptoms?.linkMs ?? 0, to?.symptoms?.linkMs ?? 0) / 2;

@@ -1,3 +1,4 @@
+import type { ClockPlan } from "./plan.ts";
 import type { Surroundings } from "./world.ts";
 
 /** The wall clock of every node begins near this. */
@@ -12,20 +13,23 @@ export class WallClock {
   #rate: number;
   #offsetMs: number;
 
-  constructor(world: Surroundings) {
-    const { drift, jumpMsMax } = world.plan.clock;
+  constructor(
+    world: Surroundings,
+    { drift, jumpMsMax }: Pick<ClockPlan, "drift" | "jumpMsMax"> = world.plan.clock,
+  ) {
     this.#world = world;
     this.#rate = 1 + drift * (2 * world.random.float() - 1);
     this.#offsetMs = epochMs + world.random.float() * jumpMsMax;
   }
 
-  now(): number {
-    return Math.floor(this.#exact());
+  /** What it shows at a virtual time, by default now. */
+  now(time?: number): number {
+    return Math.floor(this.#exact(time));
   }
 
   /** Virtual milliseconds until this clock, which shows whole milliseconds, shows `at` or more. */
-  until(at: number): number {
-    return Math.max(0, (Math.ceil(at) + roundingMs - this.#exact()) / this.#rate);
+  until(at: number, from?: number): number {
+    return Math.max(0, (Math.ceil(at) + roundingMs - this.#exact(from)) / this.#rate);
   }
 
   jump(ms: number): void {
@@ -39,7 +43,7 @@ export class WallClock {
     this.#offsetMs = shown - this.#world.scheduler.now;
   }
 
-  #exact(): number {
-    return this.#offsetMs + this.#rate * this.#world.scheduler.now;
+  #exact(time = this.#world.scheduler.now): number {
+    return this.#offsetMs + this.#rate * time;
   }
 }

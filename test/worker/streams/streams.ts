@@ -1,6 +1,6 @@
 import { formatOffset, parseOffset } from "../../../src/protocol/http/stream-offset.ts";
 import { waitMsOf } from "../../../src/routing/node-calls.ts";
-import { socketIn } from "../../simulation/cluster/socket.ts";
+import { socketIn } from "../../simulation/platform/socket.ts";
 import { type Answered, Harness, type Vars, withoutWait } from "../api/harness.ts";
 import { expectDocumented } from "./documented.ts";
 

@@ -6,14 +6,16 @@
  * under traffic, and must be named. A minute after its end, all must be well again.
  */
 
-import { defaultStoreOptions } from "../../../../src/base/store-options.ts";
 import { Timberline } from "../../../../src/client/timberline.ts";
 import { shardIdOf } from "../../../../src/log/slot.ts";
+import { optionsFrom } from "../../../../src/protocol/platform/node-options.ts";
 import { require } from "../../checks/finding.ts";
-import { Isolate } from "../../splits/isolate.ts";
-import { bytesOf } from "../checker.ts";
+import { handlersIn, openLetters } from "../../workloads/handlers/stored.ts";
+import { bytesOf } from "../../workloads/log/checker.ts";
+import { DirectClient } from "../direct-client.ts";
 import type { Edge } from "../edge.ts";
-import { handlersIn, openLetters } from "../handlers/stored.ts";
+import { WORK_MS_MAX } from "../final-phase.ts";
+import type { ClusterPlan } from "../plan.ts";
 import { handlerFaults } from "./handler-faults.ts";
 import { nodeFaults } from "./node-faults.ts";
 import { allIsWell, VerdictOracle } from "./oracle.ts";
@@ -36,28 +38,31 @@ const drills = {
 };
 
 /** The drills take turns. */
-export function drillOf(simulation: keyof typeof drills, seed: number): DrillName | null {
-  const names = drills[simulation];
+export function drillOf({ seed, workloads }: ClusterPlan): DrillName | null {
+  const names = drills[workloads.includes("handlers") ? "handlers" : "cluster"];
   return seed % SEEDS_PER_DRILL === 0 ? (names[(seed / SEEDS_PER_DRILL) % names.length] ?? null) : null;
 }
 
 export async function checkVerdicts(end: RunEnd, edge: Edge, drill: DrillName | null): Promise<void> {
-  const { world, network } = end;
-  const oracle = new VerdictOracle(world, network, edge);
+  const { world, cluster } = end;
+  const oracle = new VerdictOracle(world, cluster, edge);
   const client = new Timberline({ ...edge.clientOptions, WebSocket: null, retryForMs: 0 });
-  edge.callsForStatus = true;
-  for (const machine of network.machines) if (!machine.isUp) machine.heal();
+  for (const machine of cluster.machines) if (!machine.isUp) machine.heal();
+  // A workload may have filled a tiny storage. The warnings about that are true until there is more room.
+  if (world.plan.options.storageBytesMax < optionsFrom(world.plan.vars).storageBytesMax) raiseLimits(end);
   // An idle shard only looks for a missing member once a minute.
-  await new Isolate(world, network).list();
+  await new DirectClient(cluster).list();
   await world.sleep(GONE_AFTER_MS);
+  const objects = [...cluster.machines, ...cluster.runners.values()];
+  const busy = new Set(objects.filter(({ isInMemory }) => isInMemory));
   await oracle.check("a minute after the run's faults", allIsWell);
+  await world.eventually("idle objects leave memory", WORK_MS_MAX, () => {
+    for (const object of busy) if (!object.isInMemory) busy.delete(object);
+    return [...busy].map(({ name }) => name).join();
+  });
   if (drill === null) return;
 
-  // With tiny limits, even a healthy follower has to catch up now and then, and the status says so.
-  Object.assign(world.plan.options.store, { catchUpMax: defaultStoreOptions.catchUpMax });
-  Object.assign(world.plan.options, { appendBytesMax: 524_288 });
-  // Raft reads its options when it starts.
-  redeploy(end);
+  raiseLimits(end);
   await dismissLetters(end, client);
   const site = siteOf(end, client);
   await site.append();
@@ -65,17 +70,27 @@ export async function checkVerdicts(end: RunEnd, edge: Edge, drill: DrillName | 
   else await suffer(site, oracle, drill, await faults[drill](site));
 }
 
+/** With tiny limits, even light traffic splits a shard or leaves a follower behind. */
+function raiseLimits(end: RunEnd): void {
+  const { options, vars } = end.world.plan;
+  const { store, split, archive: _, ...production } = optionsFrom(vars);
+  Object.assign(options, production, { split: { ...split, shardsMax: options.split.shardsMax } });
+  Object.assign(options.store, { catchUpMax: store.catchUpMax });
+  // Raft reads its options when it starts.
+  redeploy(end);
+}
+
 /** While a letter is open, `/alertz` fails whatever the drill does. */
-async function dismissLetters({ world, network: { oracle } }: RunEnd, client: Timberline): Promise<void> {
+async function dismissLetters({ world, cluster: { oracle } }: RunEnd, client: Timberline): Promise<void> {
   for (const name of new Set(oracle.ledgers.flatMap(handlersIn)))
     if (openLetters(oracle, name).length > 0) await client.handler(name).dismissDeadLetters();
   await world.sleep(GONE_AFTER_MS);
 }
 
 function siteOf(end: RunEnd, client: Timberline): DrillSite {
-  const { world, network } = end;
-  const ledger = world.random.pick(network.oracle.ledgers);
-  const voters = ledger.configuration.voters.map((id) => network.machine(ledger.shard, id));
+  const { world, cluster } = end;
+  const ledger = world.random.pick(cluster.oracle.ledgers);
+  const voters = cluster.votersOf(ledger);
   const log = logIn(ledger, "log-drill/in/");
   let last = 2_000_000;
   const record = () => ({ bytes: bytesOf(++last) });

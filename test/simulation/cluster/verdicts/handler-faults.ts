@@ -2,7 +2,7 @@
 
 import { define, type HandlerContext } from "../../../../src/handlers/runner/definition.ts";
 import { shardIdOf } from "../../../../src/log/slot.ts";
-import { Isolate } from "../../splits/isolate.ts";
+import { DirectClient } from "../direct-client.ts";
 import { allIsWell } from "./oracle.ts";
 import { type BeginFault, type DrillSite, logIn, stopMachines } from "./site.ts";
 
@@ -13,15 +13,15 @@ async function deploy(
   run: (context: HandlerContext) => void,
   maxRetries = 20,
 ): Promise<void> {
-  const { deployments, network, world } = site;
+  const { deployments, cluster, world } = site;
   const options = { logs: "log-drill/in/*", onFailure: "stop", maxRetries } as const;
   const added = define(handler, options, {
     form: "record",
     run: (_: unknown, context: HandlerContext) => run(context),
   });
-  deployments?.end([...deployments.newest.code, added]);
+  deployments.deploy("drill", [added]);
   // A sleeping shard only meets new code with its next request.
-  await new Isolate(world, network).list();
+  await new DirectClient(cluster).list();
   await world.sleep(1_000);
 }
 
@@ -73,10 +73,12 @@ export const handlerFaults = {
   },
 
   "timers wait for another shard": async (site) => {
-    const { network, ledger, log, record } = site;
-    const other = network.oracle.ledgers.findLast((one) => one !== ledger);
+    const { cluster, ledger, log, record } = site;
+    const other = cluster.oracle.ledgers.findLast((one) => one !== ledger);
     if (other === undefined) return null;
     await deploy(site, ({ emit }) => emit(logIn(other, "log-drill/out/"), record(), { delay: 1_000 }));
+    // The deployment has restarted the Worker, which may need the other shard to find this one.
+    await site.client.cluster().status();
     return {
       named: [
         { kinds: ["timers-overdue"], handler, log },
@@ -85,7 +87,7 @@ export const handlerFaults = {
       takesAppends: false,
       needsOperator: true,
       requestEveryMs: 10_000,
-      end: stopMachines(network.machines.filter(({ shard }) => shard === other.shard)),
+      end: stopMachines(cluster.machines.filter(({ shard }) => shard === other.shard)),
     };
   },
 } satisfies Record<string, BeginFault>;

@@ -4,9 +4,9 @@ import type { VerdictKind } from "../../../../src/client/verdict.ts";
 import { createCommand } from "../../../../src/log/state.ts";
 import type { MapView } from "../../../../src/store/map/keys.ts";
 import { require } from "../../checks/finding.ts";
-import type { Machine } from "../../splits/machine.ts";
-import type { Barrier } from "../../splits/network.ts";
 import { type Symptoms, sicken } from "../../world/sickness.ts";
+import type { Barrier } from "../cluster.ts";
+import type { Machine } from "../machine.ts";
 import { allIsWell, type Expected } from "./oracle.ts";
 import {
   type BeginFault,
@@ -75,12 +75,11 @@ export const nodeFaults = {
   }),
 
   "a node is cut off": ofMinority((site) => {
-    const { world, network, victim } = site;
+    const { world, cluster, victim } = site;
     const way = world.random.pick(["in", "out", "both"]);
     const barrier: Barrier = (from, to) =>
       (way !== "in" && from === victim) || (way !== "out" && to === victim);
-    network.barriers.add(barrier);
-    return { ...withoutVictim(site, { kinds: ["node-cut-off"] }), end: () => network.barriers.clear() };
+    return { ...withoutVictim(site, { kinds: ["node-cut-off"] }), end: cluster.cut(barrier) };
   }),
 
   "a node restarts every 5 s": ofMinority((site) => {
@@ -118,9 +117,12 @@ export const nodeFaults = {
     return { ...outage, named: [...named, { kinds: ["no-majority"], shard }], end: stopMachines(lost) };
   },
 
-  "all links are cut": ofMinority(({ network, shard, voters }) => {
-    network.barriers.add((from) => voters.includes(from));
-    return { ...outage, named: [{ kinds: ["no-leader"], shard }], end: () => network.barriers.clear() };
+  "all links are cut": ofMinority(({ cluster, shard, voters }) => {
+    return {
+      ...outage,
+      named: [{ kinds: ["no-leader"], shard }],
+      end: cluster.cut((from) => voters.includes(from)),
+    };
   }),
 
   "the storage is full": (site) => {
@@ -153,8 +155,6 @@ export const nodeFaults = {
     // Tiny chunks on a slow disk make a small snapshot take minutes.
     const { store } = world.plan.options;
     Object.assign(store, { chunkBytes: 100, catchUpMax: { rows: 1, bytes: 1 } });
-    // With a tiny limit, the leader would refuse most of the new logs, and the snapshot would end too soon.
-    Object.assign(world.plan.options, { uncommittedBytesMax: 1_000_000 });
     redeploy(site);
     stopMachines([victim]);
     await Promise.all([site.append(), world.sleep(15_000)]);
@@ -180,7 +180,7 @@ export const nodeFaults = {
     return { ...fault, named: [...fault.named, ...eachOf([victim], shard, "node-down")] };
   }),
 
-  "a node differs": ofMinority(async ({ world, client, ledger, victim, shard }) => {
+  "a node differs": ofMinority(async ({ world, client, victim, shard }) => {
     // The run's snapshots may have left unconfirmed copies, which outvote nobody.
     await client.cluster().compare({ shard });
     await world.sleep(10_000);
@@ -189,7 +189,7 @@ export const nodeFaults = {
     const watch = store.watch.bind(store);
     const wrong: MapView = { get: () => null, scan: () => [["wrong", new Uint8Array(1)]] };
     store.watch = (index, read) => watch(index, () => read(wrong));
-    ledger.maps.oddNode = victim.id;
+    victim.raft.maps.oddNode = victim.id;
     await client.cluster().compare({ shard });
     return {
       ...allIsWell,

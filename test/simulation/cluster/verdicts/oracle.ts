@@ -9,10 +9,10 @@ import type { ClusterVerdict, VerdictKind } from "../../../../src/client/verdict
 import { healthOf } from "../../../../src/wording/health.ts";
 import { shardsIn, spareNodes } from "../../../../src/wording/members.ts";
 import { require } from "../../checks/finding.ts";
-import type { SplitWorld } from "../../splits/world.ts";
+import { handlersIn, openLetters } from "../../workloads/handlers/stored.ts";
+import type { Cluster } from "../cluster.ts";
 import type { Edge } from "../edge.ts";
-import { handlersIn, openLetters } from "../handlers/stored.ts";
-import type { ClusterNetwork } from "../network.ts";
+import type { ClusterWorld } from "../world.ts";
 
 /** A verdict of one of these kinds, with all of these details. `says` is a part of its text. */
 export interface Expected extends Partial<Pick<ClusterVerdict, "shard" | "handler" | "log" | "reason">> {
@@ -42,13 +42,13 @@ function fits(verdict: ClusterVerdict, { kinds, node, says = "", ...details }: E
 }
 
 export class VerdictOracle {
-  readonly #world: SplitWorld;
-  readonly #network: ClusterNetwork;
+  readonly #world: ClusterWorld;
+  readonly #cluster: Cluster;
   readonly #edge: Edge;
 
-  constructor(world: SplitWorld, network: ClusterNetwork, edge: Edge) {
+  constructor(world: ClusterWorld, cluster: Cluster, edge: Edge) {
     this.#world = world;
-    this.#network = network;
+    this.#cluster = cluster;
     this.#edge = edge;
   }
 
@@ -94,7 +94,7 @@ export class VerdictOracle {
 
   /** Dead letters outlast their cause. */
   get #letters(): readonly Expected[] {
-    const { oracle } = this.#network;
+    const { oracle } = this.#cluster;
     return [...new Set(oracle.ledgers.flatMap(handlersIn))]
       .filter((handler) => openLetters(oracle, handler).length > 0)
       .map((handler) => ({ kinds: ["dead-letters"], handler }));
@@ -102,7 +102,7 @@ export class VerdictOracle {
 
   /** The run's operator may have removed members. */
   get #smallShards(): readonly Expected[] {
-    const sizes = this.#network.oracle.ledgers.map(({ configuration }) => configuration.voters.length);
+    const sizes = this.#cluster.oracle.ledgers.map(({ configuration }) => configuration.voters.length);
     return Math.min(...sizes) < 3 && Math.max(...sizes) > 1 ? [{ kinds: ["too-few-nodes"] }] : [];
   }
 

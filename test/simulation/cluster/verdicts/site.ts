@@ -2,19 +2,18 @@
 
 import type { Timberline } from "../../../../src/client/timberline.ts";
 import { hasSlot, slotOf } from "../../../../src/log/slot.ts";
-import { NodeHistory } from "../../../../src/node/history.ts";
-import type { Ledger } from "../../splits/ledger.ts";
-import type { Machine } from "../../splits/machine.ts";
-import type { SplitWorld } from "../../splits/world.ts";
-import type { Deployments } from "../handlers/deployments.ts";
-import type { ClusterNetwork } from "../network.ts";
+import type { Cluster } from "../cluster.ts";
+import type { Deployments } from "../deployments.ts";
+import type { Ledger } from "../ledger.ts";
+import type { Machine } from "../machine.ts";
+import type { ClusterWorld } from "../world.ts";
 import type { Truth } from "./oracle.ts";
 
 /** A cluster that has passed all other checks of its run. */
 export interface RunEnd {
-  readonly world: SplitWorld;
-  readonly network: ClusterNetwork;
-  readonly deployments?: Deployments;
+  readonly world: ClusterWorld;
+  readonly cluster: Cluster;
+  readonly deployments: Deployments;
 }
 
 /** One shard of that cluster. */
@@ -50,11 +49,8 @@ export function logIn(ledger: Ledger, prefix: string): string {
 }
 
 /** Restarts all nodes, in new isolates. */
-export function redeploy({ network }: RunEnd): void {
-  for (const machine of network.machines) {
-    machine.crash(0);
-    machine.history = new NodeHistory();
-  }
+export function redeploy({ cluster }: RunEnd): void {
+  for (const machine of cluster.machines) machine.redeploy();
 }
 
 /** Stops machines. Returns a function that brings them back. */

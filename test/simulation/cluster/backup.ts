@@ -1,0 +1,60 @@
+/** Backs up and restores a cluster with the code of the command line, but without files. */
+
+import { allLogs } from "../../../src/backup/format/contents.ts";
+import { BackupError, frame } from "../../../src/backup/format/frames.ts";
+import { stepsOf } from "../../../src/backup/format/replay.ts";
+import { BackupPosition, sectionsOf } from "../../../src/backup/format/sections.ts";
+import { Connection } from "../../../src/client/connection.ts";
+import { download } from "../../../src/client/download-backup.ts";
+import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
+import { sendControls, sendSteps } from "../../../src/tools/cli/backup/send-steps.ts";
+import { asProblem } from "../workloads/log/checker.ts";
+import type { Edge } from "./edge.ts";
+import type { ClusterWorld } from "./world.ts";
+
+export class Backup {
+  /** Simulated ms. */
+  readonly beganAt: number;
+  readonly #frames: Uint8Array[] = [];
+
+  private constructor(beganAt: number) {
+    this.beganAt = beganAt;
+  }
+
+  /** Starts over until a backup is complete. Only one that began amid faults may fail. */
+  static async take(world: ClusterWorld, edge: Edge): Promise<Backup> {
+    const { healed } = world;
+    const backup = new Backup(world.scheduler.now);
+    const append = async (payload: Uint8Array) => void backup.#frames.push(frame(payload));
+    try {
+      await download(new Connection(edge.clientOptions), { position: new BackupPosition(), append });
+      world.coverage.count(`handlers: a backup began ${healed ? "after" : "amid"} the faults`);
+      return backup;
+    } catch (error) {
+      if (healed) throw error;
+      const { message } = error instanceof BackupError ? error : asProblem(error);
+      world.say(() => `the backup fails: ${message}`);
+      return Backup.take(world, edge);
+    }
+  }
+
+  /** Where each log ends. */
+  async tails(): Promise<ReadonlyMap<string, number>> {
+    const { logs } = await readBackup(sectionsOf(this.#chunks()));
+    return new Map(logs.map(({ name, tail }) => [name, tail]));
+  }
+
+  async restore(edge: Edge): Promise<void> {
+    const connection = new Connection(edge.clientOptions);
+    const read = () => sectionsOf(this.#chunks());
+    const contents = await readBackup(read());
+    const options = { from: "file", epoch: 1, keepsAll: false, tails: new Map() };
+    await sendControls(connection, contents.controls, "begin");
+    await sendSteps(connection, stepsOf(read, allLogs(contents), options), () => {}, 0);
+    await sendControls(connection, contents.controls, "end");
+  }
+
+  async *#chunks(): AsyncGenerator<Uint8Array> {
+    yield* this.#frames;
+  }
+}
