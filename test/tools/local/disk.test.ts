@@ -2,9 +2,14 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, test } from "vitest";
-import { Timberline } from "../../../src/client/index.ts";
+import { expect, test, vi } from "vitest";
+import { isProblem, Timberline } from "../../../src/client/index.ts";
 import { startCluster } from "../../../src/tools/local/cluster.ts";
+
+function nullIfFull(error: Error): null {
+  if (isProblem(error.cause ?? error, "storage-full")) return null;
+  throw error;
+}
 
 // Only root can make a small disk.
 test.skipIf(process.getuid?.() !== 0)(
@@ -22,10 +27,13 @@ test.skipIf(process.getuid?.() !== 0)(
       await log.create();
       const data = "x".repeat(1_000_000);
       expect(() => writeFileSync(join(disk, "other"), new Uint8Array(50_000_000))).toThrow("ENOSPC");
-      const appended = log.append({ data });
+      const append = () => log.append({ data }, { id: "first" }).catch(nullIfFull);
+      const appended = append();
       await expect.poll(() => said).toEqual([expect.stringMatching(/^The disk of .* is full\./)]);
       rmSync(join(disk, "other"));
-      expect((await appended).start).toBe(0);
+      // If SQLite has met the full disk before the runtime did, the node refuses appends for up to a minute.
+      const stored = (await appended) ?? (await vi.waitUntil(append, { timeout: 90_000, interval: 1_000 }));
+      expect(stored.start).toBe(0);
 
       // Alone it leaves enough room to go on, and says why it takes no more.
       const fill = async (): Promise<never> => {
