@@ -227,7 +227,9 @@ export class Oracle {
     const where = (): string => `entry ${index} of ${ledger.shard}, about ${name}`;
     // The real client may repeat an append after its log was deleted. Its own checker knows that rule.
     for (const record of name.startsWith(DIRECT_LOGS) ? records.slice(logged.start) : []) {
-      // Commands have no dates here, so a repeated creation can follow a deletion.
+      // A restore brings the trimmed records of a batch back as zeros.
+      if (record === 0 && isIncomplete(version)) continue;
+      // With a wrong clock, a repeated creation can follow a deletion.
       const isNew = (logged.kind === "create" && !state.isAutoCreated) || !this.#records.has(record);
       require(isNew, "exactly once", () => `record ${record} is stored again by ${where()}`);
       this.#records.add(record);
