@@ -89,9 +89,7 @@ export default defineConfig(({ mode }) => ({
     globalSetup: ["test/suite/scratch.ts", "test/suite/property-seed.ts"],
     sequence: { sequencer: LongFirst },
     coverage: {
-      include: [
-        "src/{base,raft,store,log,backup/format,handlers/rules,handlers/map,handlers/backup}/**/*.ts",
-      ],
+      include: ["src/{base,raft,store,log,backup,handlers/rules,handlers/map,handlers/backup}/**/*.ts"],
       reporter: ["text", "html", "json"],
     },
     projects: [

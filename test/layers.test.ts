@@ -3,8 +3,8 @@ import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 
 /** The log's places without I/O, which run anywhere. */
-const pure = ["raft", "base", "store/map", "log", "backup/format"];
-const inWorker = [...pure, "isolate", "protocol", "routing", "client", "wording", "worker", "backup/api"];
+const pure = ["raft", "base", "store/map", "log", "backup"];
+const inWorker = [...pure, "isolate", "protocol", "routing", "client", "wording", "worker"];
 
 /** Folders or files of ARCHITECTURE.md, each with the others that it may import. */
 type Places = Readonly<Record<string, readonly string[]>>;
@@ -15,13 +15,12 @@ const log: Places = {
   store: ["raft", "base"],
   "store/map": ["raft", "base"],
   log: ["raft", "base", "store/map"],
+  backup: ["raft", "base", "store/map", "log"],
   isolate: ["base"],
   protocol: [...pure, "isolate"],
   routing: [...pure, "isolate", "protocol"],
   node: [...pure, "store", "isolate", "protocol", "routing"],
   worker: inWorker,
-  "backup/format": pure,
-  "backup/api": inWorker,
 };
 
 /** The only way from the layer to its node. */
@@ -33,12 +32,12 @@ const shared = ["base", "log", "isolate", "protocol", "handlers/rules", "handler
 const layer: Places = {
   "handlers/rules": ["base", "log"],
   "handlers/map": ["raft/types.ts", "base", "store/map", "log", "handlers/rules"],
-  "handlers/backup": ["base", "log", "backup/format", ...pureLayer],
+  "handlers/backup": ["base", "log", "backup", ...pureLayer],
   "handlers/wire": ["base", "log", "protocol", "handlers/rules"],
   "handlers/isolate": ["log", "isolate", "handlers/rules"],
-  "handlers/leader": [...shared, seam, "raft/types.ts", "backup/format", "routing", "handlers/map"],
+  "handlers/leader": [...shared, seam, "raft/types.ts", "backup", "routing", "handlers/map"],
   "handlers/runner": [...shared, "client"],
-  "handlers/api": [...shared, "routing", "client", "worker", "backup/api"],
+  "handlers/api": [...shared, "routing", "client", "worker"],
   "handlers/handle.ts": ["client", "handlers/runner", "entry/own-client.ts"],
   "handlers/index.ts": ["handlers/handle.ts", "handlers/runner"],
 };
@@ -61,7 +60,7 @@ const foreignPackages: Readonly<Record<string, RegExp>> = {
   routing: /^(cloudflare:|node:|hono)/,
   "{store,node,handlers/leader}": /^(node:|hono)/,
   "handlers/runner": /^node:/,
-  "{worker,backup/api,handlers/api,entry}": /^node:/,
+  "{worker,handlers/api,entry}": /^node:/,
   client: /^(cloudflare:|node:|hono)/,
   wording: /^(cloudflare:|node:|hono)/,
   dashboard: /^(cloudflare:|node:|hono)/,

@@ -6,9 +6,9 @@
 //
 // The shards take turns. During the last round, they hold their outputs (decision 47).
 
-import { isCopyStart } from "../backup/format/changes.ts";
-import { BackupError, framesOf } from "../backup/format/frames.ts";
-import { HOLD_MS_MAX } from "../backup/format/hold.ts";
+import { isCopyStart } from "../backup/changes.ts";
+import { BackupError, framesOf } from "../backup/frames.ts";
+import { HOLD_MS_MAX } from "../backup/hold.ts";
 import {
   type BackupPosition,
   decodeSection,
@@ -16,7 +16,7 @@ import {
   payloadOf,
   type Section,
   type WholeShard,
-} from "../backup/format/sections.ts";
+} from "../backup/sections.ts";
 import { byTimer } from "../isolate/timers.ts";
 import { shardIdAt } from "../log/slot.ts";
 import { whileHeld } from "./backup-hold.ts";

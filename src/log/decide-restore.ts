@@ -1,5 +1,5 @@
 /**
- * The leader's rules for restoring a log from a backup (decision 16). `backup/format/replay.ts` makes the
+ * The leader's rules for restoring a log from a backup (decision 16). `backup/replay.ts` makes the
  * steps.
  *
  * - Every step can be repeated, so an interrupted restore can simply be run again.

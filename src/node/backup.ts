@@ -1,8 +1,8 @@
-// The node's side of a backup or a salvage: the stream of changes that `backup/format/changes.ts` describes.
+// The node's side of a backup or a salvage: the stream of changes that `backup/changes.ts` describes.
 // The reader names its position in each call. So any member can continue, and a lost answer costs nothing.
 
-import { type CopyPosition, copyStart, encodeChanges, isCopyStart } from "../backup/format/changes.ts";
-import type { Loss } from "../backup/format/sections.ts";
+import { type CopyPosition, copyStart, encodeChanges, isCopyStart } from "../backup/changes.ts";
+import type { Loss } from "../backup/sections.ts";
 import { deleteRange, type KeyRange, type MapChange } from "../base/map-change.ts";
 import { allSlots, isWhole, type Slots } from "../log/slot.ts";
 import { applyEntry } from "../log/state-machine/apply.ts";

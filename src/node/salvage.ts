@@ -2,7 +2,7 @@
 // (decision 30). It reads straight from storage and writes nothing, so it works without a leader, and even on
 // a damaged node.
 
-import type { Loss } from "../backup/format/sections.ts";
+import type { Loss } from "../backup/sections.ts";
 import { decodeBlock, isIntactBlock } from "../log/entry-codec.ts";
 import { NEVER, splitsIn } from "../log/splits.ts";
 import { MapReads } from "../log/state-machine/reads.ts";

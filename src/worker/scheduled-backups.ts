@@ -1,7 +1,7 @@
 // Scheduled backups to R2. Old backups are only removed after the new one is complete.
 
-import { ByteQueue, frame } from "../backup/format/frames.ts";
-import { BackupPosition } from "../backup/format/sections.ts";
+import { ByteQueue, frame } from "../backup/frames.ts";
+import { BackupPosition } from "../backup/sections.ts";
 import { Connection } from "../client/connection.ts";
 import { download } from "../client/download-backup.ts";
 import { clusterNameFrom } from "../protocol/http/cluster-name.ts";

@@ -1,7 +1,7 @@
 /** A pin stops no writes while there is room, and writers that outrun a copy are slowed down. */
 
 import { describe, expect, test, vi } from "vitest";
-import { copyStart, isCopyStart } from "../../src/backup/format/changes.ts";
+import { copyStart, isCopyStart } from "../../src/backup/changes.ts";
 import { defaultStoreOptions } from "../../src/base/store-options.ts";
 import { answerTo } from "../../src/protocol/transport/answers.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";

@@ -3,7 +3,7 @@
  */
 
 import { describe, expect, test } from "vitest";
-import { copyStart, isCopyStart } from "../../src/backup/format/changes.ts";
+import { copyStart, isCopyStart } from "../../src/backup/changes.ts";
 import { backupPart } from "../../src/node/backup.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import { toIndex } from "../../src/raft/types.ts";

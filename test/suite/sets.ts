@@ -23,8 +23,7 @@ export const fast = [
  * alone.
  */
 export const tooLong = [
-  "test/backup/api/restore-{again,input}.test.ts",
-  "test/backup/format/{epochs,gaps,load,round-trip,salvage,shards,splits}.test.ts",
+  "test/backup/{epochs,gaps,load,round-trip,salvage,shards,splits}.test.ts",
   "test/handlers/api/{calls,direct-calls,ended-logs,operations,states}.test.ts",
   "test/handlers/backup/salvaged-states.test.ts",
   "test/handlers/{deployments,hostile}/*",
@@ -46,6 +45,7 @@ export const tooLong = [
   "test/routing/{shards,split-names,splits}.test.ts",
   "test/simulation/mutants/stale-names.test.ts",
   "test/store/{damage,deferred-ranges,full-disk,long-log,model,row-counter}.test.ts",
+  "test/worker/api/backup/restore-{again,input}.test.ts",
   "test/worker/api/cluster/{clusters,members,shard-commands}.test.ts",
   "test/worker/api/consumers/consume-model.test.ts",
   "test/worker/api/ingest/bodies.test.ts",

@@ -1,7 +1,7 @@
 import { createScheduledController } from "cloudflare:test";
 import { env, exports } from "cloudflare:workers";
 import { beforeAll, expect, it, vi } from "vitest";
-import { sectionsOf } from "../../src/backup/format/sections.ts";
+import { sectionsOf } from "../../src/backup/sections.ts";
 import type { ClusterStatus } from "../../src/client/cluster-status.ts";
 import { serveOwn } from "../../src/entry/own-client.ts";
 import { readBackup } from "../../src/handlers/backup/read-backup.ts";

@@ -1,6 +1,6 @@
 /** The measurements of one store alone, on keys that look like batches. This runs in a Durable Object. */
 
-import { decodeChanges, encodeChanges } from "../../../src/backup/format/changes.ts";
+import { decodeChanges, encodeChanges } from "../../../src/backup/changes.ts";
 import { deleteRange, type MapChange } from "../../../src/base/map-change.ts";
 import { defaultStoreOptions } from "../../../src/base/store-options.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";

@@ -1,7 +1,6 @@
 // The schemas of handler state in the body of a restore. A leader trusts whatever it has stored, so every
 // field is validated here first.
 
-import { isBatch, natural, seq, timeSchema, unpacked } from "../../backup/api/restore-values.ts";
 import { ENTRY_BYTES_MAX, EXPIRES_AT_MAX } from "../../log/limits.ts";
 import { SLOTS } from "../../log/slot.ts";
 import type { Batch } from "../../log/types.ts";
@@ -12,6 +11,7 @@ import { isEmitProducerId } from "../../protocol/http/producer-id.ts";
 import { invalidBody } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { inEachShard, type RequestContext } from "../../routing/context.ts";
+import { isBatch, natural, seq, timeSchema, unpacked } from "../../worker/api/backup/restore-values.ts";
 import { RESULT_BYTES_MAX, STATE_BYTES_MAX } from "../rules/app-state.ts";
 import { type RestoredKind, restoredKinds } from "../rules/key-table.ts";
 import { LETTER_COPY_BYTES_MAX } from "../rules/letters.ts";

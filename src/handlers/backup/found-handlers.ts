@@ -3,8 +3,8 @@
  * lose data without a word.
  */
 
-import type { FoundShard } from "../../backup/format/found-shard.ts";
-import { BackupError } from "../../backup/format/frames.ts";
+import type { FoundShard } from "../../backup/found-shard.ts";
+import { BackupError } from "../../backup/frames.ts";
 import { decodeWith } from "../../base/packed.ts";
 import { LAYER_LOG, LAYER_PREFIX } from "../../log/limits.ts";
 import type { Incarnation, MetadataEntry } from "../../log/view.ts";

@@ -1,9 +1,9 @@
 /** Reads a backup together with what it has stored about handlers. The command line restores from this. */
 
-import { type Contents, contentsOf } from "../../backup/format/contents.ts";
-import type { FoundLog } from "../../backup/format/found-logs.ts";
-import type { LayerPart, RestoredRecords } from "../../backup/format/layer.ts";
-import type { Section } from "../../backup/format/sections.ts";
+import { type Contents, contentsOf } from "../../backup/contents.ts";
+import type { FoundLog } from "../../backup/found-logs.ts";
+import type { LayerPart, RestoredRecords } from "../../backup/layer.ts";
+import type { Section } from "../../backup/sections.ts";
 import type { Slots } from "../../log/slot.ts";
 import { uncoveredPatterns } from "../rules/admission.ts";
 import type { Control } from "../rules/state.ts";

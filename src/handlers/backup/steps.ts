@@ -1,6 +1,6 @@
 /** The steps that bring back what a handler had in one log. `../leader/requests/restore.ts` takes them. */
 
-import type { RestoredRecords } from "../../backup/format/layer.ts";
+import type { RestoredRecords } from "../../backup/layer.ts";
 import { decodeWith, encodeWith } from "../../base/packed.ts";
 import * as codecs from "../rules/codecs.ts";
 import { restoreRulesOf, rowOf } from "../rules/key-table.ts";

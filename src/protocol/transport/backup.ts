@@ -1,8 +1,8 @@
 // The queries of a backup, and the requests of a salvage, which reads what is left on a node after its shard
 // has lost its majority.
 
-import type { Changes, CopyPosition } from "../../backup/format/changes.ts";
-import type { Loss } from "../../backup/format/sections.ts";
+import type { Changes, CopyPosition } from "../../backup/changes.ts";
+import type { Loss } from "../../backup/sections.ts";
 import type { Slots } from "../../log/slot.ts";
 import type { SplitPoint } from "../../log/splits.ts";
 import type { Block, LoggedBatch, LogId, Segment, Seq } from "../../log/types.ts";

@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { holdCommand } from "../../../src/backup/format/hold.ts";
+import { holdCommand } from "../../../src/backup/hold.ts";
 import { runErasure } from "../../../src/client/erasure.ts";
 import { mapKeys } from "../../../src/handlers/map/map-keys.ts";
 import { BACKUPS_LOG, LOG_NAME_LENGTH_MAX } from "../../../src/log/limits.ts";
 import { createCommand } from "../../../src/log/state.ts";
 import type { EraseRequest, ErasurePosition } from "../../../src/protocol/transport/erasure.ts";
-import { backedUp, connectionTo } from "../../backup/format/files.ts";
+import { backedUp, connectionTo } from "../../backup/files.ts";
 import { rowsContaining, storedKeys } from "../../node/database/stored.ts";
 import { doing, newNodes, stepOf } from "../../node/splitting.ts";
 import { newIsolate } from "../../routing/running-nodes.ts";

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { frame } from "../../../src/backup/format/frames.ts";
-import { HOLD_KEY, holdCommand } from "../../../src/backup/format/hold.ts";
-import { BackupPosition } from "../../../src/backup/format/sections.ts";
+import { frame } from "../../../src/backup/frames.ts";
+import { HOLD_KEY, holdCommand } from "../../../src/backup/hold.ts";
+import { BackupPosition } from "../../../src/backup/sections.ts";
 import { download } from "../../../src/client/download-backup.ts";
 import type { HandlerContext, HandlerRecord } from "../../../src/handlers/runner/definition.ts";
 import { BACKUPS_LOG } from "../../../src/log/limits.ts";
 import { createCommand } from "../../../src/log/state.ts";
-import { connectionTo } from "../../backup/format/files.ts";
+import { connectionTo } from "../../backup/files.ts";
 import { newIsolate } from "../../routing/running-nodes.ts";
 import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
 import { HandlerApp, nameIn } from "./handler-app.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { allLogs, type Contents, oneLog } from "../../../src/backup/format/contents.ts";
-import { sectionsOf } from "../../../src/backup/format/sections.ts";
+import { allLogs, type Contents, oneLog } from "../../../src/backup/contents.ts";
+import { sectionsOf } from "../../../src/backup/sections.ts";
 import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
 import { letterId } from "../../../src/handlers/rules/letters.ts";
 import { define, type HandlerContext, type HandlerRecord } from "../../../src/handlers/runner/definition.ts";
@@ -8,7 +8,7 @@ import { CALL_HEADER } from "../../../src/log/limits.ts";
 import { encodeRecords } from "../../../src/log/records.ts";
 import { appendCommand } from "../../../src/log/state.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
-import { inPieces, stepsFrom } from "../../backup/format/rounds.ts";
+import { inPieces, stepsFrom } from "../../backup/rounds.ts";
 import { storedMap } from "../../node/database/stored.ts";
 import { doing } from "../../node/splitting.ts";
 import { range } from "../rules/records.ts";

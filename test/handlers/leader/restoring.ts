@@ -1,5 +1,4 @@
-import { restoreCommands } from "../../../src/backup/api/restore.ts";
-import { sectionsOf } from "../../../src/backup/format/sections.ts";
+import { sectionsOf } from "../../../src/backup/sections.ts";
 import { pack } from "../../../src/base/packed.ts";
 import { checkStep } from "../../../src/handlers/api/restore.ts";
 import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
@@ -11,7 +10,8 @@ import {
   type StoredBatch,
   toSeq,
 } from "../../../src/log/types.ts";
-import { backUp, inPieces, stepsFrom } from "../../backup/format/rounds.ts";
+import { restoreCommands } from "../../../src/worker/api/backup/restore.ts";
+import { backUp, inPieces, stepsFrom } from "../../backup/rounds.ts";
 import { HandlerApp, minuteMs } from "./handler-app.ts";
 
 type File = readonly Uint8Array[];

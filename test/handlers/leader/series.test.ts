@@ -1,9 +1,9 @@
 // Where a repeating timer begins, and what operators' commands do to it.
 
 import { describe, expect, it } from "vitest";
-import { allLogs, type Contents, oneLog } from "../../../src/backup/format/contents.ts";
+import { allLogs, type Contents, oneLog } from "../../../src/backup/contents.ts";
 import type { TimerSchedule } from "../../../src/handlers/runner/timer-options.ts";
-import { stepsFrom } from "../../backup/format/rounds.ts";
+import { stepsFrom } from "../../backup/rounds.ts";
 import { forkOf } from "../../node/database/fixture.ts";
 import { HandlerApp, minuteMs, Service } from "./handler-app.ts";
 import { fileOf } from "./restoring.ts";

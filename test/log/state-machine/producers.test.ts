@@ -1,7 +1,7 @@
 // The logs of a simulation are too short to have several zones, so the shadow can't show these.
 
 import { expect, it, vi } from "vitest";
-import { encodeChanges } from "../../../src/backup/format/changes.ts";
+import { encodeChanges } from "../../../src/backup/changes.ts";
 import { ENTRY_BYTES_MAX, PRODUCER_ID_LENGTH_MAX, PRODUCER_MEMORY_MS } from "../../../src/log/limits.ts";
 import { allSlots } from "../../../src/log/slot.ts";
 import { createCommand, plainSettings } from "../../../src/log/state.ts";

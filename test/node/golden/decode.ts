@@ -1,9 +1,9 @@
 /** Says what the golden files mean, line by line. It throws unless each value encodes to its bytes again. */
 
 import { equal, ok } from "node:assert/strict";
-import { decodeChanges, encodeChanges } from "../../../src/backup/format/changes.ts";
-import { HOLD_KEY, holdCodec } from "../../../src/backup/format/hold.ts";
-import { encodeSection, sectionsOf } from "../../../src/backup/format/sections.ts";
+import { decodeChanges, encodeChanges } from "../../../src/backup/changes.ts";
+import { HOLD_KEY, holdCodec } from "../../../src/backup/hold.ts";
+import { encodeSection, sectionsOf } from "../../../src/backup/sections.ts";
 import { concat } from "../../../src/base/bytes.ts";
 import type { MapPut } from "../../../src/base/map-change.ts";
 import { type Codec, decodeWith, encodeWith, pack, unpack } from "../../../src/base/packed.ts";
@@ -43,7 +43,7 @@ import { pageCodec } from "../../../src/store/page.ts";
 import { raftMetadataCodec } from "../../../src/store/raft-state.ts";
 import { decodeRow, encodeRow } from "../../../src/store/row-data.ts";
 import { headerCodec } from "../../../src/store/row-header.ts";
-import { inPieces } from "../../backup/format/rounds.ts";
+import { inPieces } from "../../backup/rounds.ts";
 import { storageOn } from "../database/fixture.ts";
 import { NodeDatabase } from "../database/node-database.ts";
 import { storedEntries } from "../database/stored.ts";

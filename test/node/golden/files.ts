@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { BACKUP_VERSION } from "../../../src/backup/format/sections.ts";
+import { BACKUP_VERSION } from "../../../src/backup/sections.ts";
 import { SCHEMA_VERSION } from "../../../src/node/database/node-row.ts";
 import { WIRE_FORMAT } from "../../../src/protocol/transport/wire-format.ts";
 import { NEWEST_FORMAT } from "../../../src/raft/format.ts";

@@ -10,7 +10,7 @@ import { schema } from "../../../src/log/state-machine/schema.ts";
 import { goldenRows, misreadRows } from "../../../src/node/database/golden-rows.ts";
 import { entryKinds } from "../../../src/raft/messages.ts";
 import { headerCodec } from "../../../src/store/row-header.ts";
-import { clusterWith, fileOf, restore } from "../../backup/format/files.ts";
+import { clusterWith, fileOf, restore } from "../../backup/files.ts";
 import { valuesIn } from "../../handlers/rules/records.ts";
 import { begun, storageOn } from "../database/fixture.ts";
 import { NodeDatabase } from "../database/node-database.ts";

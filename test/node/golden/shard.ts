@@ -1,7 +1,7 @@
 /** Runs a small cluster until it has stored every kind of entry and key. Only `make.ts` needs this. */
 
-import { holdCommand } from "../../../src/backup/format/hold.ts";
-import { encodeSection } from "../../../src/backup/format/sections.ts";
+import { holdCommand } from "../../../src/backup/hold.ts";
+import { encodeSection } from "../../../src/backup/sections.ts";
 import { concat } from "../../../src/base/bytes.ts";
 import { NonRetryableError } from "../../../src/handlers/runner/errors.ts";
 import { ALIASES_LOG, BACKUPS_LOG, TENANTS_LOG } from "../../../src/log/limits.ts";

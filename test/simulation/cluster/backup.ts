@@ -1,9 +1,9 @@
 /** Backs up and restores a cluster with the code of the command line, but without files. */
 
-import { allLogs } from "../../../src/backup/format/contents.ts";
-import { BackupError, frame } from "../../../src/backup/format/frames.ts";
-import { stepsOf } from "../../../src/backup/format/replay.ts";
-import { BackupPosition, sectionsOf } from "../../../src/backup/format/sections.ts";
+import { allLogs } from "../../../src/backup/contents.ts";
+import { BackupError, frame } from "../../../src/backup/frames.ts";
+import { stepsOf } from "../../../src/backup/replay.ts";
+import { BackupPosition, sectionsOf } from "../../../src/backup/sections.ts";
 import { Connection } from "../../../src/client/connection.ts";
 import { download } from "../../../src/client/download-backup.ts";
 import { readBackup } from "../../../src/handlers/backup/read-backup.ts";

@@ -1,7 +1,7 @@
 import type { TestedMutant } from "./mutant.ts";
 
 const salvaged = "src/store/salvaged-store.ts";
-const source = "src/backup/api/backup-source.ts";
+const source = "src/worker/api/backup/backup-source.ts";
 
 /** Faults in backups and salvages. Those of a backup's pin are in `snapshot-mutants.ts`. */
 export const backupMutants: readonly TestedMutant[] = [
@@ -18,7 +18,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: salvaged,
     original: " && !machine.continues(entry)",
     fault: "",
-    tests: "test/backup/format/transactions.test.ts",
+    tests: "test/backup/transactions.test.ts",
     named: "a salvage",
   },
   {
@@ -26,7 +26,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: "src/node/backup.ts",
     original: "      this.#skipTo(toIndex(entry.index - 1));\n",
     fault: "",
-    tests: "test/backup/format/salvage.test.ts",
+    tests: "test/backup/salvage.test.ts",
     named: "a damaged row of the log",
   },
   {
@@ -34,7 +34,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: salvaged,
     original: "incomingSnapshot === null ? ifIntact",
     fault: "true ? ifIntact",
-    tests: "test/backup/format/salvage.test.ts",
+    tests: "test/backup/salvage.test.ts",
     named: "receiving a snapshot",
   },
   {
@@ -42,7 +42,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: source,
     original: "isCurrent || isOver",
     fault: "isCurrent",
-    tests: "test/backup/format/load.test.ts",
+    tests: "test/backup/load.test.ts",
     named: "take turns",
   },
   {
@@ -50,7 +50,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: source,
     original: ".find(continues)",
     fault: ".find(() => false)",
-    tests: "test/backup/format/load.test.ts",
+    tests: "test/backup/load.test.ts",
     named: "without the pin",
   },
 ];

@@ -39,7 +39,7 @@ export const gapMutants: readonly TestedMutant[] = [
       named: "chain of forks",
     },
   ]),
-  ...foundBy("test/backup/format/gaps.test.ts", [
+  ...foundBy("test/backup/gaps.test.ts", [
     {
       name: "gaps: the batch in which a fork branches off is freed",
       file: "src/log/state-machine/derived.ts",
@@ -56,7 +56,7 @@ export const gapMutants: readonly TestedMutant[] = [
     },
     {
       name: "gaps: a restored source skips a gap before its fork begins",
-      file: "src/backup/format/replay.ts",
+      file: "src/backup/replay.ts",
       original: "state.start <= tail",
       fault: "false",
       named: "a restore",

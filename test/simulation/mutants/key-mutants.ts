@@ -27,7 +27,7 @@ export const keyMutants: readonly TestedMutant[] = [
   ]),
   {
     name: "keys: the layer does not check the steps of a restore",
-    file: "src/backup/api/restore.ts",
+    file: "src/worker/api/backup/restore.ts",
     original: "layer.checkStep(step.value)",
     fault: "continue",
     tests: "test/handlers/backup/steps.test.ts",

@@ -41,10 +41,10 @@ export const restoreMutants: readonly TestedMutant[] = [
     tests: "test/handlers/leader/output-ids.test.ts",
     named: "each replay",
   },
-  ...foundBy("test/backup/format/epochs.test.ts", [
+  ...foundBy("test/backup/epochs.test.ts", [
     {
       name: "epochs: a restore continues the old one",
-      file: "src/backup/format/replay.ts",
+      file: "src/backup/replay.ts",
       original: "this.#options.epoch",
       fault: "createdAt",
       named: "exactly if",
@@ -139,7 +139,7 @@ export const restoreMutants: readonly TestedMutant[] = [
     file: "src/log/decide-restore.ts",
     original: "parseRestoreId(restored.from).source === source",
     fault: "restored.from === from",
-    tests: "test/backup/api/restore-again.test.ts",
+    tests: "test/worker/api/backup/restore-again.test.ts",
     named: "one log",
   },
   {
@@ -147,7 +147,7 @@ export const restoreMutants: readonly TestedMutant[] = [
     file: "src/log/state-machine/cleanup.ts",
     original: "toSeq(nextRestoreAt(state.restored))",
     fault: "end",
-    tests: "test/backup/api/restore-again.test.ts",
+    tests: "test/worker/api/backup/restore-again.test.ts",
     named: "one log",
   },
 ];

@@ -1,6 +1,6 @@
 /** Those who use the shard: writers, an operator, vacuums and backups. They go on when the faults end. */
 
-import { copyStart, decodeChanges, isCopyStart } from "../../../src/backup/format/changes.ts";
+import { copyStart, decodeChanges, isCopyStart } from "../../../src/backup/changes.ts";
 import { backupPart } from "../../../src/node/backup.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
 import type { NodeId } from "../../../src/raft/types.ts";

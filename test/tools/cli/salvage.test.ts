@@ -5,8 +5,8 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { copyStart, encodeChanges } from "../../../src/backup/format/changes.ts";
-import { encodeSection, type Section } from "../../../src/backup/format/sections.ts";
+import { copyStart, encodeChanges } from "../../../src/backup/changes.ts";
+import { encodeSection, type Section } from "../../../src/backup/sections.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { Program } from "./program.ts";
 

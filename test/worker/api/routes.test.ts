@@ -100,7 +100,7 @@ describe("problems", () => {
 
   test("are each tested", async () => {
     const folder = join(import.meta.dirname, "../..");
-    const layers = ["worker/api", "worker/http", "backup/api", "handlers/api", "routing", "node/sessions"];
+    const layers = ["worker/api", "worker/http", "handlers/api", "routing", "node/sessions"];
     const tests = layers.flatMap((layer) =>
       readdirSync(join(folder, layer), { recursive: true, encoding: "utf8" }).map((file) =>
         join(folder, layer, file),

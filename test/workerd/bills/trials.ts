@@ -1,7 +1,7 @@
 /** The billed loads and events besides the shop. Each needs an empty database. */
 
 import { regions } from "../../../scripts/bench/reference/workload.ts";
-import { type CopyPosition, copyStart } from "../../../src/backup/format/changes.ts";
+import { type CopyPosition, copyStart } from "../../../src/backup/changes.ts";
 import { handlersIn } from "../../../src/handlers/wire/envelope.ts";
 import { CALL_HEADER } from "../../../src/log/limits.ts";
 import { noLimits } from "../../../src/log/metadata.ts";

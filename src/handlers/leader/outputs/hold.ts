@@ -1,4 +1,4 @@
-import { HOLD_KEY, holdIn } from "../../../backup/format/hold.ts";
+import { HOLD_KEY, holdIn } from "../../../backup/hold.ts";
 import { BACKUPS_LOG } from "../../../log/limits.ts";
 import { isInForce } from "../../../log/metadata.ts";
 import type { Delay } from "../../rules/state.ts";

@@ -4,13 +4,8 @@
  */
 import { createReadStream, existsSync } from "node:fs";
 import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
-import { BackupError, frame, framesOf } from "../../../backup/format/frames.ts";
-import {
-  BackupPosition,
-  decodeSection,
-  type Section,
-  type WholeShard,
-} from "../../../backup/format/sections.ts";
+import { BackupError, frame, framesOf } from "../../../backup/frames.ts";
+import { BackupPosition, decodeSection, type Section, type WholeShard } from "../../../backup/sections.ts";
 import { type Destination, download } from "../../../client/download-backup.ts";
 import { TimberlineError } from "../../../client/errors.ts";
 import { healthOf } from "../../../wording/health.ts";

@@ -4,8 +4,8 @@
  */
 
 import { randomInt } from "node:crypto";
-import { allLogs, type Contents, oneLog, type Selection } from "../../../backup/format/contents.ts";
-import { stepsOf } from "../../../backup/format/replay.ts";
+import { allLogs, type Contents, oneLog, type Selection } from "../../../backup/contents.ts";
+import { stepsOf } from "../../../backup/replay.ts";
 import type { Timberline } from "../../../client/timberline.ts";
 import { handlersOf, readBackup, suspectHandlers } from "../../../handlers/backup/read-backup.ts";
 import { shardIdOf } from "../../../log/slot.ts";

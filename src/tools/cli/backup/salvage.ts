@@ -1,8 +1,8 @@
 /** The report that `timberline backup --salvage` prints: where each shard came from, and what may be lost. */
 
-import type { Contents } from "../../../backup/format/contents.ts";
-import type { WholeShard } from "../../../backup/format/sections.ts";
-import type { FoundLoss } from "../../../backup/format/suspect-states.ts";
+import type { Contents } from "../../../backup/contents.ts";
+import type { WholeShard } from "../../../backup/sections.ts";
+import type { FoundLoss } from "../../../backup/suspect-states.ts";
 import { readBackup } from "../../../handlers/backup/read-backup.ts";
 import { shardIdAt, shardIdOf } from "../../../log/slot.ts";
 import { sectionsIn } from "./sections-in.ts";

@@ -1,6 +1,6 @@
 import { createReadStream } from "node:fs";
-import { BackupError } from "../../../backup/format/frames.ts";
-import { type Section, sectionsOf, type WholeShard } from "../../../backup/format/sections.ts";
+import { BackupError } from "../../../backup/frames.ts";
+import { type Section, sectionsOf, type WholeShard } from "../../../backup/sections.ts";
 import { formatTime } from "../../../wording/text.ts";
 import { CliError } from "../failure.ts";
 

@@ -1,6 +1,6 @@
 import { ExtData, encode } from "@msgpack/msgpack";
 import { expect, test } from "vitest";
-import { membersIn } from "../../../../src/backup/api/restore-values.ts";
+import { membersIn } from "../../../../src/worker/api/backup/restore-values.ts";
 
 /** The lengths at which MessagePack changes the form of a value. */
 const lengths = [0, 1, 2, 3, 4, 8, 15, 16, 31, 32, 255, 256, 65_535, 65_536];

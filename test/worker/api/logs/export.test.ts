@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Connection } from "../../../../src/client/connection.ts";
 import { readLines } from "../../../../src/client/read-pages.ts";
-import { clusterWith, done } from "../../../backup/format/files.ts";
+import { clusterWith, done } from "../../../backup/files.ts";
 
 const ROOT = "http://localhost";
 

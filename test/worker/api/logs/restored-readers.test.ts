@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { backedUp, restore, stepsIn } from "../../../backup/format/files.ts";
+import { backedUp, restore, stepsIn } from "../../../backup/files.ts";
 import { plain, Streams } from "../../streams/streams.ts";
 import { type Answered, oneRegion, problem } from "../harness.ts";
 
