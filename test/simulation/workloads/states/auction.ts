@@ -21,6 +21,8 @@ export class Auction {
   readonly edges: Readonly<Record<Role, Edge>>;
   /** The shape of each release so far. */
   readonly shapes: Shape[] = [firstShape];
+  /** The version of the deployment that brought each release. Other workloads deploy too. */
+  readonly #versions: number[] = [];
   readonly #world: ClusterWorld;
   readonly #deployments: Deployments;
 
@@ -30,7 +32,7 @@ export class Auction {
     this.code = new LotCode(cluster.world, () => this.oracle);
     this.edges = { user: new Edge(cluster), operator: operator.edge };
     this.edges.user.mount = { prefix: "", authorize: async () => user };
-    deployments.deploy("states", [this.code.define(this.shape)]);
+    this.#deployShape(0);
   }
 
   get cluster(): Cluster {
@@ -63,6 +65,16 @@ export class Auction {
     this.shapes.push(nextShape(random, this.shape));
     this.#world.say(() => `release ${this.release} has ${JSON.stringify(this.shape)}`);
     this.#world.coverage.count("fault: deployment");
-    this.#deployments.deploy("states", [this.code.define(this.shape)], random.pick([0, 2_000, 8_000]));
+    this.#deployShape(random.pick([0, 2_000, 8_000]));
+  }
+
+  /** The shape that a version of the code has. */
+  shapeIn(version: number): Shape {
+    return this.shapes[this.#versions.findLastIndex((one) => one <= version)] ?? firstShape;
+  }
+
+  #deployShape(spreadMs: number): void {
+    this.#deployments.deploy("states", [this.code.define(this.shape)], spreadMs);
+    this.#versions.push(this.#deployments.newest.version);
   }
 }

@@ -95,7 +95,7 @@ export class Reader {
     const detail = () => this.#describe(`sees ${JSON.stringify(seen)}`);
     this.#world.say(detail);
     const version = this.#advanceTo(state.stamp);
-    this.#checkFields(state, version && this.#oracle === oracle ? releaseAt(ledger, version) : 0, detail);
+    this.#checkFields(state, version && this.#oracle === oracle ? codeVersionAt(ledger, version) : 0, detail);
     require(position >= code.model.momentOf(state.stamp).next, "a position fits its state", detail);
 
     const last = this.#last;
@@ -128,7 +128,7 @@ export class Reader {
     return history[found] ?? null;
   }
 
-  /** The shard knew of the release `known` when it committed this state. */
+  /** The shard knew of the code version `known` when it committed this state. */
   #checkFields(state: Lot, known: number, detail: () => string): void {
     const { shapes } = this.#auction;
     const fits = shapes.map((shape) => isDeepStrictEqual(state, this.#view(state.stamp, shape)));
@@ -136,7 +136,7 @@ export class Reader {
     this.#release = fits.indexOf(true, this.#release);
     require(this.#release >= 0, "no reader goes back to an older release", detail);
     if (this.options.role === "operator") return;
-    const hidden = shapes[known]?.hidden ?? 0;
+    const { hidden } = this.#auction.shapeIn(known);
     const isHidden = shapes.some((shape, release) => fits[release] && shape.hidden >= hidden);
     require(isHidden, "a hidden field stays hidden", detail);
   }
@@ -157,7 +157,7 @@ export class Reader {
   }
 }
 
-function releaseAt(ledger: Ledger, { index }: Version): number {
+function codeVersionAt(ledger: Ledger, { index }: Version): number {
   const key = handlerKeys.version();
   const entry = ledger.version(key.log, index)?.metadata.get(key.key);
   return entry === undefined ? 0 : key.decode(entry.value).version;
