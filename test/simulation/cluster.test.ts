@@ -17,7 +17,7 @@ async function runsOf(simulation: Simulation, seeds: readonly number[], readable
 
 /** If a change loses one of the cases, the test says which. A search prints what its seeds have reached. */
 const withRareCases = [
-  179, 260, 262, 267, 286, 287, 311, 322, 364, 367, 412, 449, 542, 575, 604, 675, 684, 690, 700,
+  179, 260, 262, 267, 286, 287, 311, 322, 364, 367, 412, 449, 542, 575, 604, 675, 684, 690, 700, 2022,
 ];
 
 const cases = [

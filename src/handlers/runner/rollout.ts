@@ -29,6 +29,8 @@ export class Rollout {
   isInProgress = false;
   /** Whether a log has had to wait for newer code. */
   hasHeldUpLog = false;
+  /** Whether something other than an invocation has reached this instance, and so may have started it. */
+  mayBePrestarted = false;
   readonly #version: number;
   /** What the leader expected when this instance started. */
   #atStart: Expectation | null = null;
@@ -46,7 +48,7 @@ export class Rollout {
   ): JobResult | "restart" | null {
     const { expected } = invocation;
     const isOlder = this.#version < expected.version;
-    this.#atStart ??= expected;
+    this.#atStart ??= this.mayBePrestarted ? expectedAtPrestart(expected, uptimeMs) : expected;
     this.isInProgress = isOlder && isRecent(expected);
     const mustRestart = isOlder && mayGetNewerCode(this.#atStart, expected);
     const error = handler === undefined ? null : mismatchOf(invocation, handler);
@@ -58,6 +60,14 @@ export class Rollout {
     return hasRun || uptimeMs >= RESTART_MS ? "restart" : { kind: "unavailable", error };
   }
 }
+
+/**
+ * Suppose that a Worker prestarts a runner, and a deployment comes before its first job. That job names the
+ * new version, but the runner has had no chance to get it. So it only counts as started under a version whose
+ * rollout had ended by then.
+ */
+const expectedAtPrestart = (now: Expectation, uptimeMs: number): Expectation =>
+  now.knownForMs - uptimeMs >= ROLLOUT_MS ? now : { ...now, version: 0 };
 
 /**
  * Suppose that a runner restarts a second after a deployment, and gets the old code again. It would keep that

@@ -38,6 +38,11 @@ export class Runner {
     this.#rollout = new Rollout(host.version ?? 0);
   }
 
+  /** Call this for each `fetch` that brings no invocation. */
+  notePrestart(): void {
+    this.#rollout.mayBePrestarted = true;
+  }
+
   /**
    * Returns null if this runner has the right code for an invocation, and otherwise the result for all its
    * jobs. With `restart`, the object should be reset instead, because a new instance gets the deployed code.

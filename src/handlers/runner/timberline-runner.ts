@@ -53,8 +53,10 @@ export class TimberlineRunner extends DurableObject<RunnerEnv> {
    */
   override async fetch(request: Request): Promise<Response> {
     const path = ownPath(request, this.#origin);
-    if (path === null) return refuseOutsider();
-    if (path === CLASS_PATH) return new Response(RUNNER_CLASS);
+    if (path === null || path === CLASS_PATH) {
+      this.#runner.notePrestart();
+      return path === null ? refuseOutsider() : new Response(RUNNER_CLASS);
+    }
     this.#deadlines.beginEvent();
     if (this.#runner.needsReset && this.#accepted === 0)
       this.ctx.abort("restarting the runner, because a handler timed out and ignored its abort signal");

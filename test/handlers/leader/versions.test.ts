@@ -1,9 +1,10 @@
+import fc from "fast-check";
 import { expect, it } from "vitest";
 import * as z from "zod";
 import { define } from "../../../src/handlers/runner/definition.ts";
 import { mismatchOf, ROLLOUT_MS } from "../../../src/handlers/runner/rollout.ts";
 import { doing } from "../../node/splitting.ts";
-import { eachRecord, jobOf } from "../runner/invoking.ts";
+import { eachRecord, jobOf, runner } from "../runner/invoking.ts";
 import { appending, HandlerApp, minuteMs } from "./handler-app.ts";
 
 /** A handler that emits the version of its code. Version 1 has handled one record. */
@@ -80,6 +81,22 @@ it("a runner that has restarted too early gets the new code when the first minut
   await app.pass(ROLLOUT_MS);
   await write(app, 2);
   expect(app.read()).toEqual([1, 1, 1, 2]);
+});
+
+it("a prestarted runner with old code restarts, unless it started after the rollout", () => {
+  const anyMs = fc.nat(3 * ROLLOUT_MS);
+  fc.assert(
+    fc.property(anyMs, anyMs, anyMs, (deployedAt, startedAt, idleMs) => {
+      let now = startedAt;
+      const old = runner({ version: 1, now: () => now });
+      old.notePrestart();
+      now = Math.max(deployedAt, startedAt) + idleMs;
+      const expected = { pattern: "in/*", hasState: false, version: 2, knownForMs: now - deployedAt };
+      const handler = eachRecord(() => {});
+      const refusal = old.refusalOf(handler, { handler: "bill", runner: 0, expected, jobs: [jobOf([0])] });
+      expect(refusal).toBe(startedAt < deployedAt + ROLLOUT_MS ? "restart" : null);
+    }),
+  );
 });
 
 it("a later rollback causes no wait", async () => {
