@@ -87,7 +87,7 @@ const nodeLayers = [
   ["backup.ts", "known-splits.ts", "transactions.ts"],
   ["propose.ts"],
   ["host.ts"],
-  ["peer-calls.ts"],
+  ["peer-rpcs.ts"],
   ["comparison", "sickness", "leader-contact.ts"],
   ["tasks", "cycle-output.ts", "damaged.ts", "failure-detector.ts", "salvage.ts", "redirector.ts"],
   ["archive", "alarm-scheduler.ts", "shared-cycles.ts"],
@@ -192,7 +192,7 @@ test("only four files take objects from the bindings, so that no call leaves the
   const takes =
     /\.(TIMBERLINE_NODES|TIMBERLINE_RUNNERS)\b|\{[^{}]*\b(TIMBERLINE_NODES|TIMBERLINE_RUNNERS)\b[^{}]*\} =/;
   expect(files.filter((file) => takes.test(readFileSync(join(src, file), "utf8"))).sort()).toEqual([
-    "handlers/leader/turns/object-calls.ts",
+    "handlers/leader/turns/object-rpcs.ts",
     "node/node-object.ts",
     "routing/jurisdiction.ts",
     "routing/setup.ts",

@@ -6,7 +6,7 @@
 
 import { UNREACHABLE_SEQ } from "../protocol/transport/settling.ts";
 import { encodeBatch, encodeRecord, type RecordInput, type Schema } from "./codec.ts";
-import { type ApiCall, type Connection, logPath, type QueryParameters } from "./connection.ts";
+import { type ApiRequest, type Connection, logPath, type QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
 import { isUnfit } from "./failure.ts";
 import type { Signalled } from "./options.ts";
@@ -86,7 +86,7 @@ export interface Appended {
   readonly created?: true | undefined;
 }
 
-interface Sending extends AppendTerms, Pick<AppendOptions, "create">, Pick<ApiCall, "history" | "signal"> {
+interface Sending extends AppendTerms, Pick<AppendOptions, "create">, Pick<ApiRequest, "history" | "signal"> {
   /** Set if later batches may mix JSON, text and bytes. A new log then gets no content type. */
   readonly isMixed?: boolean | undefined;
 }
@@ -103,7 +103,7 @@ export async function appendBatch(
   { signal, history, isMixed, create = connection.options.createsLogs, ...terms }: Sending,
 ): Promise<Appended> {
   const untyped = isMixed ? "untyped" : undefined;
-  const call = {
+  const request = {
     method: "POST",
     path: logPath(log, "records"),
     query: { ...apiTerms(terms), create: create === false ? false : untyped },
@@ -120,7 +120,7 @@ export async function appendBatch(
     isRepeatable: true,
   };
   const send = (): Promise<Appended> =>
-    connection.request(call, ({ text }) => {
+    connection.request(request, ({ text }) => {
       const appended = JSON.parse(text) as Appended;
       // A wrong URL may lead to another server, which responds with some JSON but has stored nothing.
       if (!Number.isSafeInteger(appended.end))

@@ -13,7 +13,7 @@ import {
   either,
 } from "./arguments.ts";
 import { encodeRecord, type RecordInput } from "./codec.ts";
-import { type ApiCall, type AttemptHistory, type Connection, logPath, pathSegment } from "./connection.ts";
+import { type ApiRequest, type AttemptHistory, type Connection, logPath, pathSegment } from "./connection.ts";
 import { isProblem, OutcomeUnknownError, snakeCased } from "./errors.ts";
 import type { BufferedResponse } from "./failure.ts";
 import type { LogSettings } from "./log-description.ts";
@@ -198,7 +198,7 @@ function prepareCall(
   const body = encodeRecord(undefined, record);
   const path = `handlers/${pathSegment(handler)}/${logPath(log, "calls")}`;
   const creation = recreate && creationOf(log, recreate, body);
-  const call = { method: "POST", path, headers, body, history, isRepeatable: true };
+  const request = { method: "POST", path, headers, body, history, isRepeatable: true };
 
   const send: PreparedCall["send"] = async (timeoutMs, signal) => {
     let leftMs = timeoutMs;
@@ -212,7 +212,7 @@ function prepareCall(
       const direct = serve && (() => serve({ handler, log, path, query, idempotencyKey, body }));
       try {
         if (creation && isMissing) await connection.json({ ...creation, signal, retryForMs });
-        return await connection.request({ ...call, signal, query, retryForMs, direct }, resultIn);
+        return await connection.request({ ...request, signal, query, retryForMs, direct }, resultIn);
       } catch (error) {
         isMissing = isProblem(error, "log-not-found") && (create !== false || error.problem.deleted === true);
         if ((isMissing || isProblem(error, "overtaken")) && restartsLeft-- > 0) continue;
@@ -233,7 +233,7 @@ function prepareCall(
 }
 
 /** The request that creates a call's log. As with a first append, a JSON record makes it a log of JSON. */
-function creationOf(log: string, settings: true | LogSettings, record: string): ApiCall {
+function creationOf(log: string, settings: true | LogSettings, record: string): ApiRequest {
   const type = record.startsWith('{"json":') && { contentType: "application/json" };
   const json = snakeCased({ ...type, ...(settings !== true && checkedJson("recreate", settings)) });
   const headers = { "Content-Type": "application/json" };

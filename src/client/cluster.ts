@@ -203,8 +203,8 @@ export class Cluster {
   async purge(name: string, options: Signalled = {}): Promise<Purged> {
     checkedValue("name", name, aName);
     const signal = signalIn(options);
-    const call = { query: { timeout_ms: 60_000 }, json: { name }, signal, isRepeatable: true };
-    return this.#connection().ask("POST", "cluster/purge", call);
+    const request = { query: { timeout_ms: 60_000 }, json: { name }, signal, isRepeatable: true };
+    return this.#connection().ask("POST", "cluster/purge", request);
   }
 
   #splits(shard: string): string {

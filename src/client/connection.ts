@@ -50,7 +50,7 @@ export interface AttemptHistory {
 
 type DirectAttempt = () => Promise<BufferedResponse>;
 
-export interface ApiCall {
+export interface ApiRequest {
   /** The default is `GET`. */
   readonly method?: string;
   /** A path relative to `/v1/`, such as `logs/orders`, or with a leading slash, to the base URL. */
@@ -76,10 +76,11 @@ export interface ApiCall {
 }
 
 /** The extra time that a request allows the server before it answers, in milliseconds. */
-const serverMsOf = ({ query }: ApiCall): number => Number(query?.wait ?? 0) + Number(query?.timeout_ms ?? 0);
+const serverMsOf = ({ query }: ApiRequest): number =>
+  Number(query?.wait ?? 0) + Number(query?.timeout_ms ?? 0);
 
 /** A request whose body and answer are JSON. */
-interface JsonCall extends Omit<ApiCall, "method" | "path" | "body"> {
+interface JsonRequest extends Omit<ApiRequest, "method" | "path" | "body"> {
   /** The body, with the API's field names. */
   readonly json?: object | undefined;
 }
@@ -134,29 +135,29 @@ export class Connection {
   }
 
   /** Sends a `request`, and returns its parsed JSON, or undefined if the body is empty. */
-  json<T>(call: ApiCall): Promise<T> {
-    return this.request(call, ({ text }) => (text === "" ? undefined : JSON.parse(text)) as T);
+  json<T>(request: ApiRequest): Promise<T> {
+    return this.request(request, ({ text }) => (text === "" ? undefined : JSON.parse(text)) as T);
   }
 
   /** Sends a `request` with an optional JSON body, and returns the response's JSON with camel-case names. */
-  async ask<T>(method: string, path: string, { json, ...call }: JsonCall = {}): Promise<T> {
+  async ask<T>(method: string, path: string, { json, ...request }: JsonRequest = {}): Promise<T> {
     const body = json && {
-      headers: { ...call.headers, "Content-Type": "application/json" },
+      headers: { ...request.headers, "Content-Type": "application/json" },
       body: JSON.stringify(checkedJson("The request", json)),
     };
-    return camelCased<T>(await this.json({ method, path, ...call, ...body }));
+    return camelCased<T>(await this.json({ method, path, ...request, ...body }));
   }
 
   /** Yields all items of a paginated list. `name` is the field of each page that holds them. */
   async *list<Item>(
     name: string,
     path: string,
-    { query, signal }: JsonCall,
+    { query, signal }: JsonRequest,
   ): AsyncGenerator<Item, void, undefined> {
     let cursor: string | undefined;
     do {
-      const call = { query: { limit: LISTED_MAX, ...query, cursor }, signal };
-      const page = await this.ask<Readonly<Record<string, unknown>>>("GET", path, call);
+      const request = { query: { limit: LISTED_MAX, ...query, cursor }, signal };
+      const page = await this.ask<Readonly<Record<string, unknown>>>("GET", path, request);
       yield* page[name] as readonly Item[];
       cursor = (page.cursor as string | null) ?? undefined;
     } while (cursor !== undefined);
@@ -166,14 +167,14 @@ export class Connection {
    * Sends a request, and returns the answer as `read` parses it. Throws `TimberlineError` or the signal's
    * reason. If a write may have happened, the error is an `OutcomeUnknownError`.
    */
-  async request<T>(call: ApiCall, read: (answer: BufferedResponse) => T): Promise<T> {
+  async request<T>(request: ApiRequest, read: (answer: BufferedResponse) => T): Promise<T> {
     this.#requireRoot();
-    const { history = { isUncertain: false }, signal } = call;
+    const { history = { isUncertain: false }, signal } = request;
     try {
       // A direct attempt has no request to abort, and an `AbortController` is expensive in a Worker.
-      if (call.direct) return await this.#retry(call, history, read);
+      if (request.direct) return await this.#retry(request, history, read);
       return await this.#untilStopped(signal, (stop) =>
-        this.#retry({ ...call, signal: stop }, history, read),
+        this.#retry({ ...request, signal: stop }, history, read),
       );
     } catch (error) {
       signal?.throwIfAborted();
@@ -200,7 +201,7 @@ export class Connection {
   }
 
   /** Builds the options for `fetch`. Throws a `TypeError` if a header is invalid. */
-  requestOf({ method = "GET", headers, body }: ApiCall, token: string | undefined): RequestInit {
+  initOf({ method = "GET", headers, body }: ApiRequest, token: string | undefined): RequestInit {
     return {
       method,
       headers: new Headers({
@@ -215,11 +216,11 @@ export class Connection {
   }
 
   /** Sends a request once, and returns the answer as it is. Rejects if no answer comes. */
-  async send(call: ApiCall, request: RequestInit, signal: AbortSignal): Promise<Response> {
+  async send(request: ApiRequest, init: RequestInit, signal: AbortSignal): Promise<Response> {
     const { fetch: send = (url, init) => fetch(url, init) } = this.options;
-    const sent = send(this.url(call.path, call.query), { ...request, signal });
+    const sent = send(this.url(request.path, request.query), { ...init, signal });
     const response = await unlessAborted(Promise.resolve(sent), signal);
-    if (response.ok) call.onHeaders?.(response.headers);
+    if (response.ok) request.onHeaders?.(response.headers);
     return response;
   }
 
@@ -228,19 +229,23 @@ export class Connection {
     return this.login.token(signal, refused);
   }
 
-  async #retry<T>(call: ApiCall, history: AttemptHistory, read: (answer: BufferedResponse) => T): Promise<T> {
-    const { signal } = call;
-    const isRead = (call.method ?? "GET") === "GET";
-    const deadline = performance.now() + (call.retryForMs ?? this.options.retryForMs ?? RETRY_FOR_MS);
+  async #retry<T>(
+    request: ApiRequest,
+    history: AttemptHistory,
+    read: (answer: BufferedResponse) => T,
+  ): Promise<T> {
+    const { signal } = request;
+    const isRead = (request.method ?? "GET") === "GET";
+    const deadline = performance.now() + (request.retryForMs ?? this.options.retryForMs ?? RETRY_FOR_MS);
     let refusedToken: string | undefined;
     for (let attempt = 1; ; attempt++) {
       const token = await this.token(signal, refusedToken);
-      const request = call.direct ?? this.requestOf(call, token);
+      const init = request.direct ?? this.initOf(request, token);
       signal?.throwIfAborted();
       const { isUncertain } = history;
       // Until an answer comes, assume that the write happened.
       history.isUncertain ||= !isRead;
-      const result = await this.#attempt(call, request, attempt, read);
+      const result = await this.#attempt(request, init, attempt, read);
       if ("controlFlow" in result) {
         history.isUncertain = isUncertain;
         throw result.controlFlow;
@@ -256,36 +261,36 @@ export class Connection {
         refusedToken = token;
         continue;
       }
-      const waitMs = backoffMs(Math.min(attempt, call.doublingsMax ?? attempt), retryAfterMs);
-      const isSafe = fate === "later" || (fate === "unknown" && (isRead || call.isRepeatable === true));
+      const waitMs = backoffMs(Math.min(attempt, request.doublingsMax ?? attempt), retryAfterMs);
+      const isSafe = fate === "later" || (fate === "unknown" && (isRead || request.isRepeatable === true));
       if (!isSafe || performance.now() + waitMs > deadline) throw error;
-      call.onRetry?.();
+      request.onRetry?.();
       await pause(waitMs, signal);
       // One broken connection is no sign of overload. And a long poll that gets through may not be answered
       // for half a minute, so it would earn nothing for the polls that wait behind it. A call is like one,
       // unless it is refused because too many wait already.
-      const isLongPoll = Boolean(call.query?.wait) && (isRead || !isProblem(error, "too-many-requests"));
+      const isLongPoll = Boolean(request.query?.wait) && (isRead || !isProblem(error, "too-many-requests"));
       const isFree = (attempt === 1 && retryAfterMs === 0) || isLongPoll;
       if (!isFree) await this.#budget.permit(deadline, signal);
     }
   }
 
   async #attempt<T>(
-    call: ApiCall,
-    request: RequestInit | DirectAttempt,
+    request: ApiRequest,
+    init: RequestInit | DirectAttempt,
     attempt: number,
     read: (answer: BufferedResponse) => T,
   ): Promise<{ readonly value: T } | { readonly controlFlow: unknown } | AttemptFailure> {
-    const { method = "GET", path, query, body = "", signal } = call;
+    const { method = "GET", path, query, body = "", signal } = request;
     const startedAt = performance.now();
     let answer: BufferedResponse | null = null;
     let result: { readonly value: T } | AttemptFailure;
     try {
-      const timeoutMs = ATTEMPT_MS + serverMsOf(call) + body.length / UPLOAD_RATE;
+      const timeoutMs = ATTEMPT_MS + serverMsOf(request) + body.length / UPLOAD_RATE;
       answer =
-        typeof request === "function"
-          ? await answerInTime(request(), timeoutMs, this.login, signal)
-          : await fetchBuffered((ended) => this.send(call, request, ended), timeoutMs, body !== "", signal);
+        typeof init === "function"
+          ? await answerInTime(init(), timeoutMs, this.login, signal)
+          : await fetchBuffered((ended) => this.send(request, init, ended), timeoutMs, body !== "", signal);
       this.saw(Number(answer.headers.get("Timberline-Index")) || 0);
       result = answer.ok ? { value: read(answer) } : failureIn(answer);
     } catch (error) {

@@ -216,7 +216,7 @@ async function* answered(
   const lost = new AbortController();
   const listen = () => byTimer(salvage ? silenceMs.salvage : silenceMs.backup, () => lost.abort());
   const path = "cluster/backup";
-  const call = {
+  const request = {
     path,
     query: {
       ...(!isCopyStart(copied) && { after: copied.index, key: copied.key ?? undefined }),
@@ -224,10 +224,10 @@ async function* answered(
       salvage: salvage ? "true" : undefined,
     },
   };
-  const request = connection.requestOf(call, await connection.token());
+  const init = connection.initOf(request, await connection.token());
   let cancelTimer = listen();
   try {
-    const answer = await connection.send(call, request, lost.signal).catch((error: unknown) => {
+    const answer = await connection.send(request, init, lost.signal).catch((error: unknown) => {
       throw unreachable(connection.url(path), error);
     });
     const { ok, status, headers, body } = answer;

@@ -28,8 +28,8 @@ export async function runErasure(connection: Connection, options: EraseOptions):
   do {
     // Once a request has erased a part, a later refusal must not suggest that nothing happened.
     const history = { isUncertain: cursor !== undefined };
-    const call = { json: { log, prefix, cursor }, signal, history, isRepeatable: true };
-    const part = await connection.ask<Erased & { readonly cursor: string | null }>("POST", "erase", call);
+    const request = { json: { log, prefix, cursor }, signal, history, isRepeatable: true };
+    const part = await connection.ask<Erased & { readonly cursor: string | null }>("POST", "erase", request);
     const forks = [...new Set([...all.forks, ...part.forks])];
     all = { logs: all.logs + part.logs, keptOutputs: all.keptOutputs + part.keptOutputs, forks };
     cursor = part.cursor ?? undefined;

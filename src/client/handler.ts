@@ -175,8 +175,8 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
    * @example const { state, position } = await client.handler("ledger").state("accounts/anna");
    */
   async state(log: string | LogDefinition, options: Signalled = {}): Promise<StateAtPosition<State>> {
-    const call = { path: this.#logPath(log, "state"), signal: signalIn(options) };
-    return stateAt(await this.#connection().json<StateAtPosition<State>>(call));
+    const request = { path: this.#logPath(log, "state"), signal: signalIn(options) };
+    return stateAt(await this.#connection().json<StateAtPosition<State>>(request));
   }
 
   /**
@@ -262,8 +262,8 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
     let records = 0;
     let cursor: string | undefined;
     for (let pages = 0; pages < COUNT_PAGES_MAX; pages += 1) {
-      const call = { query: { log, ...start, cursor }, signal };
-      const page = await this.#connection().ask<Page<Omit<ReplayCount, "complete">>>("GET", path, call);
+      const request = { query: { log, ...start, cursor }, signal };
+      const page = await this.#connection().ask<Page<Omit<ReplayCount, "complete">>>("GET", path, request);
       records += page.records;
       cursor = page.cursor ?? undefined;
       if (cursor === undefined) break;
@@ -341,9 +341,9 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
     const connection = this.#connection();
     const { signal, uncovered } = checkedOptions(options, { signal: aSignal, uncovered: aBoolean });
     const history = { isUncertain: false };
-    const call = { signal, history, query: { uncovered }, isRepeatable: true };
+    const request = { signal, history, query: { uncovered }, isRepeatable: true };
     // Once a request has deleted a part, a later refusal must not suggest that nothing happened.
-    while (!(await connection.ask<{ done: boolean }>("DELETE", this.#path, call)).done)
+    while (!(await connection.ask<{ done: boolean }>("DELETE", this.#path, request)).done)
       history.isUncertain = true;
   }
 
@@ -357,8 +357,8 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
     const { log, signal } = checkedOptions(options, handlerLogRules);
     let cursor: string | undefined;
     do {
-      const call = { path: `${this.#path}/${path}`, query: { log, cursor }, signal };
-      const page = await connection.request(call, ({ text }) => ({
+      const request = { path: `${this.#path}/${path}`, query: { log, cursor }, signal };
+      const page = await connection.request(request, ({ text }) => ({
         ...(JSON.parse(text) as Page<object>),
         items: partsOf(memberOf(text, member) ?? ""),
       }));
@@ -380,8 +380,8 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
     let cursor: string | undefined;
     do {
       // Once a page has changed something, a later refusal must not suggest that nothing happened.
-      const call = { json: { ...body, cursor }, signal, history: { isUncertain: count > 0 } };
-      const page = await connection.ask<Page<{ count: number }>>("POST", path, call);
+      const request = { json: { ...body, cursor }, signal, history: { isUncertain: count > 0 } };
+      const page = await connection.ask<Page<{ count: number }>>("POST", path, request);
       count += page.count;
       cursor = page.cursor ?? undefined;
     } while (cursor !== undefined);

@@ -96,12 +96,12 @@ async function* eventTexts(
   const lose = (): void => lost.abort();
   const release = whenAborted(signal, lose);
   const releaseLogin = connection.login.whenEnded(lose);
-  const call = { path, query: { ...query, wait: BEAT_MS }, headers: { Accept: "text/event-stream" } };
+  const request = { path, query: { ...query, wait: BEAT_MS }, headers: { Accept: "text/event-stream" } };
   // The server sends its first bytes immediately, so the first timeout can be shorter.
   let cancelTimer = byTimer(BEAT_MS, lose);
   try {
-    const request = connection.requestOf(call, await connection.token(lost.signal));
-    const { ok, body } = await connection.send(call, request, lost.signal);
+    const init = connection.initOf(request, await connection.token(lost.signal));
+    const { ok, body } = await connection.send(request, init, lost.signal);
     let rest = "";
     for await (const piece of piecesOf(ok ? body : null, lost.signal)) {
       cancelTimer();

@@ -204,8 +204,8 @@ export class Log<In = unknown, Out = In> {
   ): Promise<SnapshotSaved> {
     checkedValue("before", before, aCount);
     const { trim, signal } = checkedOptions(options, { trim: aBoolean, signal: aSignal });
-    const call = { method: "PUT", path: this.#path("snapshot"), query: { before, trim }, signal };
-    return this.#connection().json({ ...call, ...encodeSnapshot(value), isRepeatable: true });
+    const request = { method: "PUT", path: this.#path("snapshot"), query: { before, trim }, signal };
+    return this.#connection().json({ ...request, ...encodeSnapshot(value), isRepeatable: true });
   }
 
   /**
@@ -217,8 +217,8 @@ export class Log<In = unknown, Out = In> {
   ): Promise<Snapshot<State> | null> {
     checkedOptions(options, queryRules);
     const query = consistencyParameters(this.#connection(), options.consistency);
-    const call = { path: this.#path("snapshot"), query, signal: options.signal };
-    const { snapshot } = await this.#connection().json<{ readonly snapshot: WireSnapshot | null }>(call);
+    const request = { path: this.#path("snapshot"), query, signal: options.signal };
+    const { snapshot } = await this.#connection().json<{ readonly snapshot: WireSnapshot | null }>(request);
     return snapshot && decodeSnapshot(snapshot);
   }
 
@@ -306,8 +306,8 @@ export class Log<In = unknown, Out = In> {
     checkedValue("token", token, aFencingToken);
     const { expected, signal } = checkedOptions(options, { expected: aFencingToken, signal: aSignal });
     // With `expected`, a retry would be refused if the first attempt has already changed the token.
-    const call = { json: { token, expected }, signal, isRepeatable: expected === undefined };
-    return this.#connection().ask("POST", this.#path("fence"), call);
+    const request = { json: { token, expected }, signal, isRepeatable: expected === undefined };
+    return this.#connection().ask("POST", this.#path("fence"), request);
   }
 
   /**

@@ -7,7 +7,7 @@ import {
   type WireRecord,
   type WireSnapshot,
 } from "./codec.ts";
-import type { ApiCall, Connection, QueryParameters } from "./connection.ts";
+import type { ApiRequest, Connection, QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
 import { bindToRequest } from "./in-worker.ts";
 import { eitherSignal, pause } from "./pause.ts";
@@ -97,7 +97,7 @@ export interface PageOptions extends ReadOptions<Start> {
 }
 
 /** The request for a page. */
-export type PageRequest = PageOptions & Pick<ApiCall, "retryForMs" | "onRetry" | "onHeaders">;
+export type PageRequest = PageOptions & Pick<ApiRequest, "retryForMs" | "onRetry" | "onHeaders">;
 
 /** One page of records, and the position of the next. */
 export interface Page<Json = unknown, State = unknown> {
@@ -164,8 +164,8 @@ export const recordsQuery = (
 
 /** Fetches one page without decoding its records. */
 export function wirePage(connection: Connection, path: string, options: PageRequest): Promise<WirePage> {
-  const call = callOf(connection, path, "application/json", options);
-  return connection.request(call, ({ text, headers }) => {
+  const request = requestOf(connection, path, "application/json", options);
+  return connection.request(request, ({ text, headers }) => {
     const page = parseWithRecords<WirePage>(text);
     if (!Array.isArray(page.records)) throw new TypeError("The response is not a page of records.");
     return { ...page, ...fieldsIn(headers) };
@@ -231,8 +231,8 @@ export interface LinesPage extends Omit<WirePage, "records" | "complete" | "snap
 
 /** One page as lines. `path` leads to a log's records, or to its export. */
 export function linesPage(connection: Connection, path: string, options: PageRequest): Promise<LinesPage> {
-  const call = callOf(connection, path, "application/x-ndjson", options);
-  return connection.request(call, ({ text, headers }) => {
+  const request = requestOf(connection, path, "application/x-ndjson", options);
+  return connection.request(request, ({ text, headers }) => {
     const next = headers.get("Timberline-Next");
     const tail = headers.get("Timberline-Tail");
     if (next === null || tail === null) throw new TypeError("The response is not a page of records.");
@@ -246,7 +246,7 @@ export function linesPage(connection: Connection, path: string, options: PageReq
   });
 }
 
-function callOf(connection: Connection, path: string, accept: string, options: PageRequest): ApiCall {
+function requestOf(connection: Connection, path: string, accept: string, options: PageRequest): ApiRequest {
   const { from, until, limit, maxBytes, waitMs, consistency, allowMissing, retryForMs, signal } = options;
   const position = from === undefined ? undefined : fromParameter(from);
   const query = { from: position, until, limit, max_bytes: maxBytes, wait: waitMs };

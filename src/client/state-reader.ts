@@ -203,10 +203,10 @@ export class StateReader {
       this.#eventsFailedAt = Number.NEGATIVE_INFINITY;
       this.#lost(error);
     };
-    const call = { path: this.#target.path, signal: this.#signal, retryForMs: Infinity, onRetry };
+    const request = { path: this.#target.path, signal: this.#signal, retryForMs: Infinity, onRetry };
     for (let attempt = 1; ; attempt += 1) {
       try {
-        return await this.#connection.request(call, ({ text }) => stateIn(text));
+        return await this.#connection.request(request, ({ text }) => stateIn(text));
       } catch (error) {
         if (!(error instanceof TimberlineError) || !this.#isTemporary(error)) throw error;
         onRetry(error);

@@ -184,9 +184,9 @@ export class Timberline {
    */
   async handlersIdle(options: Signalled = {}): Promise<void> {
     const signal = signalIn(options);
-    const call = { path: "handlers-idle", query: { wait: IDLE_WAIT_MS }, signal };
+    const request = { path: "handlers-idle", query: { wait: IDLE_WAIT_MS }, signal };
     for (;;) {
-      const { idle } = await this.#connection().json<{ readonly idle: boolean }>(call);
+      const { idle } = await this.#connection().json<{ readonly idle: boolean }>(request);
       if (idle) return;
     }
   }

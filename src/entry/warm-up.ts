@@ -7,7 +7,7 @@ import { appendCommand } from "../log/state.ts";
 import { logParams } from "../protocol/http/parameters.ts";
 import { validated } from "../protocol/http/validation.ts";
 import { optionsFrom } from "../protocol/platform/node-options.ts";
-import { decodeCall, encodeCall } from "../protocol/transport/request-codec.ts";
+import { decodeRequest, encodeRequest } from "../protocol/transport/request-codec.ts";
 
 /**
  * Runs pure functions that most first requests need. An evicted node waits for this too, so prefer those that
@@ -20,5 +20,5 @@ export function warmUp(): void {
   const producer = withFingerprint({ id: "example", epoch: 0, seq: 2 ** 40 }, records);
   const command = appendCommand(log, { count: 1, records }, { producer });
   const request = { kind: "command", command } as const;
-  decodeCall(encodeCall({ request, timeoutMs: 10_000, forwarded: false, knownIndex: null }));
+  decodeRequest(encodeRequest({ request, timeoutMs: 10_000, forwarded: false, knownIndex: null }));
 }

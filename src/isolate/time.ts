@@ -84,7 +84,7 @@ export const isDistant = (env: {
 }): boolean => env.TIMBERLINE_LOCAL !== "on" || env.TIMBERLINE_DISTANT === "on";
 
 /** A callback for a call that is taking long. */
-export interface SlowCall {
+export interface SlowRpc {
   readonly afterMs: number;
   /** Called after `afterMs`. Returns when to call it again, in ms from now. */
   readonly notify: () => number;
@@ -94,7 +94,7 @@ export interface SlowCall {
  * An `After` for the time limit of a call that also reports when the call is slow. It has one timer at a
  * time, because timers are expensive.
  */
-export function reportingSlow({ afterMs, notify }: SlowCall, after: After = byTimer): After {
+export function reportingSlow({ afterMs, notify }: SlowRpc, after: After = byTimer): After {
   return (ms, run) => {
     const arm = (nextMs: number, leftMs: number): (() => void) =>
       nextMs >= leftMs

@@ -1,7 +1,7 @@
 import type { Message } from "../raft/messages.ts";
 import type { Ready } from "../raft/ready.ts";
 import type { NodeId } from "../raft/types.ts";
-import type { PeerCalls } from "./peer-calls.ts";
+import type { PeerRpcs } from "./peer-rpcs.ts";
 
 /** The messages that are returned in the response to a peer's call. */
 export interface MessageReply {
@@ -48,8 +48,8 @@ export class CycleOutput {
     }
   }
 
-  send({ peerCalls }: { readonly peerCalls: PeerCalls }): void {
-    for (const [to, messages] of this.#byPeer) peerCalls.send(to, messages);
+  send({ peerRpcs }: { readonly peerRpcs: PeerRpcs }): void {
+    for (const [to, messages] of this.#byPeer) peerRpcs.send(to, messages);
   }
 
   reply(): void {

@@ -42,9 +42,9 @@ export interface Host {
   random(): number;
   /**
    * Sends messages to a peer, or none as a probe. The host then calls `Node.answered` and passes the replies
-   * to `Node.receive`, or it calls `Node.unreachable`. Only `PeerCalls` may use this.
+   * to `Node.receive`, or it calls `Node.unreachable`. Only `PeerRpcs` may use this.
    */
-  send(to: NodeId, messages: readonly Message[]): PeerCall;
+  send(to: NodeId, messages: readonly Message[]): PeerRpc;
   /**
    * Sends a request to a peer. `answer` is called at most once, with null if the peer is unreachable or times
    * out.
@@ -74,7 +74,7 @@ export interface Host {
 }
 
 /** A call of `Host.send`. */
-export interface PeerCall {
+export interface PeerRpc {
   /** False once it is answered, has failed, or was aborted. */
   readonly isOpen: boolean;
   /** Ends an open call as if its time were up. `Node.unreachable` follows, in a later event. */

@@ -169,7 +169,7 @@ class Histogram implements Durations {
  * The round-trip time to a peer is estimated as the fastest of this many recent calls. The slower ones
  * include time spent waiting for a disk or a busy node.
  */
-const CALLS_MAX = 16;
+const RPCS_MAX = 16;
 
 /** Counts what only a node's Durable Object sees: what Cloudflare bills, and how long calls to peers take. */
 export class ObjectCounters {
@@ -183,7 +183,7 @@ export class ObjectCounters {
   #activeSince: number | null = null;
   #activeMs = 0;
   /** The durations of the most recent calls to each peer. */
-  readonly #callsMs = new Map<NodeId, readonly number[]>();
+  readonly #rpcsMs = new Map<NodeId, readonly number[]>();
 
   /** `now` is the wall clock, which may jump. */
   constructor(now: () => number) {
@@ -194,7 +194,7 @@ export class ObjectCounters {
     const { requests, socketMessages } = this;
     const activeMs = this.#activeMs + msSince(this.#activeSince, this.#now());
     const roundTripsMs = Object.fromEntries(
-      Array.from(this.#callsMs, ([peer, ms]) => [peer, Math.min(...ms)]),
+      Array.from(this.#rpcsMs, ([peer, ms]) => [peer, Math.min(...ms)]),
     );
     return {
       requests,
@@ -205,12 +205,12 @@ export class ObjectCounters {
   }
 
   answered(peer: NodeId, ms: number): void {
-    this.#callsMs.set(peer, [...(this.#callsMs.get(peer) ?? []), Math.max(0, ms)].slice(-CALLS_MAX));
+    this.#rpcsMs.set(peer, [...(this.#rpcsMs.get(peer) ?? []), Math.max(0, ms)].slice(-RPCS_MAX));
   }
 
   /** Forgets the round-trip time of a peer that has stopped answering. */
   lost(peer: NodeId): void {
-    this.#callsMs.delete(peer);
+    this.#rpcsMs.delete(peer);
   }
 
   /** Adds the wait for `work` to the Durable Object's active time, which Cloudflare bills. */

@@ -19,11 +19,11 @@ import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import { type NodeVars, optionsFrom } from "../protocol/platform/node-options.ts";
 import { accountLimitIn } from "../protocol/transport/account-limit.ts";
 import { originOf, ownPath, refuseOutsider } from "../protocol/transport/boundary.ts";
-import { type BootstrapRecord, bodyInHeaders, inHeaders, paths } from "../protocol/transport/calls.ts";
 import { assertSqlite, BAD_BUILD, CLASS_PATH, NODE_CLASS } from "../protocol/transport/classes.ts";
 import { decodeMessages, encodeMessages } from "../protocol/transport/message-codec.ts";
-import { decodeCall, encodeReply } from "../protocol/transport/request-codec.ts";
+import { decodeRequest, encodeReply } from "../protocol/transport/request-codec.ts";
 import type { Answer } from "../protocol/transport/requests.ts";
+import { type BootstrapRecord, bodyInHeaders, inHeaders, paths } from "../protocol/transport/rpcs.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";
@@ -247,7 +247,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
 
   #route(path: string, request: Request): Promise<Response> {
     if (path === paths.messages) return exchange(request, (body) => this.#messages(body));
-    if (path === paths.call) return exchange(request, (body) => this.#call(body, request));
+    if (path === paths.request) return exchange(request, (body) => this.#serveRequest(body, request));
     return this.#control(path, request);
   }
 
@@ -335,8 +335,8 @@ export class NodeObject extends DurableObject<NodeEnv> {
    * Passes a request, such as an append or a read, to `Node.request`. The caller's signal aborts when the
    * client disconnects or the Worker stops waiting.
    */
-  async #call(body: Uint8Array, caller: Pick<Request, "signal">): Promise<Uint8Array> {
-    const { request, timeoutMs, forwarded, knownIndex } = decodeCall(body);
+  async #serveRequest(body: Uint8Array, caller: Pick<Request, "signal">): Promise<Uint8Array> {
+    const { request, timeoutMs, forwarded, knownIndex } = decodeRequest(body);
     const arrivedAt = Date.now();
     const answer = await new Promise<Answer>((resolve) => {
       const cancel = this.#run(() => this.#node.request(request, timeoutMs, !forwarded, resolve));

@@ -211,7 +211,7 @@ export class Node {
 
   /** Reports how long a peer took to reply to `Host.send`. */
   answered(peer: NodeId, tookMs: number): void {
-    this.#member?.deps.peerCalls.answered(peer);
+    this.#member?.deps.peerRpcs.answered(peer);
     this.#member?.deps.sickness.answered(peer, tookMs);
   }
 
@@ -226,7 +226,7 @@ export class Node {
   /** Reports that messages to this peer may have been lost. */
   unreachable(peer: NodeId): void {
     const deps = this.#member?.deps;
-    deps?.peerCalls.failed(peer);
+    deps?.peerRpcs.failed(peer);
     deps?.counters.lost(peer);
     deps?.sickness.failed(peer);
     deps?.enter(() => deps.raft.unreachable(peer));

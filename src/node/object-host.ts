@@ -4,6 +4,8 @@
 
 import { Clock } from "../isolate/time.ts";
 import { type After, type Alarm, Deadlines } from "../isolate/timers.ts";
+import type { RequestEnvelope } from "../protocol/transport/request-codec.ts";
+import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
 import {
   archivePrefix,
   askBootstrapRecord,
@@ -11,9 +13,7 @@ import {
   linkTo,
   type NodeLink,
   sendMessages,
-} from "../protocol/transport/calls.ts";
-import type { NodeCall } from "../protocol/transport/request-codec.ts";
-import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
+} from "../protocol/transport/rpcs.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import type { Message } from "../raft/messages.ts";
 import type { RaftTrace } from "../raft/trace.ts";
@@ -22,7 +22,7 @@ import { Bucket } from "./archive/bucket.ts";
 import type { Ballast } from "./database/ballast.ts";
 import type { NodeTables } from "./database/node-tables.ts";
 import type { NodeHistory } from "./history.ts";
-import type { PeerCall } from "./host.ts";
+import type { PeerRpc } from "./host.ts";
 import type { HostWithLayer, Layer } from "./layer/layer.ts";
 import type { ObjectCounters } from "./measures.ts";
 import type { Node } from "./node.ts";
@@ -99,9 +99,9 @@ export class ObjectHost implements HostWithLayer {
   }
 
   /** Awaits a call. Its time is billed, and its end is an event. */
-  async until<T>(call: Promise<T>): Promise<T> {
+  async until<T>(work: Promise<T>): Promise<T> {
     try {
-      return await this.#deps.counters.until(call);
+      return await this.#deps.counters.until(work);
     } finally {
       this.beginEvent();
     }
@@ -119,21 +119,21 @@ export class ObjectHost implements HostWithLayer {
     return Math.random();
   }
 
-  send(to: NodeId, messages: readonly Message[]): PeerCall {
-    const call = new MessageCall(this.#deadlines.after);
-    this.#send(to, messages, call);
-    return call;
+  send(to: NodeId, messages: readonly Message[]): PeerRpc {
+    const rpc = new MessageRpc(this.#deadlines.after);
+    this.#send(to, messages, rpc);
+    return rpc;
   }
 
-  #send(to: NodeId, messages: readonly Message[], call: MessageCall): void {
+  #send(to: NodeId, messages: readonly Message[], rpc: MessageRpc): void {
     const { messageTimeoutMs, guard, node, counters } = this.#deps;
     const previous = this.#links.get(to);
     const link = this.#keptLink(to);
     const isKept = link === previous;
     const sentAt = this.now();
-    this.until(sendMessages({ ...link, after: call.after }, messages, messageTimeoutMs)).then(
+    this.until(sendMessages({ ...link, after: rpc.after }, messages, messageTimeoutMs)).then(
       (answers) => {
-        call.isOpen = false;
+        rpc.isOpen = false;
         const tookMs = this.now() - sentAt;
         counters.answered(to, tookMs);
         node().answered(to, tookMs);
@@ -142,16 +142,16 @@ export class ObjectHost implements HostWithLayer {
       (error: unknown) => {
         // Each new link may be one call deeper (see `#keptLink`). So a call that we have aborted early does
         // not cost its link, and the failures of an old link don't cost its successor.
-        const wasCutShort = !call.isOpen && this.now() - sentAt < messageTimeoutMs;
+        const wasCutShort = !rpc.isOpen && this.now() - sentAt < messageTimeoutMs;
         if (!wasCutShort && this.#links.get(to) === link) this.#links.delete(to);
         // A reused link breaks when the peer restarts, so the peer may well be healthy. Retry on a new link,
         // which is safe because Raft tolerates duplicate messages.
-        if (call.isOpen && isKept && error instanceof TransportError && error.linkBroke) {
+        if (rpc.isOpen && isKept && error instanceof TransportError && error.linkBroke) {
           node().linkBroke(to);
-          this.#send(to, messages, call);
+          this.#send(to, messages, rpc);
           return;
         }
-        call.isOpen = false;
+        rpc.isOpen = false;
         counters.lost(to);
         guard(() => node().unreachable(to));
       },
@@ -170,7 +170,7 @@ export class ObjectHost implements HostWithLayer {
   #ask(
     link: NodeLink,
     request: Request,
-    terms: Pick<NodeCall, "timeoutMs" | "forwarded">,
+    terms: Pick<RequestEnvelope, "timeoutMs" | "forwarded">,
     answer: (answer: Answer | null) => void,
   ): void {
     const { guard } = this.#deps;
@@ -247,7 +247,7 @@ export class ObjectHost implements HostWithLayer {
 }
 
 /** Aborts a call by running its timeout early, so that it needs no second abort signal. */
-class MessageCall implements PeerCall {
+class MessageRpc implements PeerRpc {
   isOpen = true;
   readonly after: After;
   #expire: (() => void) | null = null;

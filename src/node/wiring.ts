@@ -16,7 +16,7 @@ import { LayerDriver } from "./layer/driver.ts";
 import type { HostWithLayer } from "./layer/layer.ts";
 import { LeaderContact } from "./leader-contact.ts";
 import { NodeCounters } from "./measures.ts";
-import { PeerCalls } from "./peer-calls.ts";
+import { PeerRpcs } from "./peer-rpcs.ts";
 import { type NewEntry, type ProposeResult, proposeEntry } from "./propose.ts";
 import { Replica } from "./reading/replica.ts";
 import { CallRates } from "./requests/call-rates.ts";
@@ -124,8 +124,8 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop
   });
   const quotas = new Quotas(node, logs, limiter, hints);
   const callRates = new CallRates(node, hints);
-  const peerCalls = new PeerCalls(node);
-  const sickness = new SicknessMonitor({ ...node, limiter, peerCalls });
+  const peerRpcs = new PeerRpcs(node);
+  const sickness = new SicknessMonitor({ ...node, limiter, peerRpcs });
   const splitter = new Splitter(node);
   const permitted: TrimPermit = (log, before) => layer.term?.permittedTrim(log, before) ?? 0;
   const background = createTasks({ ...node, permitted, sickness }, hints, splitter, quotas);
@@ -157,7 +157,7 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop
     alarm: new AlarmScheduler(serving, clock, [...tasks, readers]),
     replica,
     readers,
-    peerCalls,
+    peerRpcs,
     detector,
     sickness,
     comparison,

@@ -12,9 +12,9 @@ import { type AccountLimitName, describeLimit } from "../protocol/transport/acco
 import type { FailureReason } from "../protocol/transport/failures.ts";
 import { failureRules } from "../protocol/transport/failures.ts";
 import type { Failure } from "../protocol/transport/requests.ts";
-import type { NodeCalls } from "./node-calls.ts";
+import type { NodeRpcs } from "./node-rpcs.ts";
 import { Throttle, type TrafficClass } from "./throttle.ts";
-import type { Call, World } from "./world.ts";
+import type { RequestScope, World } from "./world.ts";
 
 /** The shortest time limit of an attempt, unless the deadline is even closer. */
 const ATTEMPT_MS_MIN = 500;
@@ -79,7 +79,7 @@ function howToMakeRoom(holder: SpaceHolder | undefined): string {
 /** Tracks the attempts to get one request served by one shard. */
 export class Attempts {
   readonly #world: World;
-  readonly #call: Call;
+  readonly #scope: RequestScope;
   readonly #cluster: string;
   readonly #throttle: Throttle;
   readonly #members: number;
@@ -97,14 +97,14 @@ export class Attempts {
   /** Whether these attempts are made because another call is slow. */
   readonly isHedge: boolean;
 
-  constructor({ state: { world }, call, shard, traffic, present }: NodeCalls, trafficClass: TrafficClass) {
+  constructor({ state: { world }, scope, shard, traffic, present }: NodeRpcs, trafficClass: TrafficClass) {
     this.isHedge = trafficClass === "hedge";
-    this.#throttle = new Throttle({ traffic, world, call, members: present.members.length }, trafficClass);
+    this.#throttle = new Throttle({ traffic, world, scope, members: present.members.length }, trafficClass);
     this.#members = present.members.length;
     this.#world = world;
-    this.#call = call;
+    this.#scope = scope;
     this.#cluster = clusterNameOf(shard.name);
-    this.#mayHaveHappened = call.mayHaveHappened === true;
+    this.#mayHaveHappened = scope.mayHaveHappened === true;
   }
 
   get mayHaveHappened(): boolean {
@@ -205,7 +205,7 @@ export class Attempts {
 
   /** Milliseconds until the deadline; negative after it. */
   leftMs(): number {
-    return this.#call.deadline - this.#world.now();
+    return this.#scope.deadline - this.#world.now();
   }
 }
 

@@ -23,12 +23,12 @@ import { refusalProblem } from "./refusal.ts";
 import { Router } from "./router.ts";
 import { firstShard, type Shard } from "./shard.ts";
 import { type Found, type LogQuery, Shards } from "./shards.ts";
-import type { Call, World } from "./world.ts";
+import type { RequestScope, World } from "./world.ts";
 
 /** A request together with its shard. All of its calls to the cluster share one deadline. */
 export interface RequestContext {
   readonly api: Api;
-  readonly call: Call;
+  readonly scope: RequestScope;
   readonly shard: Shard;
 }
 
@@ -45,7 +45,7 @@ const jurisdictions = new WeakMap<Api, string>();
  * would go straight to their names in the new jurisdiction, where the objects are empty. Only the first
  * shard's original nodes detect a wrong jurisdiction, so they are asked whenever the variable changes.
  */
-export async function firstShardFor(api: Api, { env, nodes }: Call): Promise<Shard> {
+export async function firstShardFor(api: Api, { env, nodes }: RequestScope): Promise<Shard> {
   const shard = firstShard(env);
   const { TIMBERLINE_JURISDICTION: jurisdiction = "" } = env;
   if (jurisdiction !== (jurisdictions.get(api) ?? jurisdiction)) {
@@ -57,8 +57,8 @@ export async function firstShardFor(api: Api, { env, nodes }: Call): Promise<Sha
 }
 
 /** The time that remains until a call's deadline. */
-export const leftMs = ({ api, call }: Pick<RequestContext, "api" | "call">): number =>
-  call.deadline - api.world.now();
+export const leftMs = ({ api, scope }: Pick<RequestContext, "api" | "scope">): number =>
+  scope.deadline - api.world.now();
 
 /**
  * The routing state that all requests of one isolate share. It is keyed by shard name, so nothing carries
@@ -94,12 +94,12 @@ export const notOlderThan = (index: number): Freshness => ({ consistency: "local
 
 /** Runs a query about one log, without waiting for records. Throws the problems of `Router.query`. */
 export function ask<Q extends LogQuery>(
-  { api, call, shard }: RequestContext,
+  { api, scope, shard }: RequestContext,
   query: Q,
   fresh: Freshness,
 ): Promise<Found<Q>> {
   const request = requestOf(query, fresh);
-  return api.shards.query(call, shard, query.name, () => request);
+  return api.shards.query(scope, shard, query.name, () => request);
 }
 
 /**
@@ -107,12 +107,12 @@ export function ask<Q extends LogQuery>(
  * the problems of `Router.query`.
  */
 export function askShard<Q extends Exclude<Query, LogQuery>>(
-  { api, call, shard }: RequestContext,
+  { api, scope, shard }: RequestContext,
   query: Q,
   fresh: Freshness,
 ): Promise<QueryAnswer<ResultOf<Q>> & { readonly node: NodeId }> {
   const request = requestOf(query, fresh);
-  return api.router.query(call, shard, () => request);
+  return api.router.query(scope, shard, () => request);
 }
 
 export const requestOf = <Q extends Query>(
@@ -178,11 +178,11 @@ function isNoLog(result: QueryResult): result is NoLog | Moved {
  * Sends a command to its log's leader. Throws a refusal as a problem, and whatever `Router.command` throws.
  */
 export async function execute<C extends Command>(
-  { api, call, shard }: RequestContext,
+  { api, scope, shard }: RequestContext,
   command: C,
   explain: (refusal: Refusal, log: string) => ProblemError = refusalProblem,
 ): Promise<DoneOutcome<C>> {
-  const outcome = await api.shards.command(call, shard, command);
+  const outcome = await api.shards.command(scope, shard, command);
   if (!isRefused(outcome)) return outcome;
   const { refusal }: Refused = outcome;
   throw explain(refusal, command.name);

@@ -9,7 +9,7 @@
 //
 // Everything here is a heuristic. A wrong guess costs time or extra calls, but never safety.
 
-import { ELECTION_TIMEOUT_MS, isDistant, type SlowCall } from "../isolate/time.ts";
+import { ELECTION_TIMEOUT_MS, isDistant, type SlowRpc } from "../isolate/time.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import type { NodeId } from "../raft/types.ts";
@@ -33,7 +33,7 @@ export const keepAliveMsOf = (env: Env): number => 2.5 * hedgeMsOf(env);
  * The calls of one request that are in flight, at most one to each node: a hedged request (Dean and Barroso,
  * "The Tail at Scale").
  */
-export class HedgedCalls<T> {
+export class HedgedRpcs<T> {
   readonly #nodes = new Set<NodeId>();
   readonly #events: (Promise<T> | "slow")[] = [];
   #notify = (): void => {};
@@ -97,7 +97,7 @@ interface Liveness {
 }
 
 /** A call whose node is watched. */
-interface WatchedCall {
+interface WatchedRpc {
   readonly hedgeMs: number;
   /** How long the call may legitimately wait for records. This time does not count as slowness. */
   readonly waitMs: number;
@@ -183,7 +183,7 @@ export class SilentNodes {
    * busy, or is throttling a tenant. Hedging every waiting request would add to the load, so the node gets
    * one probe at a time instead.
    */
-  watch(node: NodeAddress, { hedgeMs, waitMs, runsHandler, now, onSlow, probe }: WatchedCall): SlowCall {
+  watch(node: NodeAddress, { hedgeMs, waitMs, runsHandler, now, onSlow, probe }: WatchedRpc): SlowRpc {
     const liveness = this.#livenessOf(node);
     const usualSilenceMs = Math.max(hedgeMs, 2 * liveness.usualMs);
     // `abs` allows for a clock that was set back, and `floor` for timers that round their delay.

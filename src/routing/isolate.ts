@@ -5,6 +5,7 @@ import { byTimer } from "../isolate/timers.ts";
 import type { Outcome } from "../log/outcome.ts";
 import type { AppendCommand } from "../log/types.ts";
 import type { Env } from "../protocol/platform/env.ts";
+import { isFailure } from "../protocol/transport/requests.ts";
 import {
   askBootstrapRecord,
   askNode,
@@ -18,8 +19,7 @@ import {
   requestAbort,
   runnerName,
   startNode,
-} from "../protocol/transport/calls.ts";
-import { isFailure } from "../protocol/transport/requests.ts";
+} from "../protocol/transport/rpcs.ts";
 import { createApi } from "./context.ts";
 import {
   assertSameJurisdiction,
@@ -92,8 +92,8 @@ export function appendsOfObject({ jurisdiction }: DurableObjectId, bindings: Env
   const { shards } = createApi(isolate);
   return (command: AppendCommand, version: number): Promise<Outcome> => {
     const beganAt = isolate.now();
-    const call = { env, nodes, deadline: beganAt + timeoutMs, beganAt, location: null, header: { version } };
-    return shards.command(call, firstShard(env), command);
+    const scope = { env, nodes, deadline: beganAt + timeoutMs, beganAt, location: null, header: { version } };
+    return shards.command(scope, firstShard(env), command);
   };
 }
 

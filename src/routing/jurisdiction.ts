@@ -10,8 +10,8 @@ import { ProblemError } from "../protocol/http/problem.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { jurisdictionOf } from "../protocol/platform/placement.ts";
 import { isLocal } from "../protocol/platform/vars.ts";
-import { eraseNode, jurisdictionAt } from "../protocol/transport/calls.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
+import { eraseNode, jurisdictionAt } from "../protocol/transport/rpcs.ts";
 
 type Vars = Pick<Env, "TIMBERLINE_JURISDICTION" | "TIMBERLINE_LOCAL">;
 

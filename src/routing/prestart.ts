@@ -8,26 +8,26 @@
 import { isDistant } from "../isolate/time.ts";
 import { EVICTION_MS, PRESTARTS_MAX } from "../protocol/platform/eviction.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
-import type { NodeCalls } from "./node-calls.ts";
+import type { NodeRpcs } from "./node-rpcs.ts";
 
 /**
  * Must precede each request that needs a majority. `first` returns the node that the request itself starts.
  * If it calls a `handler`, the leader's runner is started too.
  */
-export function prestart(calls: NodeCalls, first: () => NodeAddress | undefined, handler?: string): void {
-  const { state, call, shard } = calls;
+export function prestart(rpcs: NodeRpcs, first: () => NodeAddress | undefined, handler?: string): void {
+  const { state, scope, shard } = rpcs;
   const now = state.world.now();
   const usedAt = state.usedAt.get(shard.name) ?? Number.NEGATIVE_INFINITY;
   state.usedAt.set(shard.name, now);
   // The objects of a local cluster share one thread, so they can't start side by side.
-  if (Math.abs(now - usedAt) < EVICTION_MS || !isDistant(call.env)) return;
+  if (Math.abs(now - usedAt) < EVICTION_MS || !isDistant(scope.env)) return;
   const asked = first();
   if (asked === undefined) return;
   // The first member wins a shard's first election, and a quiet shard has too few writes to move its leader.
-  const leader = state.hints.leader(calls.present) ?? calls.present.members[0] ?? asked;
-  if (handler !== undefined) call.nodes.prestart(leader, handler);
-  const others = calls.nearestFirst().filter(({ id }) => id !== asked.id);
+  const leader = state.hints.leader(rpcs.present) ?? rpcs.present.members[0] ?? asked;
+  if (handler !== undefined) scope.nodes.prestart(leader, handler);
+  const others = rpcs.nearestFirst().filter(({ id }) => id !== asked.id);
   others.sort((a, b) => Number(b === leader) - Number(a === leader));
   const count = handler === undefined ? PRESTARTS_MAX : PRESTARTS_MAX - 1;
-  for (const node of others.slice(0, count)) call.nodes.prestart(node);
+  for (const node of others.slice(0, count)) scope.nodes.prestart(node);
 }

@@ -5,12 +5,12 @@
 
 import { firstSlotOf, SHARDS_MAX, SLOTS, shardIdAt, shardNameAt } from "../log/slot.ts";
 import { NODES_MAX } from "../protocol/platform/placement.ts";
-import { archivePrefix, eraseNode } from "../protocol/transport/calls.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
+import { archivePrefix, eraseNode } from "../protocol/transport/rpcs.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { eraseJurisdictionRecords, nodesOf } from "./jurisdiction.ts";
 import { recordAddressOf, type Shard, shardOf } from "./shard.ts";
-import type { Call } from "./world.ts";
+import type { RequestScope } from "./world.ts";
 
 /** What one purge has erased. */
 export interface PurgeResult {
@@ -24,9 +24,9 @@ export interface PurgeResult {
  * Erases the Durable Objects and the archive of a cluster. Throws `TransportError`, or the problem
  * `misconfigured` if the cluster is in another jurisdiction.
  */
-export async function eraseCluster(call: Call, cluster: Shard): Promise<PurgeResult> {
-  const { env } = call;
-  const erased = await new Eraser(call, cluster).eraseAll();
+export async function eraseCluster(scope: RequestScope, cluster: Shard): Promise<PurgeResult> {
+  const { env } = scope;
+  const erased = await new Eraser(scope, cluster).eraseAll();
   // The archive comes after the nodes, because a surviving leader could still write new segments.
   const segments = env.TIMBERLINE_ARCHIVE
     ? await deleteByPrefix(env.TIMBERLINE_ARCHIVE, archivePrefix(nodesOf(env), cluster.name))
@@ -40,7 +40,7 @@ export async function eraseCluster(call: Call, cluster: Shard): Promise<PurgeRes
  * member or split its shard in the meantime.
  */
 class Eraser {
-  readonly #call: Call;
+  readonly #scope: RequestScope;
   readonly #cluster: Shard;
   /**
    * The highest known node id of each shard, keyed by its first slot. The map starts with all the usual split
@@ -51,8 +51,8 @@ class Eraser {
   readonly #begun = new Map<number, Promise<void>>();
   readonly #erased: NodeAddress[] = [];
 
-  constructor(call: Call, cluster: Shard) {
-    this.#call = call;
+  constructor(scope: RequestScope, cluster: Shard) {
+    this.#scope = scope;
     this.#cluster = cluster;
   }
 
@@ -79,7 +79,7 @@ class Eraser {
 
   /** Erases the shards that have split off from a shard, then its nodes, then its bootstrap record. */
   async #eraseShard(slot: number): Promise<void> {
-    const { env, nodes } = this.#call;
+    const { env, nodes } = this.#scope;
     const shard = shardOf(shardNameAt(this.#cluster.name, slot), this.#cluster.regions);
     const recordAddress = recordAddressOf(shard);
     const erase = (addresses: readonly NodeAddress[]) =>
@@ -110,7 +110,7 @@ class Eraser {
     const plannedSlots: number[] = [];
     let lastId = Math.max(recordedId, this.#lastIds.get(slot) ?? 0);
     const ask = async (address: NodeAddress): Promise<void> => {
-      const status = await this.#call.nodes.status(address);
+      const status = await this.#scope.nodes.status(address);
       if (status === null) return;
       found.push(address);
       plannedSlots.push(...(status.plannedSlots ?? []));

@@ -9,7 +9,7 @@ import { TransportError } from "../protocol/transport/transport-error.ts";
 import { type Attempts, shardLost } from "./attempts.ts";
 import { bootstrap } from "./bootstrap.ts";
 import { hedgeMsOf } from "./hedging.ts";
-import type { NodeCalls } from "./node-calls.ts";
+import type { NodeRpcs } from "./node-rpcs.ts";
 import {
   isLed,
   type NodeDiscovery,
@@ -22,20 +22,16 @@ import {
 } from "./shard-status.ts";
 
 /** Backs off before a retry. If nodes were empty, bootstraps the shard or checks its status instead. */
-export async function beforeRetry(
-  calls: NodeCalls,
-  attempts: Attempts,
-  isRedirected: boolean,
-): Promise<void> {
-  const { shard, state } = calls;
+export async function beforeRetry(rpcs: NodeRpcs, attempts: Attempts, isRedirected: boolean): Promise<void> {
+  const { shard, state } = rpcs;
   // Create a further shard only after a node has reported how many there are. If we trusted a changed
   // `TIMBERLINE_SHARDS`, we could create a shard for slots that already have an owner.
   const mayCreate = firstSlotOf(shard.name) === 0 || state.membership.shards(shard) !== null;
-  if (mayCreate && !shard.isSplitOff && attempts.takeBootstrap()) return tryBootstrap(calls, attempts);
-  if (!attempts.takeStatusCheck(calls.present.members.length)) return attempts.pause(isRedirected);
-  const { emptiness } = await checkStatus(calls, attempts.leftMs() / 2);
+  if (mayCreate && !shard.isSplitOff && attempts.takeBootstrap()) return tryBootstrap(rpcs, attempts);
+  if (!attempts.takeStatusCheck(rpcs.present.members.length)) return attempts.pause(isRedirected);
+  const { emptiness } = await checkStatus(rpcs, attempts.leftMs() / 2);
   if (emptiness !== "lost") return;
-  if (shard.isSplitOff) await noticeWipe(calls, attempts.leftMs() / 2);
+  if (shard.isSplitOff) await noticeWipe(rpcs, attempts.leftMs() / 2);
   throw attempts.problem(shardLost(shard.name));
 }
 
@@ -43,10 +39,10 @@ export async function beforeRetry(
  * Checks whether a test has wiped the whole cluster, in which case the first shard is new again. We then
  * forget the splits, and `Shards` routes the request afresh.
  */
-async function noticeWipe({ state, call, shard }: NodeCalls, timeoutMs: number): Promise<void> {
+async function noticeWipe({ state, scope, shard }: NodeRpcs, timeoutMs: number): Promise<void> {
   const [first] = state.membership.shards(shard) ?? [];
   if (first === undefined) return;
-  const searching = search(call.nodes, first, state.membership.present(first).members, () => {});
+  const searching = search(scope.nodes, first, state.membership.present(first).members, () => {});
   const found = await orElse(timeoutMs, searching, null);
   if (found?.seen.emptiness === "new") state.membership.forgetChanges(first);
 }
@@ -55,12 +51,12 @@ async function noticeWipe({ state, call, shard }: NodeCalls, timeoutMs: number):
  * Bootstraps a shard if it is new. This gets only half of the remaining time: it needs every node, but if one
  * is lost or hangs, the others may still be able to serve the request.
  */
-async function tryBootstrap({ state, call, shard }: NodeCalls, attempts: Attempts): Promise<void> {
+async function tryBootstrap({ state, scope, shard }: NodeRpcs, attempts: Attempts): Promise<void> {
   const { membership } = state;
   // If we have seen the cluster change and it now turns out to be new, it was wiped in the meantime.
   const onNew = membership.hasChanges(shard) ? () => membership.forgetChanges(shard) : undefined;
   try {
-    await bootstrap(call.nodes, membership.exact(shard), attempts.leftMs() / 2, onNew);
+    await bootstrap(scope.nodes, membership.exact(shard), attempts.leftMs() / 2, onNew);
   } catch (error) {
     if (!(error instanceof ProblemError) || error.kind === "misconfigured") throw error;
     const { cause } = error;
@@ -79,34 +75,34 @@ async function tryBootstrap({ state, call, shard }: NodeCalls, attempts: Attempt
  * 3. If there is still no leader, and some node is empty, `search` the shard.
  */
 export async function checkStatus(
-  calls: NodeCalls,
+  rpcs: NodeRpcs,
   timeoutMs: number,
   onStatus?: (status: Status) => void,
 ): Promise<ShardStatus> {
-  const { call, shard } = calls;
-  const { world, membership } = calls.state;
+  const { scope, shard } = rpcs;
+  const { world, membership } = rpcs.state;
   const until = world.now() + timeoutMs;
   // Learn from each answer as it arrives, because a search may not finish in time.
   const learn = (status: Status): void => {
     onStatus?.(status);
     membership.learnFromStatus(shard, status);
   };
-  const { members } = calls.present;
+  const { members } = rpcs.present;
   // If we know only one node, don't wait long for it: no other node can name the members added since.
-  const silenceMaxMs = Math.min(timeoutMs / 2, members.length === 1 ? hedgeMsOf(call.env) : timeoutMs);
+  const silenceMaxMs = Math.min(timeoutMs / 2, members.length === 1 ? hedgeMsOf(scope.env) : timeoutMs);
   // The known nodes may be lost or uninitialized, or may have missed their own removal. In each case the data
   // is on nodes that we don't know yet.
   const discover: NodeDiscovery = async (ask, asked, found) => {
     await orElse(silenceMaxMs, asked, null);
     if (isLed(found)) return;
-    const record = await tryBootstrapRecord(call.nodes, shard, null, (until - world.now()) / 2);
+    const record = await tryBootstrapRecord(scope.nodes, shard, null, (until - world.now()) / 2);
     await ask([...shard.members, ...nodesSeenBy(record, shard)], until - world.now());
   };
-  const seen = await shardStatus(call.nodes, members, timeoutMs, learn, discover, call.graceMs);
+  const seen = await shardStatus(scope.nodes, members, timeoutMs, learn, discover, scope.graceMs);
   if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;
   // A shard whose split is only planned is expected to have empty nodes, so there is nothing to search for.
   if (shard.isSplitOff && !membership.shards(shard)?.some(({ name }) => name === shard.name)) return seen;
-  const searching = search(call.nodes, shard, calls.present.members, learn);
+  const searching = search(scope.nodes, shard, rpcs.present.members, learn);
   const found = await orElse(until - world.now(), searching, null);
   if (found?.shards) membership.learnShards(shard, found.shards);
   return found?.seen ?? seen;

@@ -3,7 +3,7 @@
 // - shards.ts picks the shard, and retries when the log turns out to be in another one.
 // - `Router` picks the node, and retries when a node does not serve the request. The loop for writes is in
 //   to-leader.ts, and those for reads and sockets are in to-any.ts.
-// - node-calls.ts calls one node, and never retries.
+// - node-rpcs.ts calls one node, and never retries.
 //
 // throttle.ts decides when each attempt may start, so that failures and overload don't multiply the calls.
 
@@ -25,14 +25,14 @@ import { SilentNodes } from "./hedging.ts";
 import { LeaderHints } from "./leader-hints.ts";
 import type { MembershipCache } from "./membership-cache.ts";
 import { NearestMember } from "./nearest-member.ts";
-import { lostAnswer, NodeCalls, type RoutingState, trafficClassOf } from "./node-calls.ts";
+import { lostAnswer, NodeRpcs, type RoutingState, trafficClassOf } from "./node-rpcs.ts";
 import { prestart } from "./prestart.ts";
 import { checkStatus } from "./recovery.ts";
 import type { Shard } from "./shard.ts";
 import type { ShardStatus } from "./shard-status.ts";
 import { readOrder, socketToAny, toAny } from "./to-any.ts";
-import { LeaderCall, type RoutedRequest } from "./to-leader.ts";
-import type { Call, World } from "./world.ts";
+import { RequestToLeader, type RoutedRequest } from "./to-leader.ts";
+import type { RequestScope, World } from "./world.ts";
 
 /**
  * Sends requests to the nodes of one shard until one answers or the deadline passes. If the log is in another
@@ -59,9 +59,9 @@ export class Router {
    * Sends a command to the leader. Throws the problems `no-leader`, `too-many-requests` and
    * `outcome-unknown`.
    */
-  async command<C extends Command>(call: Call, shard: Shard, command: C): Promise<OutcomeOf<C>> {
+  async command<C extends Command>(scope: RequestScope, shard: Shard, command: C): Promise<OutcomeOf<C>> {
     const request: CommandRequest<C> = { kind: "command", command };
-    return (await this.toLeader(call, shard, request)).outcome;
+    return (await this.toLeader(scope, shard, request)).outcome;
   }
 
   /**
@@ -71,8 +71,8 @@ export class Router {
    * @throws the problems `no-leader`, `too-many-requests`, `outcome-unknown` and `moved`, and
    *   `not-found` for a leadership transfer
    */
-  toLeader<R extends RoutedRequest>(call: Call, shard: Shard, request: R): Promise<DoneAnswer<R>> {
-    return new LeaderCall(new NodeCalls(this.#state, call, shard), request).send();
+  toLeader<R extends RoutedRequest>(scope: RequestScope, shard: Shard, request: R): Promise<DoneAnswer<R>> {
+    return new RequestToLeader(new NodeRpcs(this.#state, scope, shard), request).send();
   }
 
   /**
@@ -80,21 +80,21 @@ export class Router {
    * problems as `toAny`.
    */
   async query<Q extends Query>(
-    call: Call,
+    scope: RequestScope,
     shard: Shard,
     build: () => QueryRequest<Q>,
   ): Promise<QueryAnswer<ResultOf<Q>> & { readonly node: NodeId }> {
     const { silent } = this.#state;
-    const calls = new NodeCalls(this.#state, call, shard);
+    const rpcs = new NodeRpcs(this.#state, scope, shard);
     const request = build();
-    const attempts = new Attempts(calls, trafficClassOf(request));
-    const isServableLocally = needsNoLeader(request) && calls.present.members.some((one) => !silent.has(one));
-    if (!isServableLocally && calls.takeStatusCheck()) await checkStatus(calls, attempts.leftMs() / 2);
-    calls.probeSilent();
-    if (request.consistency !== "local") prestart(calls, () => readOrder(calls)[0]);
+    const attempts = new Attempts(rpcs, trafficClassOf(request));
+    const isServableLocally = needsNoLeader(request) && rpcs.present.members.some((one) => !silent.has(one));
+    if (!isServableLocally && rpcs.takeStatusCheck()) await checkStatus(rpcs, attempts.leftMs() / 2);
+    rpcs.probeSilent();
+    if (request.consistency !== "local") prestart(rpcs, () => readOrder(rpcs)[0]);
     try {
       await attempts.admit();
-      const { answer, node } = await toAny(calls, attempts, build);
+      const { answer, node } = await toAny(rpcs, attempts, build);
       return { ...answer, node: node.id };
     } finally {
       attempts.end();
@@ -105,34 +105,39 @@ export class Router {
    * Opens a WebSocket to the nearest node that accepts it. Throws `no-leader`, `account-limit` and
    * `too-many-requests`.
    */
-  socket(call: Call, shard: Shard, opening: string, isSession: boolean): Promise<Response> {
-    return socketToAny(new NodeCalls(this.#state, call, shard), opening, isSession);
+  socket(scope: RequestScope, shard: Shard, opening: string, isSession: boolean): Promise<Response> {
+    return socketToAny(new NodeRpcs(this.#state, scope, shard), opening, isSession);
   }
 
   /**
    * Asks one particular node, once. The node must already exist, because the call has no location hint.
    * Throws the node's failure as a problem, or `no-leader` if it does not answer.
    */
-  async toNode<R extends Request>(call: Call, shard: Shard, id: NodeId, request: R): Promise<DoneAnswer<R>> {
+  async toNode<R extends Request>(
+    scope: RequestScope,
+    shard: Shard,
+    id: NodeId,
+    request: R,
+  ): Promise<DoneAnswer<R>> {
     const target = { node: { shard: shard.name, id, region: "" }, mayForward: false };
-    const timeoutMs = call.deadline - this.#state.world.now();
-    const answer = await new NodeCalls(this.#state, call, shard).ask(target, request, timeoutMs);
+    const timeoutMs = scope.deadline - this.#state.world.now();
+    const answer = await new NodeRpcs(this.#state, scope, shard).ask(target, request, timeoutMs);
     if (answer.kind !== "failure") return answer;
     throw failureProblem(answer === lostAnswer ? "not-leader" : answer.reason, shard.name, answer.limit);
   }
 
   /** Collects the status of all nodes that answer in time, and passes each to `onStatus` as it arrives. */
   status(
-    call: Call,
+    scope: RequestScope,
     shard: Shard,
     timeoutMs: number,
     onStatus?: (status: Status) => void,
   ): Promise<ShardStatus> {
-    return checkStatus(new NodeCalls(this.#state, call, shard), timeoutMs, onStatus);
+    return checkStatus(new NodeRpcs(this.#state, scope, shard), timeoutMs, onStatus);
   }
 
-  wake(call: Call, shard: Shard, node: NodeAddress, waitMs?: number): Promise<boolean> {
-    return new NodeCalls(this.#state, call, shard).wake(node, waitMs);
+  wake(scope: RequestScope, shard: Shard, node: NodeAddress, waitMs?: number): Promise<boolean> {
+    return new NodeRpcs(this.#state, scope, shard).wake(node, waitMs);
   }
 }
 

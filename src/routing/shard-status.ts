@@ -6,9 +6,9 @@
 import { within } from "../isolate/time.ts";
 import { NODES_MAX } from "../protocol/platform/placement.ts";
 import type { AccountLimitName } from "../protocol/transport/account-limit.ts";
-import type { BootstrapRecord } from "../protocol/transport/calls.ts";
 import { UnusableStorageError } from "../protocol/transport/classes.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
+import type { BootstrapRecord } from "../protocol/transport/rpcs.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { type Configuration, isMember, membersOf } from "../raft/configuration.ts";

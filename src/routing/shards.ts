@@ -29,7 +29,7 @@ import { canRepeat, isShardLost } from "./attempts.ts";
 import type { MembershipCache } from "./membership-cache.ts";
 import type { Router } from "./router.ts";
 import type { Shard } from "./shard.ts";
-import type { Call } from "./world.ts";
+import type { RequestScope } from "./world.ts";
 
 /** A query about one log. */
 export type LogQuery = Extract<Query, { readonly name: string }>;
@@ -80,27 +80,27 @@ export class Shards {
    * Sends a command to the leader of its log's shard. A new fork is created in the shard of its source.
    * Throws the problems of `Router.command`, except `moved`.
    */
-  async command<C extends Command>(call: Call, cluster: Shard, command: C): Promise<OutcomeOf<C>> {
+  async command<C extends Command>(scope: RequestScope, cluster: Shard, command: C): Promise<OutcomeOf<C>> {
     const source = sourceOf(command);
-    if (source !== undefined) return this.#fork(call, cluster, command, source);
-    return (await this.#send(call, cluster, command)).answer;
+    if (source !== undefined) return this.#fork(scope, cluster, command, source);
+    return (await this.#send(scope, cluster, command)).answer;
   }
 
-  #send<C extends Command>(call: Call, cluster: Shard, command: C): Promise<Routed<OutcomeOf<C>>> {
-    const send = (at: Call, shard: Shard) => this.#router.command(at, shard, command);
-    return this.#toShard(call, cluster, command.name, send, canRepeat(command));
+  #send<C extends Command>(scope: RequestScope, cluster: Shard, command: C): Promise<Routed<OutcomeOf<C>>> {
+    const send = (at: RequestScope, shard: Shard) => this.#router.command(at, shard, command);
+    return this.#toShard(scope, cluster, command.name, send, canRepeat(command));
   }
 
   /** Sends a call, or a request to the layer, to the leader of the log `name`. Throws as `command`. */
   async toLeader<R extends CommandRequest | LayerRequest>(
-    call: Call,
+    scope: RequestScope,
     cluster: Shard,
     name: string,
     request: R,
   ): Promise<DoneAnswer<R>> {
-    const send = (at: Call, shard: Shard) => this.#router.toLeader(at, shard, request);
+    const send = (at: RequestScope, shard: Shard) => this.#router.toLeader(at, shard, request);
     const mayRepeat = request.kind === "command" ? canRepeat(request.command) : isRepeatable(request);
-    return (await this.#toShard(call, cluster, name, send, mayRepeat)).answer;
+    return (await this.#toShard(scope, cluster, name, send, mayRepeat)).answer;
   }
 
   /**
@@ -108,17 +108,17 @@ export class Shards {
    * `Router.query`, except `moved`.
    */
   async query<Q extends LogQuery>(
-    call: Call,
+    scope: RequestScope,
     cluster: Shard,
     name: string,
     build: () => QueryRequest<Q>,
   ): Promise<Found<Q>> {
-    const send = (at: Call, shard: Shard) => this.#router.query(at, shard, build);
-    const { answer, location } = await this.#toShard<QueryAnswer>(call, cluster, name, send);
+    const send = (at: RequestScope, shard: Shard) => this.#router.query(at, shard, build);
+    const { answer, location } = await this.#toShard<QueryAnswer>(scope, cluster, name, send);
     const { kind }: QueryResult = answer.result;
     if ((kind === "log-not-found" || isMissing(answer.result)) && this.#mayLackAlias(cluster, build()))
-      return this.query(call, cluster, name, () => ({ ...build(), consistency: "linearizable" }));
-    call.workingSet?.add(recordBytesIn(answer.result));
+      return this.query(scope, cluster, name, () => ({ ...build(), consistency: "linearizable" }));
+    scope.workingSet?.add(recordBytesIn(answer.result));
     return Object.assign(answer, location) as Found<Q>;
   }
 
@@ -127,18 +127,18 @@ export class Shards {
    * elsewhere. `mayRepeat` says whether that is also safe after an unknown outcome (see `canRepeat`).
    */
   async #toShard<A extends Outcome | Answer>(
-    first: Call,
+    first: RequestScope,
     cluster: Shard,
     name: string,
-    send: (call: Call, shard: Shard) => Promise<A>,
+    send: (scope: RequestScope, shard: Shard) => Promise<A>,
     mayRepeat = false,
   ): Promise<Routed<A>> {
-    let call = first;
+    let scope = first;
     for (let hops = 0; hops < HOPS_MAX; hops += 1) {
       const location = this.locate(cluster, name);
       const { shard, alias } = location;
       try {
-        const at = alias === null ? call : { ...call, header: { ...call.header, slot: alias } };
+        const at = alias === null ? scope : { ...scope, header: { ...scope.header, slot: alias } };
         const answer = await send(at, shard);
         const slot = aliasIn(answer);
         if (slot === null) return { answer, location };
@@ -153,7 +153,7 @@ export class Shards {
         if (!mayRepeat || !isProblem(error, "outcome-unknown")) throw error;
         // The command may have run just before a split. The new shard has taken over the log's whole state,
         // so it can recognize a duplicate. But we must not forget that the first attempt is in doubt.
-        call = { ...call, mayHaveHappened: true };
+        scope = { ...scope, mayHaveHappened: true };
       }
     }
     throw new Error(`no shard has answered for ${name} after ${HOPS_MAX} calls`);
@@ -196,13 +196,13 @@ export class Shards {
    * A split can separate the name from the source between these steps, in which case they are repeated.
    */
   async #fork<C extends Command>(
-    call: Call,
+    scope: RequestScope,
     cluster: Shard,
     command: C,
     source: string,
   ): Promise<OutcomeOf<C>> {
     for (let known: readonly Shard[] | null = null, slot = 0; ; ) {
-      const { answer: outcome, location } = await this.#send(call, cluster, command);
+      const { answer: outcome, location } = await this.#send(scope, cluster, command);
       if (refusalIn(outcome)?.reason !== "source-not-found" || !this.#membership.hasSeveral(cluster))
         return outcome;
       // No split has interfered since the last round, so another round would end the same way.
@@ -211,11 +211,11 @@ export class Shards {
       known = this.#membership.shards(cluster);
       const query = { kind: "describe", name: source } as const;
       const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
-      const { result } = await this.query(call, cluster, source, () => request);
+      const { result } = await this.query(scope, cluster, source, () => request);
       if (result.kind !== "description")
         return refused(result.kind === "log-gone" ? "source-gone" : "source-not-found");
       slot = slotOfLog(result);
-      const refusal = await this.#writeAlias(call, cluster, command, slot);
+      const refusal = await this.#writeAlias(scope, cluster, command, slot);
       if (refusal !== null) return { kind: "refused", refusal };
     }
   }
@@ -225,17 +225,22 @@ export class Shards {
    * name that was used before, or already has an alias, is left alone and gives null: the next attempt of the
    * fork will show where it leads.
    */
-  async #writeAlias(call: Call, cluster: Shard, fork: Command, slot: number): Promise<Refusal | null> {
+  async #writeAlias(
+    scope: RequestScope,
+    cluster: Shard,
+    fork: Command,
+    slot: number,
+  ): Promise<Refusal | null> {
     const { name } = fork;
     const home = this.#shardAt(cluster, slotOf(name));
     if (home === this.#shardAt(cluster, slot)) return null;
     try {
-      const foreseen = await this.#dryRun(call, cluster, fork, slot);
+      const foreseen = await this.#dryRun(scope, cluster, fork, slot);
       if (foreseen !== null) return foreseen;
       // The alias log is shared, so it is created outside any tenant's limits, and without the start time by
       // which commands overtake each other.
-      await this.#router.command({ ...call, header: {}, beganAt: null }, home, createCommand(ALIASES_LOG));
-      const refusal = refusalIn(await this.#router.command(call, home, aliasCommand(name, slot)));
+      await this.#router.command({ ...scope, header: {}, beganAt: null }, home, createCommand(ALIASES_LOG));
+      const refusal = refusalIn(await this.#router.command(scope, home, aliasCommand(name, slot)));
       if (refusal === null) this.learn(cluster, name, slot);
       return refusal?.reason === "moved" || refusal?.reason === "name-taken" ? null : refusal;
     } catch (error) {
@@ -248,10 +253,10 @@ export class Shards {
    * Returns the reason why the shard of `slot` would refuse the fork, or null if it would accept it. We ask
    * first because an alias is never removed, so a refused fork would leave one behind for good.
    */
-  async #dryRun(call: Call, cluster: Shard, fork: Command, slot: number): Promise<Refusal | null> {
+  async #dryRun(scope: RequestScope, cluster: Shard, fork: Command, slot: number): Promise<Refusal | null> {
     // A restore needs no dry run. If it fails it will be run again, and will need the alias then.
     if (fork.kind !== "create") return null;
-    const there = { ...call, header: { ...call.header, slot } };
+    const there = { ...scope, header: { ...scope.header, slot } };
     const outcome = await this.#router.command(there, this.#shardAt(cluster, slot), {
       ...fork,
       isDryRun: true,

@@ -12,7 +12,7 @@ import { failureRules } from "../protocol/transport/failures.ts";
 import type { ConcurrencyLimit, RequestPermit } from "./concurrency-limit.ts";
 import { hedgeMsOf } from "./hedging.ts";
 import type { LeaderSearch } from "./leader-search.ts";
-import type { Call, World } from "./world.ts";
+import type { RequestScope, World } from "./world.ts";
 
 /** What all requests of one isolate to one shard share. */
 export interface Traffic {
@@ -48,7 +48,7 @@ const TIMER_SLACK_MS = 10;
 interface Parts {
   readonly traffic: Traffic;
   readonly world: World;
-  readonly call: Call;
+  readonly scope: RequestScope;
   readonly members: number;
 }
 
@@ -78,10 +78,10 @@ export class Throttle {
    * is worse for its caller than a wait.
    */
   async admit(isInDoubt: boolean): Promise<"overloaded" | null> {
-    const { world, call, traffic } = this.#parts;
+    const { world, scope, traffic } = this.#parts;
     const { search, limit } = traffic;
     const since = world.now();
-    for (let now = since; !this.#isInterrupted && now < call.deadline; now = world.now()) {
+    for (let now = since; !this.#isInterrupted && now < scope.deadline; now = world.now()) {
       if (search.isOn(now)) {
         if (this.#takeAttempt(now)) return null;
         await this.#sleep(this.#jitter() * (search.intervalMs(now) / 3));
@@ -91,7 +91,7 @@ export class Throttle {
       const pollMs = this.#jitter() * Math.min(POLL_MS_MAX, Math.max(POLL_MS_MIN, now - since));
       // New requests are refused sooner, so that those of a burst that are waiting already get through.
       const patienceMs = now === since && this.#timesShed === 0 ? this.#burstMs / 2 : this.#burstMs;
-      const isHopeless = limit.overloadMs(now) >= patienceMs || now + pollMs >= call.deadline;
+      const isHopeless = limit.overloadMs(now) >= patienceMs || now + pollMs >= scope.deadline;
       if (isHopeless && !isInDoubt) return "overloaded";
       await this.#sleep(pollMs);
     }
@@ -117,12 +117,12 @@ export class Throttle {
   }
 
   failed(reason: FailureReason, isShed: boolean): void {
-    const { world, call, traffic } = this.#parts;
+    const { world, scope, traffic } = this.#parts;
     const { search, limit } = traffic;
     this.#isInterrupted = false;
     // The caller chooses its deadline. Suppose that it keeps reading with `timeout_ms=1`. If those failures
     // counted, it would start a search in a healthy shard, take every turn, and lock out all other callers.
-    const isOutOfTime = call.deadline - world.now() < TIMER_SLACK_MS;
+    const isOutOfTime = scope.deadline - world.now() < TIMER_SLACK_MS;
     if (failureRules[reason].startsSearch && !isOutOfTime) search.failed(world.now());
     if (isShed) {
       this.#timesShed += 1;
@@ -161,8 +161,8 @@ export class Throttle {
 
   #takePermit(now: number): boolean {
     if (this.#class !== "ordinary" || this.#keepsPermit) return true;
-    const { traffic, call } = this.#parts;
-    this.#permit = traffic.limit.take(call.header ?? {}, now);
+    const { traffic, scope } = this.#parts;
+    this.#permit = traffic.limit.take(scope.header ?? {}, now);
     return this.#permit !== null;
   }
 
@@ -171,7 +171,7 @@ export class Throttle {
   }
 
   get #burstMs(): number {
-    return BURST_HEDGE_DELAYS * hedgeMsOf(this.#parts.call.env);
+    return BURST_HEDGE_DELAYS * hedgeMsOf(this.#parts.scope.env);
   }
 
   #jitter(): number {
@@ -179,8 +179,8 @@ export class Throttle {
   }
 
   async #sleep(ms: number): Promise<void> {
-    const { world, call } = this.#parts;
-    const leftMs = call.deadline - world.now();
+    const { world, scope } = this.#parts;
+    const leftMs = scope.deadline - world.now();
     if (this.#isInterrupted || leftMs <= 0) return;
     this.#sleeping ??= new AbortController();
     await world.sleep(Math.min(ms, leftMs), this.#sleeping.signal);

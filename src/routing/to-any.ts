@@ -10,8 +10,8 @@ import type { NodeAddress, QueryRequest } from "../protocol/transport/requests.t
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import type { NodeId } from "../raft/types.ts";
 import { type Attempts, failureProblem, isFinal, limitReached } from "./attempts.ts";
-import { HedgedCalls, hedgeMsOf } from "./hedging.ts";
-import { type NodeCalls, waitMsOf } from "./node-calls.ts";
+import { HedgedRpcs, hedgeMsOf } from "./hedging.ts";
+import { type NodeRpcs, waitMsOf } from "./node-rpcs.ts";
 import { prestart } from "./prestart.ts";
 import { beforeRetry } from "./recovery.ts";
 
@@ -29,14 +29,14 @@ const QUIET_HEDGE_DELAYS = 10;
  * the problem of the last failure, such as `no-leader`, `moved` or `too-many-requests`.
  */
 export async function toAny<R extends QueryRequest | { readonly kind: "leader" }>(
-  calls: NodeCalls,
+  rpcs: NodeRpcs,
   attempts: Attempts,
   build: () => R,
 ): Promise<Answered<DoneAnswer<R>>> {
-  const hedged = new HedgedCalls<Answered<AnswerOf<R>>>();
-  const { world } = calls.state;
-  let { present } = calls;
-  let order = readOrder(calls);
+  const hedged = new HedgedRpcs<Answered<AnswerOf<R>>>();
+  const { world } = rpcs.state;
+  let { present } = rpcs;
+  let order = readOrder(rpcs);
   let at = 0;
   // Set as soon as any call succeeds. The loop may be backing off then, after the failure of another call.
   let isServed = false;
@@ -65,7 +65,7 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
     const ms = attempts.attemptMs(true, waitMsOf(request));
     const isHedge = hedged.size > 0 || attempts.isHedge;
     hedged.start(node, async (onSlow) => {
-      const answer = await calls.ask({ node, mayForward: true }, request, ms, onSlow, isHedge);
+      const answer = await rpcs.ask({ node, mayForward: true }, request, ms, onSlow, isHedge);
       if (answer.kind !== "failure" && !isServed) {
         isServed = true;
         attempts.interrupt();
@@ -75,9 +75,9 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
   };
 
   for (;;) {
-    if (calls.present !== present) {
-      present = calls.present;
-      order = readOrder(calls);
+    if (rpcs.present !== present) {
+      present = rpcs.present;
+      order = readOrder(rpcs);
       at = 0;
     }
     const next = hedged.hasResult || world.now() < quietUntil ? null : nextIdleNode();
@@ -91,21 +91,21 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
     if (reason === "moved") throw failureProblem("moved", present.name);
     attempts.note(reason === "outcome-unknown" || reason === "timeout" ? ifLost : reason, limit);
     // Another request may have learned of newer members meanwhile.
-    const hasNewMembers = calls.present !== present;
+    const hasNewMembers = rpcs.present !== present;
     isLastRound = isFinal(answer) || failureRules[reason].retry === "writes";
     const willRetry = !isLastRound || hasNewMembers || at < order.length;
-    if (willRetry && !isServed) await beforeRetry(calls, attempts, hasNewMembers);
+    if (willRetry && !isServed) await beforeRetry(rpcs, attempts, hasNewMembers);
     // Suppose that two of three regions hang. The third node answers at once that it knows no leader, and
     // can't elect one alone. Asking it again and again gains nothing until one of the others answers.
     const isAlone = attempts.isHedge && !hasNewMembers && hedged.size >= Math.max(2, order.length - 1);
-    quietUntil = isAlone ? world.now() + QUIET_HEDGE_DELAYS * hedgeMsOf(calls.call.env) : 0;
+    quietUntil = isAlone ? world.now() + QUIET_HEDGE_DELAYS * hedgeMsOf(rpcs.scope.env) : 0;
   }
 }
 
 /** The preferred node comes first, then the nearest. Sick and silent nodes come last. */
-export function readOrder(calls: NodeCalls): readonly NodeAddress[] {
-  const rank = ({ id }: NodeAddress): number => (id === calls.call.preferred ? 0 : 1);
-  return calls.state.silent.last(calls.nearestFirst().toSorted((a, b) => rank(a) - rank(b)));
+export function readOrder(rpcs: NodeRpcs): readonly NodeAddress[] {
+  const rank = ({ id }: NodeAddress): number => (id === rpcs.scope.preferred ? 0 : 1);
+  return rpcs.state.silent.last(rpcs.nearestFirst().toSorted((a, b) => rank(a) - rank(b)));
 }
 
 /** How long one node may take to accept a socket. */
@@ -115,22 +115,22 @@ const OPENING_MS_MAX = 2_000;
  * Opens a WebSocket to the first node that accepts it. This hedges like `toAny`, but asks each node only
  * once. If a slower node accepts too, its socket is closed.
  */
-export async function socketToAny(calls: NodeCalls, opening: string, isSession: boolean): Promise<Response> {
-  const { call, shard } = calls;
-  const { silent, world } = calls.state;
-  const hedged = new HedgedCalls<Response | null>();
+export async function socketToAny(rpcs: NodeRpcs, opening: string, isSession: boolean): Promise<Response> {
+  const { scope, shard } = rpcs;
+  const { silent, world } = rpcs.state;
+  const hedged = new HedgedRpcs<Response | null>();
   let isFull = false;
   let isOpen = false;
   const open = async (node: NodeAddress, timeoutMs: number, onSlow: () => void): Promise<Response | null> => {
     const slow = silent.watch(node, {
-      hedgeMs: hedgeMsOf(call.env),
+      hedgeMs: hedgeMsOf(scope.env),
       waitMs: 0,
       now: () => world.now(),
-      onSlow: calls.whenSlow(onSlow),
+      onSlow: rpcs.whenSlow(onSlow),
     });
-    const response = await call.nodes
+    const response = await scope.nodes
       .socket(node, opening, timeoutMs, slow)
-      .catch((error) => nullIfLost(calls, node, error));
+      .catch((error) => nullIfLost(rpcs, node, error));
     if (response !== null) silent.answered(node, null);
     if (isOpen) {
       response?.webSocket?.accept();
@@ -139,14 +139,14 @@ export async function socketToAny(calls: NodeCalls, opening: string, isSession: 
     isOpen ||= response?.status === 101;
     return response;
   };
-  calls.probeSilent();
+  rpcs.probeSilent();
   const asked = new Set<NodeId>();
   for (;;) {
-    const leftMs = call.deadline - world.now();
-    const node = leftMs > 0 ? socketOrder(calls).find(({ id }) => !asked.has(id)) : undefined;
+    const leftMs = scope.deadline - world.now();
+    const node = leftMs > 0 ? socketOrder(rpcs).find(({ id }) => !asked.has(id)) : undefined;
     if (node !== undefined) {
       // A session begins with an append or a linearizable read. Other sockets need only their own node.
-      if (isSession) prestart(calls, () => node);
+      if (isSession) prestart(rpcs, () => node);
       asked.add(node.id);
       hedged.start(node, (onSlow) => open(node, Math.min(leftMs, OPENING_MS_MAX), onSlow));
     }
@@ -156,12 +156,12 @@ export async function socketToAny(calls: NodeCalls, opening: string, isSession: 
     if (response === "slow") continue;
     if (response?.status === 101) return response;
     isFull ||= response?.status === 429;
-    if (!isFull) await calls.discover();
+    if (!isFull) await rpcs.discover();
   }
 }
 
-function nullIfLost(calls: NodeCalls, node: NodeAddress, error: unknown): null {
-  if (error instanceof UnusableStorageError) calls.noteUnusable(node, error);
+function nullIfLost(rpcs: NodeRpcs, node: NodeAddress, error: unknown): null {
+  if (error instanceof UnusableStorageError) rpcs.noteUnusable(node, error);
   else if (!(error instanceof TransportError)) throw error;
   else if (error.limit !== undefined) throw limitReached(error.limit);
   return null;
@@ -171,9 +171,9 @@ function nullIfLost(calls: NodeCalls, node: NodeAddress, error: unknown): null {
  * The order of `readOrder`, if the client has a location or a preferred node. Otherwise sockets are spread
  * randomly over the followers, which have less to do than the leader.
  */
-function socketOrder(calls: NodeCalls): readonly NodeAddress[] {
-  const { call, present, state } = calls;
-  if (call.location !== null || call.preferred !== undefined) return readOrder(calls);
+function socketOrder(rpcs: NodeRpcs): readonly NodeAddress[] {
+  const { scope, present, state } = rpcs;
+  if (scope.location !== null || scope.preferred !== undefined) return readOrder(rpcs);
   const leader = state.hints.leader(present);
   const others = present.members.filter((member) => member !== leader);
   const first = Math.floor(state.world.random() * others.length);

@@ -34,7 +34,7 @@ import type { NodeId } from "../raft/types.ts";
 import { Attempts, canRepeat, isFinal } from "./attempts.ts";
 import { hedgeMsOf } from "./hedging.ts";
 import type { Target } from "./leader-hints.ts";
-import { lostAnswer, type NodeCalls, trafficClassOf, waitMsOf } from "./node-calls.ts";
+import { lostAnswer, type NodeRpcs, trafficClassOf, waitMsOf } from "./node-rpcs.ts";
 import { prestart } from "./prestart.ts";
 import { beforeRetry, checkStatus } from "./recovery.ts";
 import { nodeNotFound } from "./refusal.ts";
@@ -57,20 +57,20 @@ export type RoutedRequest =
 const HEDGE_DELAYS_MIN = 3;
 
 /** One request on its way to the leader of a shard. */
-export class LeaderCall<R extends RoutedRequest> {
-  readonly #calls: NodeCalls;
+export class RequestToLeader<R extends RoutedRequest> {
+  readonly #rpcs: NodeRpcs;
   readonly #request: R;
   readonly #attempts: Attempts;
   readonly #beganAt: number;
   /** Lets the leader deduplicate the copies of an append. It is set when a shortcut is first found. */
   #identity: Pick<CommandRequest, "id" | "window"> | null = null;
 
-  constructor(calls: NodeCalls, request: R) {
-    const { state, call } = calls;
-    this.#calls = calls;
+  constructor(rpcs: NodeRpcs, request: R) {
+    const { state, scope } = rpcs;
+    this.#rpcs = rpcs;
     this.#request = request;
-    this.#attempts = new Attempts(calls, trafficClassOf(request));
-    this.#beganAt = call.beganAt ?? state.world.now();
+    this.#attempts = new Attempts(rpcs, trafficClassOf(request));
+    this.#beganAt = scope.beganAt ?? state.world.now();
   }
 
   /**
@@ -100,29 +100,29 @@ export class LeaderCall<R extends RoutedRequest> {
 
   /** Tries one node after another until the leader has answered. */
   async #untilAnswered(): Promise<DoneAnswer<R>> {
-    const calls = this.#calls;
+    const rpcs = this.#rpcs;
     const attempts = this.#attempts;
-    const { hints, world } = calls.state;
-    if (calls.takeStatusCheck()) await checkStatus(calls, attempts.leftMs() / 2);
-    calls.probeSilent();
+    const { hints, world } = rpcs.state;
+    if (rpcs.takeStatusCheck()) await checkStatus(rpcs, attempts.leftMs() / 2);
+    rpcs.probeSilent();
     await attempts.admit();
     let target = this.#firstTarget();
     for (;;) {
       if (!this.#isRepeatable && !this.#isKnownLeader(target)) target = await this.#findLeader();
       const follower = this.#takeShortcut(target);
-      prestart(calls, () => follower ?? target.node, handlerOf(this.#request));
+      prestart(rpcs, () => follower ?? target.node, handlerOf(this.#request));
       const answer = await (follower === null ? this.#askLeader(target) : this.#askFollower(follower));
       if (answer.kind === "failure") target = await this.#nextTarget(answer, target, follower !== null);
       else {
         const { window }: Answer = answer;
-        hints.answered(calls.present, target, window, world.now());
+        hints.answered(rpcs.present, target, window, world.now());
         return answer;
       }
     }
   }
 
   #firstTarget(): Target {
-    return this.#calls.state.hints.first(this.#calls.present, () => this.#calls.nearestFirst());
+    return this.#rpcs.state.hints.first(this.#rpcs.present, () => this.#rpcs.nearestFirst());
   }
 
   get #isRepeatable(): boolean {
@@ -130,19 +130,19 @@ export class LeaderCall<R extends RoutedRequest> {
   }
 
   #isKnownLeader({ node, mayForward }: Target): boolean {
-    const { hints, silent } = this.#calls.state;
-    return !mayForward && hints.leader(this.#calls.present)?.id === node.id && !silent.isSuspect(node);
+    const { hints, silent } = this.#rpcs.state;
+    return !mayForward && hints.leader(this.#rpcs.present)?.id === node.id && !silent.isSuspect(node);
   }
 
   /** Chooses the next target after a failure, or throws if the request should not be retried. */
   async #nextTarget(failure: Failure, target: Target, wasShortcut: boolean): Promise<Target> {
-    const calls = this.#calls;
+    const rpcs = this.#rpcs;
     const attempts = this.#attempts;
     const request: RoutedRequest = this.#request;
-    const { hints } = calls.state;
+    const { hints } = rpcs.state;
     const { reason, limit } = failure;
     if (reason === "no-such-peer" && request.kind === "transfer")
-      throw nodeNotFound(calls.shard.name, request.to);
+      throw nodeNotFound(rpcs.shard.name, request.to);
     const isAtLeader = !wasShortcut && this.#isOverloadedLeader(target, failure);
     // A node reports `timeout` only for a command that it never accepted. That reason's message is about
     // reads, so report the lack of a leader instead.
@@ -150,7 +150,7 @@ export class LeaderCall<R extends RoutedRequest> {
     // If an earlier attempt may have run before the split, this throws `outcome-unknown` instead of `moved`.
     if (reason === "moved") throw attempts.problem();
     if (reason === "unknown-window") {
-      hints.named(calls.present, failure.leader);
+      hints.named(rpcs.present, failure.leader);
       // The window is gone, so nobody can tell any more whether an earlier copy has run.
       if (attempts.mayHaveHappened && !mayRepeat(request)) throw attempts.problem();
       this.#identity = { id: crypto.randomUUID() };
@@ -163,22 +163,22 @@ export class LeaderCall<R extends RoutedRequest> {
     }
     // Only the way through the follower has failed, so keep the hint and go straight to the leader.
     if (wasShortcut && !isFinal(failure)) return target;
-    const next = hints.failed(calls.present, calls.nearestFirst(), target, failure);
+    const next = hints.failed(rpcs.present, rpcs.nearestFirst(), target, failure);
     if (isFinal(failure)) throw attempts.problem();
     if (reason === "outcome-unknown" && !this.#isRepeatable) {
       // This request is over, but if the leader died in its sleep, the next one needs an election.
       const mayHaveLostLeader = !target.mayForward && next.mayForward && next.node !== target.node;
-      if (mayHaveLostLeader) await calls.wakeFollower(next.node);
+      if (mayHaveLostLeader) await rpcs.wakeFollower(next.node);
       throw attempts.problem();
     }
     // Suppose that Cloudflare refuses all calls to a sleeping leader. This request would only ask the others
     // who leads, which wakes nobody. So they would never replace it.
     if (failureRules[reason].shrinksLimit === "at-leader" && !this.#isRepeatable)
-      await calls.wakeFollower(next.node);
-    const { successes } = calls.traffic.search;
-    await beforeRetry(calls, attempts, !next.mayForward);
+      await rpcs.wakeFollower(next.node);
+    const { successes } = rpcs.traffic.search;
+    await beforeRetry(rpcs, attempts, !next.mayForward);
     // Another request may have found the leader while this one waited.
-    const isFound = calls.traffic.search.successes > successes && hints.leader(calls.present) !== null;
+    const isFound = rpcs.traffic.search.successes > successes && hints.leader(rpcs.present) !== null;
     return isFound ? this.#firstTarget() : next;
   }
 
@@ -188,8 +188,8 @@ export class LeaderCall<R extends RoutedRequest> {
    */
   #isOverloadedLeader(target: Target, { reason }: Failure): boolean {
     if (failureRules[reason].shrinksLimit !== "at-leader" || !this.#isKnownLeader(target)) return false;
-    const { hints, world } = this.#calls.state;
-    return !hints.takeRecheck(this.#calls.present, world.now());
+    const { hints, world } = this.#rpcs.state;
+    return !hints.takeRecheck(this.#rpcs.present, world.now());
   }
 
   /**
@@ -197,12 +197,12 @@ export class LeaderCall<R extends RoutedRequest> {
    * that answered, which may still be able to reach it.
    */
   async #findLeader(): Promise<Target> {
-    const calls = this.#calls;
-    const { hints, silent } = calls.state;
-    prestart(calls, () => readOrder(calls)[0]);
-    const { answer, node } = await toAny(calls, this.#attempts, whoLeads);
-    hints.named(calls.present, answer.leader);
-    const leader = hints.leader(calls.present);
+    const rpcs = this.#rpcs;
+    const { hints, silent } = rpcs.state;
+    prestart(rpcs, () => readOrder(rpcs)[0]);
+    const { answer, node } = await toAny(rpcs, this.#attempts, whoLeads);
+    hints.named(rpcs.present, answer.leader);
+    const leader = hints.leader(rpcs.present);
     const isReached = leader !== null && !silent.hasFailed(leader);
     return isReached ? { node: leader, mayForward: false } : { node, mayForward: true };
   }
@@ -222,10 +222,10 @@ export class LeaderCall<R extends RoutedRequest> {
     if (request.call !== undefined) return null;
     if (this.#identity !== null || !this.#isKnownLeader(target)) return null;
     // A shortcut saves time, but takes two calls. A shard that is behind is short of calls.
-    if (this.#calls.traffic.limit.isInForce) return null;
-    const { silent, hints, world } = this.#calls.state;
-    const { members } = this.#calls.present;
-    const location = members.length === 1 || members.length > 3 ? null : this.#calls.locate();
+    if (this.#rpcs.traffic.limit.isInForce) return null;
+    const { silent, hints, world } = this.#rpcs.state;
+    const { members } = this.#rpcs.present;
+    const location = members.length === 1 || members.length > 3 ? null : this.#rpcs.locate();
     if (location === null) return null;
     const leader = target.node;
     const followers = members.filter(
@@ -239,7 +239,7 @@ export class LeaderCall<R extends RoutedRequest> {
     if (best === undefined || !(through(best) < direct)) return null;
     this.#identity = { id: crypto.randomUUID() };
     if (!needsWindow(request.command)) return best;
-    const window = hints.window(this.#calls.present, world.now());
+    const window = hints.window(this.#rpcs.present, world.now());
     // If an earlier copy was sent without the window, adding it now would not stop that copy from running.
     if (window === null || this.#attempts.mayHaveHappened) return null;
     this.#identity = { ...this.#identity, window };
@@ -259,7 +259,7 @@ export class LeaderCall<R extends RoutedRequest> {
    * that is merely slow gets no second copy.
    */
   #askLeader(target: Target): Promise<AnswerOf<R>> {
-    const sentAt = this.#calls.state.world.now();
+    const sentAt = this.#rpcs.state.world.now();
     let state: "waiting" | "watching" | "over" = "waiting";
     let hedge: Attempts | null = null;
     const isOver = (): boolean => state === "over";
@@ -269,7 +269,7 @@ export class LeaderCall<R extends RoutedRequest> {
         // that may still succeed. For a request that can't be repeated, that would mean `outcome-unknown`.
         if (state !== "waiting" || (target.mayForward && !this.#isRepeatable)) return;
         state = "watching";
-        hedge = new Attempts(this.#calls, "hedge");
+        hedge = new Attempts(this.#rpcs, "hedge");
         const leader = await this.#otherLeader(target.node, sentAt, hedge, isOver);
         if (isOver()) return;
         state = leader === null ? "waiting" : "over";
@@ -296,9 +296,9 @@ export class LeaderCall<R extends RoutedRequest> {
     attempts: Attempts,
     isOver: () => boolean,
   ): Promise<NodeId | null> {
-    const calls = this.#calls;
-    const { call } = calls;
-    const { world } = calls.state;
+    const rpcs = this.#rpcs;
+    const { scope } = rpcs;
+    const { world } = rpcs.state;
     await attempts.admit();
     if (isOver() || attempts.leftMs() <= 0) return null;
     const build = () => {
@@ -307,11 +307,11 @@ export class LeaderCall<R extends RoutedRequest> {
     };
     // A majority must find the leader gone before an election succeeds. `toAny` begins with the nearest node
     // only, so make the others start their pings now too.
-    const others = calls.nearestFirst().filter(({ id }) => id !== slow.id);
-    for (const node of others.slice(1)) if (!calls.state.silent.hasFailed(node)) void calls.probe(node);
-    const found = await toAny(calls, attempts, build).catch(nullIfProblem);
+    const others = rpcs.nearestFirst().filter(({ id }) => id !== slow.id);
+    for (const node of others.slice(1)) if (!rpcs.state.silent.hasFailed(node)) void rpcs.probe(node);
+    const found = await toAny(rpcs, attempts, build).catch(nullIfProblem);
     if (found === null || found.answer.leader === slow.id) return null;
-    const leftMs = sentAt + HEDGE_DELAYS_MIN * hedgeMsOf(call.env) - world.now();
+    const leftMs = sentAt + HEDGE_DELAYS_MIN * hedgeMsOf(scope.env) - world.now();
     if (!this.#isRepeatable && leftMs > 0) await world.sleep(leftMs);
     return found.answer.leader;
   }
@@ -323,12 +323,12 @@ export class LeaderCall<R extends RoutedRequest> {
       ? { ...request, ...this.#identity, beganAt: this.#beganAt, ...this.#nearest() }
       : request;
     const timeoutMs = this.#attempts.attemptMs(this.#isRepeatable, waitMsOf(request));
-    return this.#calls.ask(target, sent, timeoutMs, onSlow);
+    return this.#rpcs.ask(target, sent, timeoutMs, onSlow);
   }
 
   /** Tells the leader which member is nearest to the client, so that leadership can follow the writers. */
   #nearest(): Pick<CommandRequest, "near"> {
-    const [nearest] = this.#calls.call.location === null ? [] : this.#calls.nearestFirst();
+    const [nearest] = this.#rpcs.scope.location === null ? [] : this.#rpcs.nearestFirst();
     return nearest === undefined ? {} : { near: nearest.id };
   }
 }

@@ -1,13 +1,13 @@
 // The interfaces through which routing reaches nodes, time and randomness. isolate.ts implements them for
 // production, and tests substitute their own.
 
-import type { SlowCall } from "../isolate/time.ts";
+import type { SlowRpc } from "../isolate/time.ts";
 import type { SchemaVersion } from "../log/types.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { GeoLocation } from "../protocol/platform/regions.ts";
 import type { AnswerOf } from "../protocol/transport/answers.ts";
-import type { BootstrapRecord, CrashKind } from "../protocol/transport/calls.ts";
 import type { NodeAddress, Reply, Request, RequestHeader } from "../protocol/transport/requests.ts";
+import type { BootstrapRecord, CrashKind } from "../protocol/transport/rpcs.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { Index, NodeId } from "../raft/types.ts";
@@ -33,7 +33,7 @@ export interface World {
 }
 
 /** One request of a client, on its way through the router. */
-export interface Call {
+export interface RequestScope {
   /** The node that reads and sockets try first. */
   readonly preferred?: NodeId | undefined;
   readonly env: Env;
@@ -67,8 +67,8 @@ export interface AskOptions {
   readonly mayForward: boolean;
   /** The index of the caller's newest configuration. A node that knows a newer one replies with it. */
   readonly knownIndex: Index;
-  readonly slow?: SlowCall | undefined;
-  /** See `CallLimits`. */
+  readonly slow?: SlowRpc | undefined;
+  /** See `RpcLimits`. */
   readonly endsWithRequest?: boolean | undefined;
 }
 
@@ -88,7 +88,7 @@ export interface Nodes {
   /**
    * Opens a WebSocket to a node. `opening` describes its purpose. The status is 101 if the node accepts it.
    */
-  socket(address: NodeAddress, opening: string, timeoutMs: number, slow: SlowCall): Promise<Response>;
+  socket(address: NodeAddress, opening: string, timeoutMs: number, slow: SlowRpc): Promise<Response>;
   /** Crashes a node of a local cluster. */
   abort(address: NodeAddress, kind: CrashKind): Promise<void>;
 }

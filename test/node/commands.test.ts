@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { type RestoreCommand, type RestoreStep, toSeq } from "../../src/log/types.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
-import { endedCall } from "../simulation/scripted/solo-node.ts";
+import { endedRpc } from "../simulation/scripted/solo-node.ts";
 import { appendTo } from "./database/fixture.ts";
 import { append, create, Leader } from "./leader.ts";
 
@@ -169,7 +169,7 @@ it("a leader's entries leave before they are on its own disk, and it acknowledge
   const written: number[] = [];
   leader.machine.send = () => {
     written.push(leader.machine.database.written);
-    return endedCall;
+    return endedRpc;
   };
   const answers = leader.send(append());
   expect(written).toEqual([before]);

@@ -19,7 +19,7 @@ export const noLayer: Layer = {
     dueAt: Infinity,
     isBusy: false,
     hasNewCode: false,
-    isCalling: false,
+    hasOpenRpcs: false,
     prepareSleep: unexpected,
     sleep: () => ({}),
     end: () => {},

@@ -1,7 +1,7 @@
 /** What the Worker does when Cloudflare refuses its calls with "Durable Object is overloaded". */
 
 import { describe, expect, test } from "vitest";
-import { askNode, type NodeLink } from "../../src/protocol/transport/calls.ts";
+import { askNode, type NodeLink } from "../../src/protocol/transport/rpcs.ts";
 import type { NodeId } from "../../src/raft/types.ts";
 import { Harness, newNodes, problem } from "../worker/api/harness.ts";
 

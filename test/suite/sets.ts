@@ -38,7 +38,7 @@ export const tooLong = [
   "test/node/sickness/monitor.test.ts",
   "test/node/{absent-member,archive,archive-readers,catching-up,compaction}.test.ts",
   "test/node/{decommission,due-keys,entry-size,erased-rows,erasure-steps,fan-out-model,forgetting}.test.ts",
-  "test/node/{hints,leaderless,obsolete-rows,outage,peer-calls,removal,replacement}.test.ts",
+  "test/node/{hints,leaderless,obsolete-rows,outage,peer-rpcs,removal,replacement}.test.ts",
   "test/node/{scrubber,space-holder,split-copy,split-ends,split-faults,splits,sweeper,tenants}.test.ts",
   "test/node/{trimmed-records,upgrade,writes-during-copies}.test.ts",
   "test/routing/{failures,interrupted-snapshot,later-members,lost-nodes,one-region,refused-forks}.test.ts",

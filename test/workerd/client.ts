@@ -1,6 +1,6 @@
 import { everything } from "../../src/protocol/auth/grant.ts";
 import { encodeOpening, type SocketOpening } from "../../src/protocol/sessions/protocol.ts";
-import { openSocket } from "../../src/protocol/transport/calls.ts";
+import { openSocket } from "../../src/protocol/transport/rpcs.ts";
 import { Conversation } from "../sockets/conversation.ts";
 import type { TestCluster } from "./cluster.ts";
 

@@ -5,6 +5,7 @@ import type { Outcome } from "../../src/log/outcome.ts";
 import { encodeRecords } from "../../src/log/records.ts";
 import { appendCommand, createCommand } from "../../src/log/state.ts";
 import type { ProducerTuple } from "../../src/log/types.ts";
+import type { Answer, NodeAddress, PageResult, Request } from "../../src/protocol/transport/requests.ts";
 import {
   askNode,
   eraseNode,
@@ -12,8 +13,7 @@ import {
   nodeStatus,
   prepareNode,
   startNode,
-} from "../../src/protocol/transport/calls.ts";
-import type { Answer, NodeAddress, PageResult, Request } from "../../src/protocol/transport/requests.ts";
+} from "../../src/protocol/transport/rpcs.ts";
 import type { Status } from "../../src/protocol/transport/status.ts";
 import { TransportError } from "../../src/protocol/transport/transport-error.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";

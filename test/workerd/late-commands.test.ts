@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { Command } from "../../src/log/types.ts";
-import { askNode, linkTo, type NodeLink } from "../../src/protocol/transport/calls.ts";
 import type { Answer } from "../../src/protocol/transport/requests.ts";
+import { askNode, linkTo, type NodeLink } from "../../src/protocol/transport/rpcs.ts";
 import { TestCluster } from "./cluster.ts";
 
 const asked = (command: Command) => ({ kind: "command", command }) as const;

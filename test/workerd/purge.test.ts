@@ -8,7 +8,7 @@ import {
   paths,
   prepareNode,
   requestAbort,
-} from "../../src/protocol/transport/calls.ts";
+} from "../../src/protocol/transport/rpcs.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import worker from "../../src/worker.ts";
 import { TestCluster } from "./cluster.ts";

@@ -2,7 +2,7 @@ import { evictDurableObject, runDurableObjectAlarm } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { everything } from "../../src/protocol/auth/grant.ts";
-import { requestAbort } from "../../src/protocol/transport/calls.ts";
+import { requestAbort } from "../../src/protocol/transport/rpcs.ts";
 import { Client } from "./client.ts";
 import { appendOf, TestCluster } from "./cluster.ts";
 

@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from "vitest";
 import { Node } from "../../src/node/node.ts";
 import { everything } from "../../src/protocol/auth/grant.ts";
 import { encodeOpening } from "../../src/protocol/sessions/protocol.ts";
-import { openSocket } from "../../src/protocol/transport/calls.ts";
+import { openSocket } from "../../src/protocol/transport/rpcs.ts";
 import { Client } from "./client.ts";
 import { TestCluster } from "./cluster.ts";
 

@@ -4,6 +4,8 @@ import { describe, expect, it, vi } from "vitest";
 import { encodeRecords } from "../../src/log/records.ts";
 import { ObjectCounters } from "../../src/node/measures.ts";
 import { type ObjectDeps, ObjectHost } from "../../src/node/object-host.ts";
+import { encodeMessages } from "../../src/protocol/transport/message-codec.ts";
+import type { Request as NodeRequest } from "../../src/protocol/transport/requests.ts";
 import {
   askNode,
   linkTo as linkOf,
@@ -11,9 +13,7 @@ import {
   nodeStatus,
   requestAbort,
   sendMessages,
-} from "../../src/protocol/transport/calls.ts";
-import { encodeMessages } from "../../src/protocol/transport/message-codec.ts";
-import type { Request as NodeRequest } from "../../src/protocol/transport/requests.ts";
+} from "../../src/protocol/transport/rpcs.ts";
 import { TransportError } from "../../src/protocol/transport/transport-error.ts";
 import { appendOf, TestCluster } from "./cluster.ts";
 

@@ -4,7 +4,7 @@
 // What the pool knows about shards is only a guess. A node answers `moved` for a log that it doesn't have,
 // and the Worker routes the next session by the log's name.
 
-import { type ApiCall, type Connection, logPath } from "../connection.ts";
+import { type ApiRequest, type Connection, logPath } from "../connection.ts";
 import { isProblem, isRefusal } from "../errors.ts";
 import { isInWorker } from "../in-worker.ts";
 import { backoffMs, pause, whenAborted } from "../pause.ts";
@@ -24,7 +24,7 @@ export class Claim {
   readonly log: string;
   readonly isReader: boolean;
   /** The request that tests for an outage, if the token may not be allowed to read the log's records. */
-  readonly probe: ApiCall | undefined;
+  readonly probe: ApiRequest | undefined;
   /** Without a session: `failing` after a failed attempt, and `blocked` if plain requests still work. */
   state: "opening" | "failing" | "blocked" = "opening";
   /** Set while the token function fails. */
@@ -35,7 +35,7 @@ export class Claim {
   onChange: () => void = () => {};
   release: () => void = () => {};
 
-  constructor(log: string, isReader: boolean, probe?: ApiCall) {
+  constructor(log: string, isReader: boolean, probe?: ApiRequest) {
     this.log = log;
     this.isReader = isReader;
     this.probe = probe;
@@ -81,7 +81,7 @@ export class SessionPool {
   }
 
   /** The caller must release the claim, and make a new one when its session has ended. */
-  claim(log: string, role: "reader" | "producer", probe?: ApiCall): Claim {
+  claim(log: string, role: "reader" | "producer", probe?: ApiRequest): Claim {
     const claim = new Claim(log, role === "reader", probe);
     this.#place(claim, slotOf(log));
     return claim;
@@ -166,11 +166,11 @@ export class SessionPool {
     const reader = [...opening.claims].find(({ isReader }) => isReader);
     if (reader === undefined) return false;
     let failures = 0;
-    const call = reader.probe ?? { path: logPath(reader.log, "records"), query: { from: "tail" } };
+    const request = reader.probe ?? { path: logPath(reader.log, "records"), query: { from: "tail" } };
     const retries = { retryForMs: Infinity, doublingsMax: PROBE_DOUBLINGS_MAX, onRetry: () => failures++ };
     for (;;) {
       try {
-        await this.#connection.json({ ...call, ...retries, signal });
+        await this.#connection.json({ ...request, ...retries, signal });
         return failures > 0;
       } catch (error) {
         if (isRefusal(error)) return failures > 0;

@@ -172,11 +172,11 @@ export async function performCall({
     contentType: batch.contentType,
     producer: { id: producerIdOf(caller, id), epoch: 0, seq: 0, fingerprint: batch.fingerprint },
   });
-  const { api, call, shard } = await context(query.wait + query.timeout_ms);
+  const { api, scope, shard } = await context(query.wait + query.timeout_ms);
   const rate = isHandled && rateOf(grant, declaration.expose.maxCallBytes);
   const terms = isHandled && { call: { handler, waitMs: query.wait, ...(rate && { rate }) } };
   const request = { kind: "command", command, ...terms } as const;
-  const answer = await api.shards.toLeader(call, shard, log, request).catch((error) => withId(error, id));
+  const answer = await api.shards.toLeader(scope, shard, log, request).catch((error) => withId(error, id));
 
   const { outcome, call: result = { status: "pending", obstacle: null } } = answer;
   if (outcome.kind === "refused") {

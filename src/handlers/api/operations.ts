@@ -42,15 +42,15 @@ export const replayWithState = (handler: string): ProblemError =>
  * `Router.toLeader`.
  */
 export async function askLeader<R extends RequestBody>(
-  { api, call, shard }: RequestContext,
+  { api, scope, shard }: RequestContext,
   body: R,
 ): Promise<AnswerBody<R>> {
   const request = wrapRequest(body);
   const { name } = request;
   const asking =
     name === undefined
-      ? api.router.toLeader(call, shard, request)
-      : api.shards.toLeader(call, shard, name, request);
+      ? api.router.toLeader(scope, shard, request)
+      : api.shards.toLeader(scope, shard, name, request);
   return unwrapAnswer(body, await asking);
 }
 

@@ -218,5 +218,5 @@ export function restoreShared(ctx: RequestContext, value: Uint8Array): Promise<v
 
 async function restoreControl(ctx: RequestContext, handler: string, control: Control): Promise<void> {
   const request = wrapRequest({ kind: "handler", handler, operation: { kind: "restore", control } });
-  await inEachShard(ctx, ({ api, call, shard }) => api.router.toLeader(call, shard, request));
+  await inEachShard(ctx, ({ api, scope, shard }) => api.router.toLeader(scope, shard, request));
 }

@@ -76,7 +76,7 @@ export class Handlers implements LayerTerm {
 
   /**
    * Releases the retries that are due. They start from an alarm, which begins a new chain of calls, so they
-   * don't run into the platform's limit on its depth (see `turns/object-calls.ts`).
+   * don't run into the platform's limit on its depth (see `turns/object-rpcs.ts`).
    */
   tick(): void {
     this.#current.tick();
@@ -107,8 +107,8 @@ export class Handlers implements LayerTerm {
     return this.#current.hasNewCode;
   }
 
-  get isCalling(): boolean {
-    return this.#current.isCalling;
+  get hasOpenRpcs(): boolean {
+    return this.#current.hasOpenRpcs;
   }
 
   prepareSleep(): void {

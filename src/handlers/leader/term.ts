@@ -139,8 +139,8 @@ export class HandlerTerm implements TermContext {
     return this.#declared.some(({ name }) => this.#schedulers.get(name)?.isWorking ?? true);
   }
 
-  get isCalling(): boolean {
-    return this.#running.some(({ isCalling }) => isCalling);
+  get hasOpenRpcs(): boolean {
+    return this.#running.some(({ hasOpenRpcs }) => hasOpenRpcs);
   }
 
   /** When work is due, in ms since the epoch. */
@@ -168,9 +168,11 @@ export class HandlerTerm implements TermContext {
   }
 
   sleep(): TermHints {
-    const declared = this.#running.map(({ handler: { name, pattern, hasState }, isCalling: wasCalling }) => {
-      return { name, pattern, hasState, wasCalling };
-    });
+    const declared = this.#running.map(
+      ({ handler: { name, pattern, hasState }, hasOpenRpcs: wasCalling }) => {
+        return { name, pattern, hasState, wasCalling };
+      },
+    );
     return { store: this.store.sleep(this.#timers.hint), postponed: this.#overdue.hints, declared };
   }
 }

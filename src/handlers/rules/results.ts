@@ -200,9 +200,9 @@ export function afterGap(before: Cursor, context: ResultContext): JobEffects {
  * After this many lost calls in a row, records are sent one at a time, to find the one that crashes the
  * runner. Two lost calls are normal in a deployment, which restarts both the runner and the leader.
  */
-const LOST_CALLS_SUSPECT = 3;
+const LOST_RPCS_SUSPECT = 3;
 /** After this many lost calls in a row, each counts as a failed attempt of the record that it carried. */
-export const LOST_CALLS_MAX = 5;
+export const LOST_RPCS_MAX = 5;
 export const CRASHED = "The handler was reset during each run. It may have run out of memory or CPU time.";
 
 /**
@@ -213,12 +213,12 @@ export const CRASHED = "The handler was reset during each run. It may have run o
 const CRASH_RETRIES_MIN = 10;
 
 /** Counts a call that may have been lost. `job` has the records that the call probably carried. */
-export function afterLostCall(before: Cursor, job: Job, context: ResultContext): JobEffects {
+export function afterLostRpc(before: Cursor, job: Job, context: ResultContext): JobEffects {
   const lostCalls = before.lostCalls + 1;
-  if (lostCalls < LOST_CALLS_SUSPECT) return onlyCursor({ ...before, lostCalls });
+  if (lostCalls < LOST_RPCS_SUSPECT) return onlyCursor({ ...before, lostCalls });
   const suspects = { until: Math.max(before.suspects?.until ?? 0, endOfJob(job)), size: 1 };
   const suspect = { ...before, lostCalls, suspects };
-  if (lostCalls < LOST_CALLS_MAX) return onlyCursor(suspect);
+  if (lostCalls < LOST_RPCS_MAX) return onlyCursor(suspect);
   const nothing = { outputs: [], timers: [], state: null, results: [], skipped: [] };
   const failure = { error: CRASHED, cause: "record", delayMs: null } as const;
   const result = { kind: "handled", next: before.position, ...nothing, failure } as const;

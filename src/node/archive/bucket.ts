@@ -71,7 +71,7 @@ export class Bucket implements ObjectStore {
   }
 
   /** Calls `done` once, with null if the call failed or took too long. */
-  #settle<T>(call: Promise<T | null>, ms: number, done: (result: T | null) => void): void {
+  #settle<T>(operation: Promise<T | null>, ms: number, done: (result: T | null) => void): void {
     const { after, guard, until } = this.#deps;
     let isOver = false;
     const settle = (result: T | null): void => {
@@ -88,6 +88,6 @@ export class Bucket implements ObjectStore {
       settle(null);
     };
     const cancelTimer = after(ms, () => fail(`no answer within ${ms} ms`));
-    until(call).then(settle, fail);
+    until(operation).then(settle, fail);
   }
 }

@@ -203,7 +203,7 @@ export class LayerDriver implements BackgroundTask {
     // asleep.
     if (this.#isOverdue) return host.now() + 5 * options.electionTimeoutMs;
     const until = this.#sleepDelay?.until ?? null;
-    return this.term?.isCalling ? Math.min(until ?? Infinity, host.now() + KEEP_ALIVE_MS) : until;
+    return this.term?.hasOpenRpcs ? Math.min(until ?? Infinity, host.now() + KEEP_ALIVE_MS) : until;
   }
 
   /** Only a leader without peers needs extra ticks. Any other already has them for its heartbeats. */

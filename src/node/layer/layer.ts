@@ -131,7 +131,7 @@ export interface LayerWork {
   /** Whether a deployment has brought work that the stored delay does not cover. */
   readonly hasNewCode: boolean;
   /** Whether it waits for another object, so that even a sleeping leader must stay in memory. */
-  readonly isCalling: boolean;
+  readonly hasOpenRpcs: boolean;
   /** Stores what is only in memory, and `dueAt` for `Layer.storedDelay`. */
   prepareSleep(): void;
   /** See `BackgroundTask.sleep`. */

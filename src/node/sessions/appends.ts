@@ -68,10 +68,10 @@ const GATHER_MS = 1;
  * The most bytes in one call, unless its first append alone is larger. A larger call could use up the
  * node's limit on queued bytes, which all tenants share (see `Load.bytes`).
  */
-const CALL_BYTES_MAX = 2_097_152;
+const REQUEST_BYTES_MAX = 2_097_152;
 
 /** The most calls in flight for one log. A leader has no more messages than this in flight to a peer. */
-const CALLS_MAX = 8;
+const REQUESTS_MAX = 8;
 
 /**
  * The minimum time that appends wait while earlier calls are in flight. Without it, a burst would use up all
@@ -80,7 +80,7 @@ const CALLS_MAX = 8;
 const PIPELINE_MS = 8;
 
 /** Caps the measured duration of a call. A slower call was delayed by something other than distance. */
-const CALL_MS_MAX = 400;
+const REQUEST_MS_MAX = 400;
 
 type Answered = Waiting & { readonly answer: AppendAnswer };
 
@@ -90,7 +90,7 @@ interface Pipeline {
   /** The appends that have not been sent yet. */
   readonly waiting: Waiting[];
   /** The calls in flight, oldest first. */
-  readonly calls: {
+  readonly requests: {
     readonly id: string;
     readonly appends: readonly Waiting[];
     readonly results: Promise<readonly Answered[]>;
@@ -113,15 +113,15 @@ export class AppendQueue {
    */
   readonly #moved = new Set<number>();
   /** How many appends the last call had. */
-  #lastCallSize = 1;
-  readonly #lastCall: { ms: number };
+  #lastRequestSize = 1;
+  readonly #lastRequest: { ms: number };
   #isOver = false;
 
   /**
    * `lastCall` is the latest round trip of any session at this node. Calls are spaced evenly over that time.
    */
-  constructor(node: AskableNode, lastCall = { ms: 0 }) {
-    this.#lastCall = lastCall;
+  constructor(node: AskableNode, lastRequest = { ms: 0 }) {
+    this.#lastRequest = lastRequest;
     this.#node = node;
   }
 
@@ -135,7 +135,7 @@ export class AppendQueue {
         void this.#work({
           log: command.name,
           waiting: [one],
-          calls: [],
+          requests: [],
           firstBatches: new FirstBatches(),
           onAdded: () => {},
         });
@@ -149,19 +149,19 @@ export class AppendQueue {
 
   /** Sends the waiting appends until all of them are answered. */
   async #work(pipeline: Pipeline): Promise<void> {
-    const { log, waiting, calls } = pipeline;
+    const { log, waiting, requests } = pipeline;
     this.#logs.set(log, pipeline);
-    while (waiting.length + calls.length > 0) {
-      const [oldest] = calls;
-      if (oldest === undefined && this.#lastCallSize > 1) await this.#node.pause(GATHER_MS);
+    while (waiting.length + requests.length > 0) {
+      const [oldest] = requests;
+      if (oldest === undefined && this.#lastRequestSize > 1) await this.#node.pause(GATHER_MS);
       const results =
-        oldest === undefined ? null : await Promise.race([oldest.results, this.#nextCallDue(pipeline)]);
+        oldest === undefined ? null : await Promise.race([oldest.results, this.#nextRequestDue(pipeline)]);
       if (results === null) {
         const next = waiting.splice(0, countFitting(waiting));
         this.#send(pipeline, pipeline.firstBatches.flag(next, oldest?.appends[0]));
       } else if (results.some(({ answer }) => answer.kind === "failure")) await this.#settle(pipeline);
       else {
-        calls.shift();
+        requests.shift();
         for (const { resolve, answer } of results) resolve(answer);
       }
     }
@@ -172,17 +172,17 @@ export class AppendQueue {
    * Resolves when another call should start while others are in flight. It does not resolve if there are
    * `CALLS_MAX` calls already, or if all appends together would exceed `CALL_BYTES_MAX`.
    */
-  #nextCallDue(pipeline: Pipeline): Promise<null> {
-    const { waiting, calls } = pipeline;
+  #nextRequestDue(pipeline: Pipeline): Promise<null> {
+    const { waiting, requests } = pipeline;
     const hasRoom = (): boolean => {
-      const all = [...calls.flatMap(({ appends }) => appends), ...waiting];
-      return calls.length < CALLS_MAX && countFitting(all) === all.length;
+      const all = [...requests.flatMap(({ appends }) => appends), ...waiting];
+      return requests.length < REQUESTS_MAX && countFitting(all) === all.length;
     };
     return new Promise((resolve) => {
       pipeline.onAdded = () => {
         pipeline.onAdded = () => {};
         const waitedMs = Math.max(0, this.#node.now() - (waiting[0]?.at ?? 0));
-        const gapMs = Math.max(PIPELINE_MS, this.#lastCall.ms / (CALLS_MAX - 1));
+        const gapMs = Math.max(PIPELINE_MS, this.#lastRequest.ms / (REQUESTS_MAX - 1));
         void this.#node.pause(Math.max(0, gapMs - waitedMs)).then(() => hasRoom() && resolve(null));
       };
       if (waiting.length > 0) pipeline.onAdded();
@@ -190,9 +190,9 @@ export class AppendQueue {
   }
 
   /** Sends appends in one call. The leader decides them in order. */
-  #send({ log, calls, firstBatches }: Pipeline, appends: readonly Waiting[]): void {
+  #send({ log, requests, firstBatches }: Pipeline, appends: readonly Waiting[]): void {
     const id = crypto.randomUUID();
-    const after = calls.at(-1)?.id;
+    const after = requests.at(-1)?.id;
     const commands = appends.map(({ command }) => command);
     // The leader refuses a request that a newer change has overtaken. So date the call by its oldest append,
     // even in a retry.
@@ -202,7 +202,7 @@ export class AppendQueue {
       try {
         const sentAt = this.#node.now();
         const asked = this.#refusal(log) ?? (await this.#node.ask(request));
-        this.#lastCall.ms = Math.min(CALL_MS_MAX, this.#node.now() - sentAt);
+        this.#lastRequest.ms = Math.min(REQUEST_MS_MAX, this.#node.now() - sentAt);
         const results = appends.map((one, nth) => ({ ...one, answer: answerIn(asked, nth) }));
         if (results.some(({ answer }) => saysMoved(answer))) this.#noteMoved(log);
         return results;
@@ -213,8 +213,8 @@ export class AppendQueue {
         firstBatches.answered(commands, this.#node.now());
       }
     };
-    this.#lastCallSize = appends.length;
-    calls.push({ id, appends, results: ask() });
+    this.#lastRequestSize = appends.length;
+    requests.push({ id, appends, results: ask() });
   }
 
   /**
@@ -226,7 +226,9 @@ export class AppendQueue {
     const since = node.now();
     const deadline = since + LEADER_TIMEOUT_MS;
     for (;;) {
-      const results = (await Promise.all(pipeline.calls.splice(0).map((call) => call.results))).flat();
+      const results = (
+        await Promise.all(pipeline.requests.splice(0).map((request) => request.results))
+      ).flat();
       const again = node.now() >= deadline || this.#isOver ? [] : toSendAgain(results);
       const open = new Set(again);
       for (const one of results) if (!open.has(one)) one.resolve(one.answer);
@@ -290,7 +292,7 @@ function countFitting(waiting: readonly Waiting[]): number {
   let bytes = 0;
   const beyond = waiting.findIndex(({ command }) => {
     bytes += queuedBytesOf(command);
-    return bytes > CALL_BYTES_MAX;
+    return bytes > REQUEST_BYTES_MAX;
   });
   return beyond === -1 ? waiting.length : Math.max(1, beyond);
 }

@@ -60,7 +60,7 @@ export interface Wire {
 export interface SessionNode extends ShardNode {
   readonly fanOut: FanOut;
   /** How long the last call with appends took. */
-  readonly lastCall: { ms: number };
+  readonly lastRequest: { ms: number };
   /** Limits the number of live readers across all sessions. */
   readonly readerPermits: PermitPool;
   /** Limits the size of the appends in flight across all sessions, in characters. */
@@ -121,7 +121,7 @@ export class Session implements ReaderSession {
     const mayAppend = allows(grant, "append", grant.prefix);
     this.#messageLengthMax = mayAppend ? sessionLimits.messageCharacters : sessionLimits.shortCharacters;
     this.#asked = askedFor(node, context);
-    this.#appends = new AppendQueue(this.#asked, node.lastCall);
+    this.#appends = new AppendQueue(this.#asked, node.lastRequest);
     this.format = formats[kind];
     this.#readers = new SessionReaders(node.fanOut, node.readerPermits, this);
     for (const { id, ...position } of readers) this.#readers.begin(id, position);

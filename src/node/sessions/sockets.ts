@@ -70,7 +70,7 @@ interface SocketDeps {
 
 /** All sessions at one node. */
 export class Sockets implements SessionNode {
-  readonly lastCall = { ms: 0 };
+  readonly lastRequest = { ms: 0 };
   readonly fanOut: FanOut;
   readonly leaderWaits: LeaderWaits;
   readonly readerPermits = new PermitPool(LIVE_READERS_MAX, (user) => this.#refused(user));

@@ -65,7 +65,7 @@ export function diagnose(evidence: Evidence, node: NodeId, wasSick: boolean): Si
   const comparisons = majorities.map((others) => ({ ...evidence, node, others, threshold }));
   // Slow writes come first, because the output gate makes the node's calls slow too.
   if (comparisons.some(hasSlowWrites)) return "slow-writes";
-  if (comparisons.some(keepsRestarting) || comparisons.some(hasFailingCalls)) return "failing-calls";
+  if (comparisons.some(keepsRestarting) || comparisons.some(hasFailingRpcs)) return "failing-calls";
   return comparisons.some(hasSlowLinks) ? "slow-links" : null;
 }
 
@@ -98,7 +98,7 @@ function hasSlowLinks(comparison: Comparison): boolean {
   return own.every((ms) => Number.isFinite(ms) && ms > threshold.slowness * Math.max(slowMs, 2 * usualMs));
 }
 
-function hasFailingCalls(comparison: Comparison): boolean {
+function hasFailingRpcs(comparison: Comparison): boolean {
   const { measured, node, others, threshold } = comparison;
   // One bad link says nothing about which of its ends is sick. But once that is known, probes are rare, and
   // a link between two followers may be lucky for a minute.

@@ -18,13 +18,13 @@ import { isCatchingUp } from "../../raft/progress.ts";
 import { disturbs } from "../../raft/sleep.ts";
 import type { NodeId, Term } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
-import type { PeerCalls } from "../peer-calls.ts";
+import type { PeerRpcs } from "../peer-rpcs.ts";
 import { diagnose, type Measurements, seemsFailing, seemsSlow } from "./diagnosis.ts";
 import { LinkSamples, type LinkSummary, quartilesOf, SlidingWindow } from "./samples.ts";
 
 interface Deps extends Pick<NodeDeps, "host" | "raft" | "options" | "now"> {
   readonly limiter: Pick<RateLimiter, "workMs">;
-  readonly peerCalls: PeerCalls;
+  readonly peerRpcs: PeerRpcs;
 }
 
 /** How long a diagnosis, a report or a doubt holds. A new leader has its own evidence by then. */
@@ -187,7 +187,7 @@ export class SicknessMonitor {
 
   /** A probe is a call without messages. Only AppendEntries causes probes, so they end with the load. */
   #probe(message: AppendEntries): void {
-    const { peerCalls, raft, now } = this.#deps;
+    const { peerRpcs, raft, now } = this.#deps;
     const { id, configuration, sleepState } = raft.state;
     const { probeRate = probeRates.none } = this.#peer(message.from).gossip;
     if (probeRate === probeRates.none || !configuration.voters.includes(id)) return;
@@ -195,7 +195,7 @@ export class SicknessMonitor {
     const dueAt = Math.floor((now() / this.#options.intervalMs) * probeRate) / probeRate;
     if (dueAt <= this.#probedAt) return;
     this.#probedAt = dueAt;
-    for (const peer of configuration.voters.filter((voter) => voter !== id)) peerCalls.send(peer, []);
+    for (const peer of configuration.voters.filter((voter) => voter !== id)) peerRpcs.send(peer, []);
   }
 
   /** Lets a leader renew its diagnosis, once in each interval. */

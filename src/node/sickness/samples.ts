@@ -63,7 +63,7 @@ export function quartilesOf(samples: readonly number[]): Quartiles | null {
   return { low: Math.round(sorted[quarter] ?? 0), high: Math.round(sorted.at(-1 - quarter) ?? 0) };
 }
 
-interface IntervalCalls {
+interface IntervalRpcs {
   answers: number;
   failures: number;
   /** The delay of the fastest call. Others may have carried a large batch, or waited in a queue. */
@@ -72,25 +72,25 @@ interface IntervalCalls {
 
 /** Records the calls to one peer. */
 export class LinkSamples {
-  readonly #calls = new SlidingWindow<IntervalCalls>();
+  readonly #rpcs = new SlidingWindow<IntervalRpcs>();
   #hasFailed = false;
 
   answered(interval: number, delayMs: number): void {
-    const calls = this.#callsIn(interval);
-    calls.answers += 1;
-    calls.delayMs = Math.min(calls.delayMs, delayMs);
+    const rpcs = this.#rpcsIn(interval);
+    rpcs.answers += 1;
+    rpcs.delayMs = Math.min(rpcs.delayMs, delayMs);
     this.#hasFailed = false;
   }
 
   failed(interval: number): void {
-    const calls = this.#callsIn(interval);
-    if (!this.#hasFailed) calls.failures += 1;
+    const rpcs = this.#rpcsIn(interval);
+    if (!this.#hasFailed) rpcs.failures += 1;
     this.#hasFailed = true;
   }
 
   /** Null if the peer was not called lately, or is down. */
   summary(interval: number): LinkSummary | null {
-    const all = this.#calls.upTo(interval);
+    const all = this.#rpcs.upTo(interval);
     if (all.slice(-SILENT_INTERVALS).every(({ answers }) => answers === 0)) return null;
     return {
       answers: all.reduce((sum, { answers }) => sum + answers, 0),
@@ -100,11 +100,11 @@ export class LinkSamples {
     };
   }
 
-  #callsIn(interval: number): IntervalCalls {
-    const known = this.#calls.get(interval);
+  #rpcsIn(interval: number): IntervalRpcs {
+    const known = this.#rpcs.get(interval);
     if (known !== undefined) return known;
-    const calls = { answers: 0, failures: 0, delayMs: Number.POSITIVE_INFINITY };
-    this.#calls.set(interval, calls);
-    return calls;
+    const rpcs = { answers: 0, failures: 0, delayMs: Number.POSITIVE_INFINITY };
+    this.#rpcs.set(interval, rpcs);
+    return rpcs;
   }
 }

@@ -37,7 +37,7 @@ const CLEARED_MAX = 100;
 /** What the leader knows about a node of the new shard. Times are on Raft's clock. */
 interface Target {
   readonly id: NodeId;
-  isCalling: boolean;
+  hasOpenRpc: boolean;
   /** The answer to the last call. Null if that call failed, or if none has finished yet. */
   answer: BootstrapAnswer | null;
   /** The start of the latest call in which the node caught up with the commit index. */
@@ -51,7 +51,7 @@ interface Target {
 function newTarget(id: NodeId, now: number): Target {
   return {
     id,
-    isCalling: false,
+    hasOpenRpc: false,
     answer: null,
     readyAt: Number.NEGATIVE_INFINITY,
     scannedTo: "",
@@ -161,7 +161,7 @@ export class Splitter implements BackgroundTask {
     const isNew = this.#begin(split);
     if (split !== this.#open) this.#clear(split);
     else if (!this.#advance(split, role) && (isAlarm || isNew))
-      for (const target of this.#toCall(split)) this.#call(split, target);
+      for (const target of this.#toAsk(split)) this.#ask(split, target);
   }
 
   #stageOf(split: Split): string {
@@ -249,7 +249,7 @@ export class Splitter implements BackgroundTask {
    * membership changes, so an added member may be the only one to know that an original node was replaced.
    * Added members are called only after the `split` step, when a call can no longer set up an empty node.
    */
-  #toCall({ steps, regions }: Split): readonly Target[] {
+  #toAsk({ steps, regions }: Split): readonly Target[] {
     if (steps.split === NEVER) return this.#targets;
     for (const id of this.#members.flat())
       if (id > regions.length && !this.#added.some((one) => one.id === id))
@@ -257,16 +257,16 @@ export class Splitter implements BackgroundTask {
     return [...this.#targets, ...this.#added];
   }
 
-  #call(split: Split, target: Target): void {
-    if (target.isCalling) return;
+  #ask(split: Split, target: Target): void {
+    if (target.hasOpenRpc) return;
     const { host, enter, now, options } = this.#deps;
-    const request = this.#callFor(split, target.id);
+    const request = this.#requestFor(split, target.id);
     const { shard, id, region } = request.identity;
     const calledAt = now();
-    target.isCalling = true;
+    target.hasOpenRpc = true;
     host.ask({ shard, id, region }, request, options.electionTimeoutMs, (answer) =>
       enter(() => {
-        target.isCalling = false;
+        target.hasOpenRpc = false;
         target.answer = answer?.kind === "bootstrap" ? answer : null;
         const hasLostNode = this.#targets.some((one) => hasEnded(one) && !this.#isBootstrapped(one));
         if (target.answer?.state === "initialized" && hasLostNode)
@@ -284,7 +284,7 @@ export class Splitter implements BackgroundTask {
     );
   }
 
-  #callFor(split: Split, id: NodeId): BootstrapRequest {
+  #requestFor(split: Split, id: NodeId): BootstrapRequest {
     const { at, regions, steps } = split;
     const { shard, shards } = this.#deps.identity;
     const { configuration, commitIndex, id: leader } = this.#deps.raft.state;

@@ -41,7 +41,7 @@ export class Decommissioner implements BackgroundTask {
     const pending = this.#pending;
     if (pending.length === 0 || this.#deps.now() < this.#dueAt) return;
     this.#pause(SILENT_PAUSE_TIMEOUTS);
-    for (const id of pending) this.#call(id);
+    for (const id of pending) this.#ask(id);
   }
 
   sleep(): Hints {
@@ -61,7 +61,7 @@ export class Decommissioner implements BackgroundTask {
     return pending;
   }
 
-  #call(id: NodeId): void {
+  #ask(id: NodeId): void {
     const { host, raft, enter } = this.#deps;
     const identity = identityFor(this.#deps, id, this.#deps.identity.regions[id - 1] ?? "");
     host.ask(identity, { kind: "decommission", identity }, raft.state.options.electionTimeoutMs, (answer) => {

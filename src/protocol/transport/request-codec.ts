@@ -12,7 +12,7 @@ import type { Answer, Failure, PageResult, Reply, Request } from "./requests.ts"
 import { packWire, unpackWire } from "./wire-format.ts";
 
 /** A request, and what the node needs to know about its caller. */
-export interface NodeCall {
+export interface RequestEnvelope {
   readonly request: Request;
   /** The answer must come within this time, in ms. */
   readonly timeoutMs: number;
@@ -28,14 +28,15 @@ export interface NodeCall {
 /**
  * Requests and answers travel as maps, so that a later version can add a field, which this version ignores.
  */
-export const encodeCall = (call: NodeCall, packer = pack): Uint8Array => packWire([call], packer);
+export const encodeRequest = (envelope: RequestEnvelope, packer = pack): Uint8Array =>
+  packWire([envelope], packer);
 
-/** The inverse of `encodeCall`. Throws `CodecError`. */
-export function decodeCall(body: Uint8Array): NodeCall {
-  const call = withField<NodeCall>(unpackWire(body)[0], "request");
+/** The inverse of `encodeRequest`. Throws `CodecError`. */
+export function decodeRequest(body: Uint8Array): RequestEnvelope {
+  const envelope = withField<RequestEnvelope>(unpackWire(body)[0], "request");
   // A node must not accept a request that it can't serve.
-  if (!isKnown(call.request)) throw new CodecError("a request is of no known kind");
-  return call;
+  if (!isKnown(envelope.request)) throw new CodecError("a request is of no known kind");
+  return envelope;
 }
 
 /** A reply, and when its request arrived at the node, in ms on the node's clock. */

@@ -56,7 +56,7 @@ interface StubError {
 }
 
 /** How a call that hangs is ended. */
-export interface CallLimits {
+export interface RpcLimits {
   /** Sets the time limits. Without it, each call has a timer of its own. */
   readonly after?: After | undefined;
   /** Lets a link that is kept for many calls use its abort signals again: see `inTime`. */
@@ -78,7 +78,7 @@ export async function reach<T>(
   callee: string,
   timeoutMs: number,
   use: (signal: AbortSignal | null) => Promise<T>,
-  { after, spares, endsWithRequest }: CallLimits = {},
+  { after, spares, endsWithRequest }: RpcLimits = {},
 ): Promise<T> {
   try {
     if (endsWithRequest) return await within(timeoutMs, use(null), timedOut, after);

@@ -90,10 +90,10 @@ export function workOf(load: Workload): Work {
   const forwarded = forwards.length * regionPerS;
   const requests = base.requests + forwarded + invocations + rounds * (nodes - 1);
   // Concurrent calls overlap, so a node is active for at most one second in each second.
-  const waitedS = (calls: number, events: number): number =>
-    Math.min(1, (calls * roundTripMs) / 1_000 + events * LINGER_S);
+  const waitedS = (rpcs: number, events: number): number =>
+    Math.min(1, (rpcs * roundTripMs) / 1_000 + events * LINGER_S);
   const waitingJobs = (appendsPerS * (load.waitMs ?? 0)) / 1_000;
-  const leaderS = Math.min(1, waitedS(base.calls + rounds, writes) + waitingJobs);
+  const leaderS = Math.min(1, waitedS(base.rpcs + rounds, writes) + waitingJobs);
   const forwardingS = forwards.reduce((sum, ms) => sum + Math.min(1, (regionPerS * ms) / 1_000), 0);
   // A follower that has just woken has a timer in place of its alarm, until it sleeps again.
   const followersS = sleeps ? (nodes - 1) * waitedS(writes + rounds, 0) : forwardingS;
@@ -108,7 +108,7 @@ export function workOf(load: Workload): Work {
 const runnersFor = (jobs: number): number => Math.min(jobs, Math.ceil(jobs / pools.paid.connections));
 
 /** Work per second, excluding the rows of entries. `calls` counts the leader's rounds of messages. */
-type Rates = Omit<Work, "activeS"> & { readonly calls: number };
+type Rates = Omit<Work, "activeS"> & { readonly rpcs: number };
 
 /**
  * The rates if each append wakes the cluster. Each node writes its sleep state when it falls asleep again.
@@ -122,7 +122,7 @@ function asleepBetween({ appendsPerS, nodes, readers, handlers = 0, areCalls }: 
   const isEvicted = 1_000 / appendsPerS >= EVICTION_MS;
   const prestarts = isEvicted ? Math.min(PRESTARTS_MAX, followers + (areCalls ? 1 : 0)) : 0;
   const requests = appendsPerS * (1 + 2 * followers + notified + alarms + prestarts);
-  return { requests, rows: appendsPerS * (nodes + alarms), calls: 2 * appendsPerS };
+  return { requests, rows: appendsPerS * (nodes + alarms), rpcs: 2 * appendsPerS };
 }
 
 /**
@@ -132,7 +132,7 @@ function asleepBetween({ appendsPerS, nodes, readers, handlers = 0, areCalls }: 
 function awake({ appendsPerS, nodes, readers, handlers = 0 }: Workload): Rates {
   const followers = nodes - 1;
   // A single node has alarms for its sleep, its sweeper and its handlers, which reschedule one another.
-  if (followers === 0) return { requests: appendsPerS + 2, rows: handlers > 0 ? 5 : 3, calls: 0 };
+  if (followers === 0) return { requests: appendsPerS + 2, rows: handlers > 0 ? 5 : 3, rpcs: 0 };
   const distanceMs = 1_000 / appendsPerS;
   const heartbeats = distanceMs > heartbeatMs ? appendsPerS : 0;
   const alarms = heartbeats > 0 ? 2 * heartbeats : 1_000 / (heartbeatMs - distanceMs / 2);
@@ -140,7 +140,7 @@ function awake({ appendsPerS, nodes, readers, handlers = 0 }: Workload): Rates {
   const elections = (followers * 1_000) / (1.5 * electionTimeoutMs);
   const notified = readersAtFollowers(nodes, readers);
   const requests = appendsPerS * (1 + followers + notified) + heartbeats * followers + alarms + elections;
-  return { requests, rows: alarms + elections * SETS_OF_ELECTION_ALARM, calls: appendsPerS + heartbeats };
+  return { requests, rows: alarms + elections * SETS_OF_ELECTION_ALARM, rpcs: appendsPerS + heartbeats };
 }
 
 /** The followers that have readers. */

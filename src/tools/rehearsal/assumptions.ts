@@ -1,5 +1,5 @@
 /** Twice the six connections that Cloudflare allows. */
-export const SLOW_CALLS = 12;
+export const SLOW_RPCS = 12;
 
 /**
  * What we assume about Cloudflare: the result of each program in `platform-probe.ts` under the strict
@@ -15,7 +15,7 @@ export const assumptions = {
   "clock: behind a pending timer": "stands until it is cancelled",
   "alarm: set to its own time": "is lost",
   "alarm: set to 1 ms later": "fires",
-  "slow calls that one object has open": SLOW_CALLS,
+  "slow calls that one object has open": SLOW_RPCS,
 } as const;
 
 export type Assumption = keyof typeof assumptions;

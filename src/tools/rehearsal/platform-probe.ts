@@ -4,8 +4,8 @@
  */
 import { DurableObject } from "cloudflare:workers";
 import { originOf, ownPath, refuseOutsider } from "../../protocol/transport/boundary.ts";
-import { linkToObject } from "../../protocol/transport/calls.ts";
-import { type Assumption, SLOW_CALLS } from "./assumptions.ts";
+import { linkToObject } from "../../protocol/transport/rpcs.ts";
+import { type Assumption, SLOW_RPCS } from "./assumptions.ts";
 
 export interface PlatformProbeEnv {
   readonly PLATFORM_PROBES: DurableObjectNamespace;
@@ -13,9 +13,9 @@ export interface PlatformProbeEnv {
 
 /** Runs a program in an object of its own, so that no other program's timers affect it. */
 export const runProgram = (env: PlatformProbeEnv, name: Assumption): Promise<Response> =>
-  call(env, name, name);
+  rpc(env, name, name);
 
-function call(env: PlatformProbeEnv, object: string, op: Assumption | "echo" | "hold"): Promise<Response> {
+function rpc(env: PlatformProbeEnv, object: string, op: Assumption | "echo" | "hold"): Promise<Response> {
   const { stub, origin } = linkToObject(env.PLATFORM_PROBES, object);
   return stub.fetch(`${origin}/`, { method: "POST", body: op });
 }
@@ -28,8 +28,8 @@ const waitsMs = { expected: 20_000, unexpected: 1_000 };
 
 export class PlatformProbe extends DurableObject<PlatformProbeEnv> {
   #onAlarm: (scheduledAt?: number) => void = () => {};
-  #openCalls = 0;
-  readonly #allCallsOpen = Promise.withResolvers<void>();
+  #openRpcs = 0;
+  readonly #allRpcsOpen = Promise.withResolvers<void>();
 
   readonly #programs: Readonly<Record<Assumption, () => unknown>> = {
     "clock: while code computes": () => {
@@ -45,12 +45,12 @@ export class PlatformProbe extends DurableObject<PlatformProbeEnv> {
     "clock: behind a pending timer": () => this.#behindTimer(),
     "alarm: set to its own time": () => this.#setInAlarm(0, waitsMs.unexpected),
     "alarm: set to 1 ms later": () => this.#setInAlarm(1, waitsMs.expected),
-    "slow calls that one object has open": () => this.#slowCalls(),
+    "slow calls that one object has open": () => this.#slowRpcs(),
   };
 
   override async fetch(request: Request): Promise<Response> {
     if (ownPath(request, originOf(this.ctx.id)) === null) return refuseOutsider();
-    const op = (await request.text()) as Parameters<typeof call>[2];
+    const op = (await request.text()) as Parameters<typeof rpc>[2];
     if (op === "echo") return new Response(null);
     return Response.json(await (op === "hold" ? this.#hold() : this.#programs[op]()));
   }
@@ -61,7 +61,7 @@ export class PlatformProbe extends DurableObject<PlatformProbeEnv> {
 
   async #behindTimer(): Promise<string> {
     const { start, stop } = await keepBusy();
-    await call(this.env, "peer", "echo");
+    await rpc(this.env, "peer", "echo");
     const isHeld = Date.now() === start;
     stop();
     if (!isHeld) return "advances";
@@ -85,17 +85,17 @@ export class PlatformProbe extends DurableObject<PlatformProbeEnv> {
     return (await endsWithin(waitMs, second.promise)) ? "fires" : "is lost";
   }
 
-  async #slowCalls(): Promise<number> {
-    const hold = async () => (await call(this.env, "peer", "hold")).json<number>();
-    return Math.max(...(await Promise.all(Array.from({ length: SLOW_CALLS }, hold))));
+  async #slowRpcs(): Promise<number> {
+    const hold = async () => (await rpc(this.env, "peer", "hold")).json<number>();
+    return Math.max(...(await Promise.all(Array.from({ length: SLOW_RPCS }, hold))));
   }
 
   /** Holds a call until all have arrived. Returns how many were open when this one arrived. */
   async #hold(): Promise<number> {
-    const open = ++this.#openCalls;
-    if (open === SLOW_CALLS) this.#allCallsOpen.resolve();
-    await endsWithin(waitsMs.expected, this.#allCallsOpen.promise);
-    this.#openCalls -= 1;
+    const open = ++this.#openRpcs;
+    if (open === SLOW_RPCS) this.#allRpcsOpen.resolve();
+    await endsWithin(waitsMs.expected, this.#allRpcsOpen.promise);
+    this.#openRpcs -= 1;
     return open;
   }
 }

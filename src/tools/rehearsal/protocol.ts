@@ -24,7 +24,7 @@ export const PROBED_LOG = "latency";
 export const slowHandler = {
   name: "slow",
   /** Twice the six connections that Cloudflare allows. Each call is for one log below the prefix. */
-  calls: 12,
+  runs: 12,
   prefix: "slow/",
   begun: "slow-begun",
   /** A record in this log ends the calls. */
@@ -60,7 +60,7 @@ export interface Outage {
 
 /**
  * Asks the probe in `region` to time one operation, in milliseconds. A numeric `op` pings the node with that
- * ID. For a burst or an outage, the probe reports the slowest request. For `hold`, see `holdCall`. For
+ * ID. For a burst or an outage, the probe reports the slowest request. For `hold`, see `holdRun`. For
  * `trace`, it returns the text of `/cdn-cgi/trace` at that origin instead of a time.
  */
 export interface ProbeRequest {

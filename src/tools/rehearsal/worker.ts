@@ -12,12 +12,12 @@ import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { locations, type Region } from "../../protocol/platform/regions.ts";
 import { originOf, ownPath, refuseOutsider } from "../../protocol/transport/boundary.ts";
-import { linkTo, linkToObject, paths, requestAbort } from "../../protocol/transport/calls.ts";
+import { linkTo, linkToObject, paths, requestAbort } from "../../protocol/transport/rpcs.ts";
 import type { NodeId } from "../../raft/types.ts";
 import plain, { TimberlineNode as PlainNode } from "../../worker.ts";
 import type { Assumption } from "./assumptions.ts";
 import { slowestOfBurst } from "./burst.ts";
-import { declareHandlers, holdCall, placeOrder } from "./handlers.ts";
+import { declareHandlers, holdRun, placeOrder } from "./handlers.ts";
 import { type PlatformProbeEnv, runProgram } from "./platform-probe.ts";
 import { type Outage, PROBED_LOG, type ProbeRequest, perform, timed, trialPaths } from "./protocol.ts";
 
@@ -73,11 +73,11 @@ class Uplink {
    * Sends a call through the connection. Without an outage it goes out synchronously, because after an
    * `await` the output gate would also hold it for the caller's later writes.
    */
-  async pass(call: () => Promise<Response>, signal?: AbortSignal | null): Promise<Response> {
+  async pass(send: () => Promise<Response>, signal?: AbortSignal | null): Promise<Response> {
     const leftMs = this.#downUntil - Date.now();
     if (leftMs > 0 && this.#fault === "fail") throw new Error("an outage was asked for");
     if (leftMs > 0) await scheduler.wait(leftMs, signal ? { signal } : {});
-    return call();
+    return send();
   }
 
   /** The nodes, as they are reached through this connection. */
@@ -126,9 +126,9 @@ export class Probe extends DurableObject<TrialEnv> {
 
   async #measure({ region, op }: ProbeRequest): Promise<number | string> {
     if (typeof op === "object" && "trace" in op) return traceAt(op.trace);
-    if (typeof op === "number") return timed(() => this.#call(op, ECHO_PATH));
+    if (typeof op === "number") return timed(() => this.#rpc(op, ECHO_PATH));
     if (typeof op === "object" && "hold" in op)
-      return timed(() => holdCall(op.hold, AbortSignal.timeout(HOLD_MS_MAX)));
+      return timed(() => holdRun(op.hold, AbortSignal.timeout(HOLD_MS_MAX)));
     // The router finds the nearest node by `cf`, which the platform adds only to requests from outside.
     const { latitude, longitude } = locations[region as Region];
     const cf = { latitude: String(latitude), longitude: String(longitude) };
@@ -148,7 +148,7 @@ export class Probe extends DurableObject<TrialEnv> {
   async #during(outage: Outage, client: Timberline): Promise<number> {
     const append = () => perform(client, PROBED_LOG, "append");
     if (outage.isAwake) await append().then(append);
-    await this.#call(outage.node, OUTAGE_PATH, { method: "POST", body: JSON.stringify(outage) });
+    await this.#rpc(outage.node, OUTAGE_PATH, { method: "POST", body: JSON.stringify(outage) });
     return timed(() =>
       Promise.all([
         append(),
@@ -159,7 +159,7 @@ export class Probe extends DurableObject<TrialEnv> {
     );
   }
 
-  #call(node: number, path: string, init?: RequestInit): Promise<Response> {
+  #rpc(node: number, path: string, init?: RequestInit): Promise<Response> {
     const { stub, origin } = linkTo(this.env.TIMBERLINE_NODES, addressOf(this.env, node));
     return stub.fetch(origin + path, init);
   }

@@ -229,8 +229,8 @@ export const deleteConsumer = route({
     const deletion = { kind: "metadata", name, value: null, expectedVersion: version } as const;
     // If we have just released the lease, the consumer has changed since this request began. With the
     // original `beganAt`, the leader would refuse the deletion as `overtaken` by our own release.
-    const call = version === present ? ctx.call : { ...ctx.call, beganAt: null };
-    await execute({ ...ctx, call }, { ...deletion, key: entry.key });
+    const scope = version === present ? ctx.scope : { ...ctx.scope, beganAt: null };
+    await execute({ ...ctx, scope }, { ...deletion, key: entry.key });
     return c.body(null, 204);
   },
 });

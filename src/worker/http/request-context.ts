@@ -7,7 +7,7 @@ import type { Env } from "../../protocol/platform/env.ts";
 import type { GeoLocation } from "../../protocol/platform/regions.ts";
 import { codeVersionOf } from "../../protocol/platform/version.ts";
 import { type Api, firstShardFor, type RequestContext } from "../../routing/context.ts";
-import type { Call, World } from "../../routing/world.ts";
+import type { RequestScope, World } from "../../routing/world.ts";
 import { workingSets } from "./account.ts";
 import { takeRefusal } from "./unreported-refusals.ts";
 
@@ -65,7 +65,12 @@ export function executionOf(c: Pick<RequestSource, "executionCtx">): ExecutionCo
  * Only a request's first call has `views`. Suppose that an event stream outlives the rollback of its code.
  * Its next renewal would tell the shard that this code is in use, and so expose a hidden field again.
  */
-export function callOf(c: RequestSource, world: World, timeoutMs: number, views?: readonly number[]): Call {
+export function scopeOf(
+  c: RequestSource,
+  world: World,
+  timeoutMs: number,
+  views?: readonly number[],
+): RequestScope {
   const traceparent = c.get("traceparent");
   const tenant = c.get("tenant");
   const subject = c.get("subject");
@@ -98,22 +103,24 @@ export function callOf(c: RequestSource, world: World, timeoutMs: number, views?
 export async function contextOf(c: RequestSource, api: Api, timeoutMs: number): Promise<RequestContext> {
   const checking = api.world.checkSetup?.(c.env, () => executionOf(c));
   if (checking) await checking;
-  const plain = callOf(c, api.world, timeoutMs, api.world.views?.());
+  const plain = scopeOf(c, api.world, timeoutMs, api.world.views?.());
   const { header = {} } = plain;
-  const call: Call = takeRefusal(api, header) ? { ...plain, header: { ...header, wasRefused: true } } : plain;
-  return { api, call, shard: await firstShardFor(api, call) };
+  const scope: RequestScope = takeRefusal(api, header)
+    ? { ...plain, header: { ...header, wasRefused: true } }
+    : plain;
+  return { api, scope, shard: await firstShardFor(api, scope) };
 }
 
 /**
  * Marks the context of a route that responds right after its only command. Its calls need no abort signal,
- * because the runtime cancels them when the request ends: see `CallLimits`.
+ * because the runtime cancels them when the request ends: see `RpcLimits`.
  *
  * That is not true when the Worker's `client` runs inside a Durable Object, where a hanging call would keep
  * the object billed. So we check for the runtime's own `ExecutionContext`, which no object has.
  */
-export function endingWithRequest(c: Context, { api, call, shard }: RequestContext): RequestContext {
+export function endingWithRequest(c: Context, { api, scope, shard }: RequestContext): RequestContext {
   const endsWithRequest = executionOf(c)?.passThroughOnException !== undefined;
-  return { api, call: { ...call, endsWithRequest }, shard };
+  return { api, scope: { ...scope, endsWithRequest }, shard };
 }
 
 /** Where a request entered the platform, or null if that is not known. */

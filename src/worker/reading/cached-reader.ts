@@ -38,7 +38,7 @@ type Options = Pick<CacheKey, "limit" | "max_bytes" | "until" | "allowMissing"> 
 /**
  * The maximum number of calls of one request to the cache. Cloudflare allows a request 32 Worker invocations.
  */
-const CALLS_MAX = 28;
+const SUBREQUESTS_MAX = 28;
 
 /**
  * Limits on the cost of an anonymous event stream. A page takes up to three calls, so a request makes at
@@ -46,7 +46,7 @@ const CALLS_MAX = 28;
  */
 const anonymous = {
   /** No page begins after this many calls. */
-  callsMax: 6,
+  subrequestsMax: 6,
   /** Each poll of a quiet log wakes its nodes. */
   emptyPollsMax: 2,
   /** A renewal writes about half of the rows that such a request may cost. */
@@ -89,7 +89,7 @@ export class CachedReader implements Pages {
   readonly #options: Options;
   readonly #scope: Pick<CacheKey, "cluster" | "log" | "tenant">;
   readonly #renewals: Renewals;
-  #calls = 0;
+  #subrequests = 0;
   #emptyPolls = 0;
   /** The log's first record, if a read has found earlier ones trimmed. */
   #earliest: number | undefined;
@@ -130,8 +130,8 @@ export class CachedReader implements Pages {
   async follow(seq: number, waitMs: number): Promise<PageResult | null> {
     const isAnonymous = this.#scope.tenant === ANONYMOUS;
     const isSpent = isAnonymous
-      ? this.#calls >= anonymous.callsMax || this.#emptyPolls >= anonymous.emptyPollsMax
-      : this.#calls >= CALLS_MAX;
+      ? this.#subrequests >= anonymous.subrequestsMax || this.#emptyPolls >= anonymous.emptyPollsMax
+      : this.#subrequests >= SUBREQUESTS_MAX;
     if (isSpent || this.#renewals.areUsedUp(this.#api.world.now())) return null;
     const { page } = await this.page({ at: "seq", seq }, isAnonymous ? anonymous.waitMs : waitMs);
     // After a renewal, the request can't afford to wake the nodes a second time.
@@ -149,7 +149,7 @@ export class CachedReader implements Pages {
     const cache = cacheOf(this.#c);
     try {
       if (cache !== null) return await this.#readCached(cache, key);
-      this.#calls += 1;
+      this.#subrequests += 1;
       return await readUncached(key, this.#c, this.#api, openWatch, {
         timeout_ms: this.#options.timeout_ms,
         isRenewedElsewhere: () => key.isRenewed === true,
@@ -195,7 +195,7 @@ export class CachedReader implements Pages {
   }
 
   async #open(cache: PageCache, key: CacheKey): Promise<UnreadPage> {
-    this.#calls += 1;
+    this.#subrequests += 1;
     const waitMs = Math.max(0, (key.endsAt ?? 0) - this.#api.world.now());
     const response = await this.#inTime(cache.fetch(cacheRequestOf(key, this.#c.get("subject"))), waitMs);
     const metadata = response.headers.get(METADATA_HEADER);

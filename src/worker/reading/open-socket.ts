@@ -22,16 +22,16 @@ import type { Watch } from "./page-reader.ts";
  * `account-limit` and `too-many-requests`.
  */
 export async function openNearestSocket(
-  { api, call, shard }: RequestContext,
+  { api, scope, shard }: RequestContext,
   opening: Omit<SocketOpening, "cluster" | "prefix" | keyof RequestHeader>,
 ): Promise<Response> {
   const cluster = clusterNameOf(shard.name);
   // A socket outlives its code, so it must not keep telling the shard that this code is in use.
-  const { views: _, ...header } = call.header ?? {};
+  const { views: _, ...header } = scope.header ?? {};
   // A socket has little room. The header has the subject already, and no call comes through a socket.
   const { subject: _subject, callRate: _callRate, ...grant } = opening.grant;
-  const text = encodeOpening({ ...opening, ...header, grant, cluster, prefix: prefixOf(call.env) });
-  return api.router.socket(call, shard, text, opening.kind === "session");
+  const text = encodeOpening({ ...opening, ...header, grant, cluster, prefix: prefixOf(scope.env) });
+  return api.router.socket(scope, shard, text, opening.kind === "session");
 }
 
 /**
@@ -46,7 +46,7 @@ export async function openWatch(ctx: RequestContext, log: string, after: FoundPa
   if (socket === null) return null;
   const firing = new AbortController();
   socket.addEventListener("message", ({ data }) => data === PONG_TEXT || firing.abort(data));
-  const stop = keepAlive(socket, keepAliveMsOf(ctx.call.env), () => firing.abort("silent"));
+  const stop = keepAlive(socket, keepAliveMsOf(ctx.scope.env), () => firing.abort("silent"));
   socket.addEventListener("close", ({ code }) =>
     firing.abort(code === closeCodes.moved ? "silent" : undefined),
   );

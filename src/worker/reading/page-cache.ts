@@ -14,7 +14,7 @@ import { type Api, firstShardFor, newest } from "../../routing/context.ts";
 import { ANONYMOUS } from "../auth/anonymous.ts";
 import { WorkingSet, workingSets } from "../http/account.ts";
 import { heldBytesOf } from "../http/held-bytes.ts";
-import { type AppEnv, callOf, executionOf } from "../http/request-context.ts";
+import { type AppEnv, executionOf, scopeOf } from "../http/request-context.ts";
 import { type OpenWatch, PageReader, type PageReadOptions } from "./page-reader.ts";
 
 /**
@@ -162,10 +162,10 @@ export async function readUncached(
   const { world } = api;
   const { log, from, tenant, endsAt = 0 } = key;
   const onlyPublic = tenant === ANONYMOUS;
-  const call = callOf(c, world, terms.timeout_ms);
-  const shard = await firstShardFor(api, call);
+  const scope = scopeOf(c, world, terms.timeout_ms);
+  const shard = await firstShardFor(api, scope);
   const options = { ...key, ...newest, ...terms, onlyPublic };
-  const reader = new PageReader(c, { api, call, shard }, log, options, openWatch);
+  const reader = new PageReader(c, { api, scope, shard }, log, options, openWatch);
   const { page, index } = await reader.page(from, Math.max(0, endsAt - world.now()));
   const incarnation = `${reader.shard.name} ${page.log} ${page.state.changedAt.incarnation}`;
   return { page, index, incarnation };

@@ -16,8 +16,8 @@ import {
 } from "../../routing/context.ts";
 import { assertContinues, refusalProblem } from "../../routing/refusal.ts";
 import type { Shard } from "../../routing/shard.ts";
-import type { Call } from "../../routing/world.ts";
-import { type AppEnv, callOf } from "../http/request-context.ts";
+import type { RequestScope } from "../../routing/world.ts";
+import { type AppEnv, scopeOf } from "../http/request-context.ts";
 import { Renewals } from "./renewals.ts";
 
 /** How all pages of one request are read. */
@@ -136,8 +136,8 @@ export class PageReader {
    * Makes a call try the node of the last page first. A nearer node that failed to serve that page may be cut
    * off from the shard, and would then hear of no new records.
    */
-  atSameNode(call: Call): Call {
-    return { ...call, preferred: this.#node };
+  atSameNode(scope: RequestScope): RequestScope {
+    return { ...scope, preferred: this.#node };
   }
 
   /** Closes the watch. */
@@ -148,15 +148,15 @@ export class PageReader {
 
   async #read(from: PageStart, waitMs: number, known: FoundPage | null): Promise<FoundPage> {
     const { timeout_ms, consistency, until } = this.#options;
-    const call = callOf(this.#c, this.#ctx.api.world, timeout_ms);
-    const first = known ?? (await this.#ask(call, from, 0, consistency));
+    const scope = scopeOf(this.#c, this.#ctx.api.world, timeout_ms);
+    const first = known ?? (await this.#ask(scope, from, 0, consistency));
     assertContinues(from, first.page, this.#log);
-    await this.#renew(call, first.page);
+    await this.#renew(scope, first.page);
     if (waitMs === 0 || from.at === "snapshot" || !mayGrow(first.page, until)) return first;
     // A fixed deadline keeps the wait from starting over if it moves to another node or shard. Otherwise a
     // log with a time to live could expire while its reader waits.
     const ms = waitWithin(first.page.state, waitMs);
-    const second = await this.#wait({ ...call, deadline: call.deadline + ms }, first, ms);
+    const second = await this.#wait({ ...scope, deadline: scope.deadline + ms }, first, ms);
     // Records that came meanwhile may be trimmed already.
     assertContinues(from, second.page, this.#log);
     return second;
@@ -166,28 +166,28 @@ export class PageReader {
    * Renews the log's time to live if that is due. Otherwise it still asks the leader whether the log has
    * expired.
    */
-  #renew(call: Call, page: PageResult): Promise<void> {
+  #renew(scope: RequestScope, page: PageResult): Promise<void> {
     const now = this.#ctx.api.world.now();
     const isCovered = this.#renewals.covers(now) || this.#options.isRenewedElsewhere?.(page);
     this.#renewals.note(page.state, now);
-    return renew(this.#context(call), this.#log, page.state, !isCovered);
+    return renew(this.#context(scope), this.#log, page.state, !isCovered);
   }
 
   /**
    * Waits for what follows an empty page. That page was as fresh as asked for, and the next one is not older.
    */
-  async #wait(call: Call, empty: FoundPage, waitMs: number): Promise<FoundPage> {
+  async #wait(scope: RequestScope, empty: FoundPage, waitMs: number): Promise<FoundPage> {
     const { world } = this.#ctx.api;
     const { from: seq, timestamp } = empty.page;
-    const endsAt = Math.min(world.now() + waitMs, call.deadline - this.#options.timeout_ms);
-    const inNode = (ms: number): Promise<FoundPage> => this.#ask(call, { at: "seq", seq }, ms, "local");
+    const endsAt = Math.min(world.now() + waitMs, scope.deadline - this.#options.timeout_ms);
+    const inNode = (ms: number): Promise<FoundPage> => this.#ask(scope, { at: "seq", seq }, ms, "local");
     const isChanged = ({ page }: FoundPage): boolean =>
       page.tail !== seq || isEnd(page) || isMissing(page) !== isMissing(empty.page);
     if (this.#watch === null) {
       if (waitMs <= BRIEF_MS) return inNode(waitMs);
       const soon = Math.abs(world.now() - timestamp) < BRIEF_MS ? await inNode(BRIEF_MS) : empty;
       if (isChanged(soon)) return soon;
-      const ctx = { ...this.#context({ ...call, deadline: endsAt }), shard: this.#shard };
+      const ctx = { ...this.#context({ ...scope, deadline: endsAt }), shard: this.#shard };
       this.#watch = await this.#openWatch(ctx, this.#log, empty);
     }
     const fired = this.#watch?.fired;
@@ -201,14 +201,14 @@ export class PageReader {
       const there = await inNode(0);
       if (isChanged(there)) return there;
       if (this.#shard.name !== name || fired.reason === "silent")
-        return this.#wait(call, there, endsAt - world.now());
+        return this.#wait(scope, there, endsAt - world.now());
     }
     // Read with a wait, because this node may learn of the change later than the one that fired the watch.
     return inNode(endsAt - world.now());
   }
 
-  #context(call: Call): RequestContext {
-    return { ...this.#ctx, call: this.atSameNode(call) };
+  #context(scope: RequestScope): RequestContext {
+    return { ...this.#ctx, scope: this.atSameNode(scope) };
   }
 
   /**
@@ -216,7 +216,7 @@ export class PageReader {
    * or earlier.
    */
   async #ask(
-    call: Call,
+    scope: RequestScope,
     from: PageStart,
     waitMs: number,
     consistency: Consistency["consistency"],
@@ -227,8 +227,8 @@ export class PageReader {
     const allowMissing = this.#allowMissing;
     const range = { from, until, recordsMax, bytesMax, ...(allowMissing && { allowMissing }) };
     const asked = { kind: "page", name: this.#log, ...range, ...(onlyPublic && { onlyPublic }) } as const;
-    const answer = await shards.query(this.atSameNode(call), this.#ctx.shard, this.#log, () => {
-      const leftMs = Math.max(0, Math.min(waitMs, call.deadline - timeout_ms - world.now()));
+    const answer = await shards.query(this.atSameNode(scope), this.#ctx.shard, this.#log, () => {
+      const leftMs = Math.max(0, Math.min(waitMs, scope.deadline - timeout_ms - world.now()));
       return { kind: "query", query: { ...asked, waitMs: leftMs }, consistency, minIndex };
     });
     this.#seenIndex = answer.index;

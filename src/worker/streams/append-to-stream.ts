@@ -81,8 +81,8 @@ export const appendToStream = route({
     if (batch === null)
       throw new ProblemError("invalid-body", "The array is empty: there is nothing to append.");
     const command = appendCommand(name, batch, { producer, contentType, writerSeq, closes });
-    const { call, shard } = await context();
-    const outcome = await api.shards.command(call, shard, command);
+    const { scope, shard } = await context();
+    const outcome = await api.shards.command(scope, shard, command);
     const result = outcome.kind === "refused" ? outcome.refusal : outcome;
     // A retry succeeds even if retention has removed the batch's records.
     if ("reason" in result && result.reason !== "batch-trimmed")

@@ -5,7 +5,7 @@
 
 import { firstSlotOf, shardNameAt } from "../../../src/log/slot.ts";
 import { readNodeRow } from "../../../src/node/database/node-row.ts";
-import { paths } from "../../../src/protocol/transport/calls.ts";
+import { paths } from "../../../src/protocol/transport/rpcs.ts";
 import { type CallFaultCounts, type Network, OTHER_SHARDS } from "./network.ts";
 
 /** One end of a call. The shard of a Worker is null. */

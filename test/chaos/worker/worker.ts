@@ -3,7 +3,7 @@ import type { NodeEnv } from "../../../src/node/node-object.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
 import { originOf } from "../../../src/protocol/transport/boundary.ts";
-import { paths } from "../../../src/protocol/transport/calls.ts";
+import { paths } from "../../../src/protocol/transport/rpcs.ts";
 import { ownRegions } from "../../../src/routing/shard.ts";
 import worker, { TimberlineNode as Node, TimberlineRunner as Runner } from "../../../src/worker.ts";
 import { type Damage, damageRow, hasDamagedRow } from "../../node/database/object-damage.ts";

@@ -5,7 +5,7 @@ import { appendOf, outboxOf, verdictOn } from "../../../src/handlers/rules/outpu
 import {
   afterGap,
   afterJob,
-  afterLostCall,
+  afterLostRpc,
   afterRedrive,
   failedAgain,
 } from "../../../src/handlers/rules/results.ts";
@@ -74,7 +74,7 @@ describe("at a record's last retry,", () => {
   });
 
   it("the two lost calls of a deployment count for nothing, and a result forgets them", () => {
-    const lost = afterLostCall(afterLostCall(atLastRetry, job, context).cursor, job, context).cursor;
+    const lost = afterLostRpc(afterLostRpc(atLastRetry, job, context).cursor, job, context).cursor;
     expect(lost).toEqual({ ...atLastRetry, lostCalls: 2 });
     expect(after(lost, { next: 14 })).toEqual(cursorAt(14));
   });

@@ -3,7 +3,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, it } from "vitest";
 import { pack, unpack } from "../../../src/base/packed.ts";
-import { ObjectCalls } from "../../../src/handlers/leader/turns/object-calls.ts";
+import { ObjectRpcs } from "../../../src/handlers/leader/turns/object-rpcs.ts";
 import type { Invocation, Report } from "../../../src/handlers/rules/invocation.ts";
 import { frameOf } from "../../../src/handlers/wire/reports.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
@@ -32,7 +32,7 @@ it("a job that hangs keeps nothing of its invocation in memory, at the leader or
     void runner().invoke(handler, jobs, send).then(close);
     return new Response(readable);
   };
-  const leader = new ObjectCalls({
+  const leader = new ObjectRpcs({
     id: {} as DurableObjectId,
     env: { TIMBERLINE_RUNNERS: { idFromName: String, get: () => ({ fetch }) } } as unknown as Env,
     address: () => ({ shard: "main", id: 1, region: "" }),

@@ -1,7 +1,7 @@
 import { TimberlineNode } from "../../../src/entry/timberline-node.ts";
 import { handle } from "../../../src/handlers/handle.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
-import { paths } from "../../../src/protocol/transport/calls.ts";
+import { paths } from "../../../src/protocol/transport/rpcs.ts";
 import app from "../../../src/worker.ts";
 import type { Fault } from "./fault.ts";
 

@@ -12,7 +12,7 @@ import {
   jurisdictionAt,
   prepareNode,
   startNode,
-} from "../../../src/protocol/transport/calls.ts";
+} from "../../../src/protocol/transport/rpcs.ts";
 import type { Measures, PeerStatus, Status } from "../../../src/protocol/transport/status.ts";
 import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
 import { toIndex } from "../../../src/raft/types.ts";

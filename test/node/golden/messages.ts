@@ -18,10 +18,10 @@ import { appendCommand, createCommand, plainState } from "../../../src/log/state
 import { type Command, toSeq } from "../../../src/log/types.ts";
 import { decodeMessages, encodeMessages } from "../../../src/protocol/transport/message-codec.ts";
 import {
-  decodeCall,
   decodeReply,
-  encodeCall,
+  decodeRequest,
   encodeReply,
+  encodeRequest,
 } from "../../../src/protocol/transport/request-codec.ts";
 import type { Answer, Query, QueryResult, Request } from "../../../src/protocol/transport/requests.ts";
 import { packWire, unpackWire } from "../../../src/protocol/transport/wire-format.ts";
@@ -288,7 +288,10 @@ const report: Report = [[0, { kind: "handled", next, ...effects, ...results, fai
 function* exchange(label: string, request: Request, answer: Answer): Generator<[string, GoldenRow]> {
   const call = { request, timeoutMs: 100, forwarded: true, knownIndex: index };
   const reply = { answer, members: { members, configurationIndex }, arrivedAt: timestamp, shards: 2 };
-  yield [label, { write: () => encodeCall(call), rewrite: (bytes) => encodeCall(decodeCall(bytes)) }];
+  yield [
+    label,
+    { write: () => encodeRequest(call), rewrite: (bytes) => encodeRequest(decodeRequest(bytes)) },
+  ];
   const rewrite = (bytes: Uint8Array) => encodeReply(decodeReply(request, bytes));
   yield [`${label}:answer`, { write: () => encodeReply(reply), rewrite }];
 }

@@ -77,7 +77,7 @@ export class SessionLeader implements SessionNode {
   readonly unread = new Unread<FakeBuffer>(this.leader.machine, ({ isReleased }) => isReleased);
   readonly leaderWaits = new LeaderWaits(this.leader.machine);
   readonly slots = allSlots;
-  readonly lastCall = { ms: 0 };
+  readonly lastRequest = { ms: 0 };
   readonly logged: object[] = [];
   /** The requests that sessions have sent to the node. */
   readonly asked: Request[] = [];

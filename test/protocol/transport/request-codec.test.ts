@@ -5,10 +5,10 @@ import { decodeRecords, encodeRecords, type RawRecord } from "../../../src/log/r
 import { createCommand, plainState } from "../../../src/log/state.ts";
 import { type StoredBatch, toSeq } from "../../../src/log/types.ts";
 import {
-  decodeCall,
   decodeReply,
-  encodeCall,
+  decodeRequest,
   encodeReply,
+  encodeRequest,
 } from "../../../src/protocol/transport/request-codec.ts";
 import type { Answer, PageResult, Request } from "../../../src/protocol/transport/requests.ts";
 import { packWire } from "../../../src/protocol/transport/wire-format.ts";
@@ -21,7 +21,7 @@ const members = { members: [{ id: 4, region: "oc" }], configurationIndex: toInde
 
 describe("a call and its reply", () => {
   test.each([toIndex(9), null])("decode to the encoded ones: known %j", (knownIndex) => {
-    expect(decodeCall(encodeCall({ ...call, knownIndex }))).toEqual({ ...call, knownIndex });
+    expect(decodeRequest(encodeRequest({ ...call, knownIndex }))).toEqual({ ...call, knownIndex });
   });
 
   test.each([[members], [null]])("decode to the encoded ones: members %j", (sentMembers) => {
@@ -30,7 +30,7 @@ describe("a call and its reply", () => {
   });
 
   test("of a later version may have more members and fields", () => {
-    expect(decodeCall(packWire([{ ...call, later: 1 }, "later"]))).toMatchObject(call);
+    expect(decodeRequest(packWire([{ ...call, later: 1 }, "later"]))).toMatchObject(call);
     const reply = decodeReply(request, packWire([{ ...answer, later: 1 }, members, 5, 8, "later"]));
     expect(reply).toMatchObject({ answer, members, arrivedAt: 5, shards: 8 });
   });
@@ -50,7 +50,7 @@ describe("a call and its reply", () => {
     { kind: "commands", commands: [createCommand("a"), { kind: "later", name: "a" }] },
     { kind: "query", query: { kind: "later" }, consistency: "local", minIndex: 0 },
   ])("of a later version with an unknown request are refused: %j", (later) => {
-    expect(() => decodeCall(packWire([{ ...call, request: later }]))).toThrow(CodecError);
+    expect(() => decodeRequest(packWire([{ ...call, request: later }]))).toThrow(CodecError);
   });
 
   test.each([

@@ -15,7 +15,7 @@ import {
 import { isolate, objectNodes } from "../../../src/routing/isolate.ts";
 import { shardOf } from "../../../src/routing/shard.ts";
 import type { Found, LogQuery } from "../../../src/routing/shards.ts";
-import type { Call } from "../../../src/routing/world.ts";
+import type { RequestScope } from "../../../src/routing/world.ts";
 import { Finding } from "../checks/finding.ts";
 import { SimulatedWorker } from "../platform/worker.ts";
 import { listQuery } from "./answers.ts";
@@ -36,13 +36,13 @@ export class DirectClient {
   readonly #world: ClusterWorld;
   readonly #worker: SimulatedWorker;
   readonly #api = createApi(isolate);
-  readonly #fixed: Partial<Call>;
+  readonly #fixed: Partial<RequestScope>;
 
   /** `fixed` replaces what each call would draw. */
   constructor(
     cluster: Cluster,
     region: Region = cluster.world.random.pick(regions),
-    fixed: Partial<Call> = {},
+    fixed: Partial<RequestScope> = {},
   ) {
     this.#world = cluster.world;
     this.#worker = new SimulatedWorker(cluster, region);
@@ -50,7 +50,7 @@ export class DirectClient {
   }
 
   command<C extends Command>(command: C): Promise<OutcomeOf<C> | ProblemError> {
-    return this.#attempt(({ api, call, shard }) => api.shards.command(call, shard, command));
+    return this.#attempt(({ api, scope, shard }) => api.shards.command(scope, shard, command));
   }
 
   query<Q extends LogQuery>(query: Q, fresh: Freshness = newest): Promise<Found<Q> | ProblemError> {
@@ -67,7 +67,7 @@ export class DirectClient {
 
   async #attempt<T>(work: (ctx: RequestContext) => Promise<T>, waitMs = 0): Promise<T | ProblemError> {
     const { random, plan, coverage, timeoutMs, healed } = this.#world;
-    const callWith = (env: Call["env"]): Call => ({
+    const scopeWith = (env: RequestScope["env"]): RequestScope => ({
       env,
       nodes: { ...objectNodes(env), prepare: refuseSetup },
       deadline: Date.now() + waitMs + timeoutMs * (healed ? 20 : random.between(1, 6)),
@@ -78,7 +78,7 @@ export class DirectClient {
     });
     const shard = shardOf("main", plan.regions, plan.shards);
     try {
-      return await this.#worker.run((env) => work({ api: this.#api, call: callWith(env), shard }));
+      return await this.#worker.run((env) => work({ api: this.#api, scope: scopeWith(env), shard }));
     } catch (error) {
       if (error instanceof Finding) throw error;
       if (!(error instanceof ProblemError) || !isUsual(error))

@@ -3,10 +3,10 @@
 import { memoize } from "../../../src/isolate/memoize.ts";
 import type { Host } from "../../../src/node/host.ts";
 import type { Node } from "../../../src/node/node.ts";
-import { bodyInHeaders, paths } from "../../../src/protocol/transport/calls.ts";
 import { decodeMessages } from "../../../src/protocol/transport/message-codec.ts";
-import { decodeCall } from "../../../src/protocol/transport/request-codec.ts";
+import { decodeRequest } from "../../../src/protocol/transport/request-codec.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
+import { bodyInHeaders, paths } from "../../../src/protocol/transport/rpcs.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { InvariantError, type NodeId, toIndex } from "../../../src/raft/types.ts";
 import { isFault } from "../../../src/store/errors.ts";
@@ -236,8 +236,8 @@ export class Machine extends StoredObject<Disk> {
       from.#messagesLeave(caller, body);
       return "repeatable";
     }
-    if (!call.url.endsWith(paths.call)) return "at most once";
-    const { kind } = decodeCall(body).request;
+    if (!call.url.endsWith(paths.request)) return "at most once";
+    const { kind } = decodeRequest(body).request;
     const crossesShards = from.shard !== this.shard;
     if (crossesShards && kind.startsWith("command")) this.#cluster.moments.emit("output", from);
     return crossesShards || kind === "join" || kind === "decommission" ? "repeatable" : "at most once";

@@ -54,7 +54,7 @@ export const deploymentMutants: readonly TestedMutant[] = [
   },
   {
     name: "deployment: one node that can't start fails requests",
-    file: "src/routing/node-calls.ts",
+    file: "src/routing/node-rpcs.ts",
     original: "2 * this.#unusable.length >= this.present.members.length",
     fault: "true",
     tests: "test/routing/unusable-nodes.test.ts",

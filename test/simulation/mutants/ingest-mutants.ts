@@ -9,8 +9,8 @@ export const ingestMutants: readonly TestedMutant[] = [
     {
       name: "ingest: a key's later batches have the request's start time",
       file: ingestion,
-      original: "? now : call.beganAt",
-      fault: "? call.beganAt : call.beganAt",
+      original: "? now : scope.beganAt",
+      fault: "? scope.beganAt : scope.beganAt",
       named: "week old.*crash after batch 1",
     },
     {
@@ -38,7 +38,7 @@ export const ingestMutants: readonly TestedMutant[] = [
       name: "ingest: all batches share one timeout",
       file: ingestion,
       original: "now + this.#upload.timeoutMs",
-      fault: "call.deadline",
+      fault: "scope.deadline",
       named: "its own timeout",
     },
     {

@@ -113,7 +113,7 @@ export const testedMutants: readonly TestedMutant[] = [
   {
     name: "split: the old leader calls no added member",
     file: "src/node/splits/splitter.ts",
-    original: "of this.#toCall(split)",
+    original: "of this.#toAsk(split)",
     fault: "of this.#targets",
     tests: "test/routing/lost-nodes.test.ts",
     named: "only an added node knows",

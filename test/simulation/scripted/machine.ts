@@ -1,5 +1,5 @@
 import { handlerLayer } from "../../../src/handlers/leader/layer.ts";
-import type { ObjectStore, PeerCall } from "../../../src/node/host.ts";
+import type { ObjectStore, PeerRpc } from "../../../src/node/host.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { Answer, NodeAddress, Reply, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
@@ -155,7 +155,7 @@ export class ScriptedMachine extends BaseMachine {
     });
   }
 
-  send(to: NodeId, messages: readonly Message[]): PeerCall {
+  send(to: NodeId, messages: readonly Message[]): PeerRpc {
     const call = this.openCall(to);
     this.#letOut(messages, () => this.#wire.send(this, to, messages, call));
     return call;

@@ -1,4 +1,4 @@
-import type { PeerCall } from "../../../src/node/host.ts";
+import type { PeerRpc } from "../../../src/node/host.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
@@ -9,7 +9,7 @@ import { ScriptedCluster } from "./cluster.ts";
 import type { ScriptedMachine } from "./machine.ts";
 
 /** For a test that takes the messages of `Host.send` itself. */
-export const endedCall: PeerCall = { isOpen: false, abort: () => {} };
+export const endedRpc: PeerRpc = { isOpen: false, abort: () => {} };
 
 export interface SoloSetup {
   readonly id?: NodeId;
@@ -41,7 +41,7 @@ export class SoloNode {
     machine.random = () => 0;
     machine.send = (_to, messages) => {
       this.sent.push(...messages);
-      return endedCall;
+      return endedRpc;
     };
     machine.forward = (_to, request, _timeoutMs, answer) => {
       this.forwarded.push(request);

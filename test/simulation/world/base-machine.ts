@@ -6,7 +6,7 @@
 import { Alarm as NodeAlarm } from "../../../src/isolate/timers.ts";
 import type { NodeTables } from "../../../src/node/database/node-tables.ts";
 import { NodeHistory } from "../../../src/node/history.ts";
-import type { Host, ObjectStore, PeerCall } from "../../../src/node/host.ts";
+import type { Host, ObjectStore, PeerRpc } from "../../../src/node/host.ts";
 import { Node } from "../../../src/node/node.ts";
 import type { Identity } from "../../../src/raft/configuration.ts";
 import { describeEvent, type RaftTrace } from "../../../src/raft/trace.ts";
@@ -80,7 +80,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     this.#nodeAlarm = this.#loadAlarm();
   }
 
-  abstract send(...call: Parameters<Host["send"]>): PeerCall;
+  abstract send(...call: Parameters<Host["send"]>): PeerRpc;
   abstract forward(...call: Parameters<Host["forward"]>): void;
   abstract ask(...call: Parameters<Host["ask"]>): void;
 
@@ -214,7 +214,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   }
 
   /** Begins a call of `Host.send`. */
-  protected openCall(to: NodeId): PeerCall & OpenCall {
+  protected openCall(to: NodeId): PeerRpc & OpenCall {
     const instance = this.workingInstance;
     const sentAt = this.now();
     const report = (): void => this.stepOf(instance, (node) => node.unreachable(to));

@@ -1,5 +1,5 @@
 import { Clocks } from "../../../src/isolate/time.ts";
-import type { Host, PeerCall } from "../../../src/node/host.ts";
+import type { Host, PeerRpc } from "../../../src/node/host.ts";
 import { Decommissioner } from "../../../src/node/tasks/decommissioner.ts";
 import type { Answer, NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
@@ -114,7 +114,7 @@ export class Machine extends BaseMachine<Disk> {
     this.forget();
   }
 
-  send(to: NodeId, messages: readonly Message[]): PeerCall {
+  send(to: NodeId, messages: readonly Message[]): PeerRpc {
     if (!this.#sleepsWithout.includes(to)) this.watch.deeds += 1;
     const call = this.openCall(to);
     this.leave(() => this.#wire.send(this, to, messages, call));

@@ -1,5 +1,5 @@
 import { formatOffset, parseOffset } from "../../../src/protocol/http/stream-offset.ts";
-import { waitMsOf } from "../../../src/routing/node-calls.ts";
+import { waitMsOf } from "../../../src/routing/node-rpcs.ts";
 import { socketIn } from "../../simulation/platform/socket.ts";
 import { type Answered, Harness, type Vars, withoutWait } from "../api/harness.ts";
 import { expectDocumented } from "./documented.ts";

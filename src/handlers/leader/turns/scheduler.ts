@@ -61,13 +61,13 @@ export class Scheduler implements HandlerParts {
   #blockedBy: string | null = null;
 
   /** `mayHaveLostCalls` says that an earlier leader, or an earlier instance of this one, was making calls. */
-  constructor(term: TermContext, handler: Declaration, mayHaveLostCalls: boolean) {
+  constructor(term: TermContext, handler: Declaration, mayHaveLostRpcs: boolean) {
     this.term = term;
     this.#pacer = new Pacer(term);
     this.cursors = term.store.cursorsOf(handler.name);
     this.pool = new Pool(term, handler);
     this.discovery = new Discovery(this.cursors, handler.pattern);
-    this.#suspected = mayHaveLostCalls ? new Set() : null;
+    this.#suspected = mayHaveLostRpcs ? new Set() : null;
   }
 
   get handler(): Declaration {
@@ -97,13 +97,13 @@ export class Scheduler implements HandlerParts {
     return this.term.store.whyBlocked(this.handler.name) !== null;
   }
 
-  get isCalling(): boolean {
+  get hasOpenRpcs(): boolean {
     return this.#turns.size > 0;
   }
 
   /** Whether anything is in flight or not stored, or can begin without a delay. */
   get isWorking(): boolean {
-    return this.isCalling || this.dueAt === 0 || (this.cursors.changedAt !== null && !this.#isBlocked);
+    return this.hasOpenRpcs || this.dueAt === 0 || (this.cursors.changedAt !== null && !this.#isBlocked);
   }
 
   /** The time until which the shard may sleep: 0 if it must stay awake, and Infinity if there is no work. */

@@ -44,7 +44,7 @@ export interface HandlerParts {
 }
 
 /** A call keeps its shard awake for this long. If it takes longer, the shard may sleep while it waits. */
-const SHORT_CALL_MS = 2_000;
+const SHORT_RPC_MS = 2_000;
 
 /** The share of `maxBatchSize` that a log may have handled without a write. A crash repeats these records. */
 const UNSAVED_SHARE = 0.1;
@@ -77,7 +77,7 @@ export class TurnContext {
   #budget: MemoryBudget;
   readonly #heldBytes = { job: 0, effects: 0 };
   /** The calls in flight. `beganAt` is on Raft's clock, and `endsAt` is in ms since the epoch. */
-  #calls: { readonly beganAt: number; readonly endsAt: number } | null = null;
+  #rpcs: { readonly beganAt: number; readonly endsAt: number } | null = null;
 
   constructor(parts: HandlerParts, item: LoadedCursor) {
     this.term = parts.term;
@@ -99,8 +99,8 @@ export class TurnContext {
 
   /** The time until which the shard may sleep, or 0 if it must stay awake. */
   get dueAt(): number {
-    const calls = this.#calls;
-    return calls !== null && this.deps.now() - calls.beganAt >= SHORT_CALL_MS ? calls.endsAt : 0;
+    const rpcs = this.#rpcs;
+    return rpcs !== null && this.deps.now() - rpcs.beganAt >= SHORT_RPC_MS ? rpcs.endsAt : 0;
   }
 
   resultContext({ control, incarnation }: HandlerSource): ResultContext {
@@ -272,8 +272,8 @@ export class TurnContext {
 
   /** Waits for calls that end within `timeoutMs`, and that then resume the term. */
   *until(isDone: () => boolean, timeoutMs: number): Coroutine<void> {
-    this.#calls = { beganAt: this.deps.now(), endsAt: this.deps.host.now() + timeoutMs };
+    this.#rpcs = { beganAt: this.deps.now(), endsAt: this.deps.host.now() + timeoutMs };
     while (!isDone()) yield;
-    this.#calls = null;
+    this.#rpcs = null;
   }
 }

@@ -19,13 +19,13 @@ import { awaitsStart, type HandlerSource, importError, isReadable } from "../../
 import {
   afterGap,
   afterJob,
-  afterLostCall,
+  afterLostRpc,
   afterRedrive,
   CRASHED,
   endOfJob,
   isLetterOf,
   isOnlyCursor,
-  LOST_CALLS_MAX,
+  LOST_RPCS_MAX,
   onlyCursor,
   type RedriveResult,
   stopLog,
@@ -174,7 +174,7 @@ function* invoke(turn: TurnContext, source: HandlerSource, until: number): Corou
     const postponed = (why: string) =>
       onlyCursor({ ...cursor, retry: unreachedAgain(cursor.retry, why, context) });
     if (result.kind === "unavailable") return postponed(result.error);
-    if (result.kind === "lost") return afterLostCall(cursor, job, context);
+    if (result.kind === "lost") return afterLostRpc(cursor, job, context);
     const effects = afterJob(cursor, job, result, context);
     // A full shard still accepts new positions, so that a backlog can be handled and then trimmed.
     return isOnlyCursor(effects) || hasSpace(turn) ? effects : postponed(FULL);
@@ -233,7 +233,7 @@ function* redrive(turn: TurnContext, source: HandlerSource): Coroutine<Delay | n
   if (result === "declined") return null;
   yield* turn.finish((latest) => {
     const lostCalls = latest.lostCalls + 1;
-    if (result === "lost" && lostCalls < LOST_CALLS_MAX) return onlyCursor({ ...latest, lostCalls });
+    if (result === "lost" && lostCalls < LOST_RPCS_MAX) return onlyCursor({ ...latest, lostCalls });
     // An operator dismissed the letter during the call, so discard the result.
     if (!hasLetter(cursors, letterId(letter))) return null;
     return afterRedrive(latest, letter, result === "lost" ? { error: CRASHED } : result, deps.host.now());

@@ -1,7 +1,7 @@
 /** Sends the steps of a restore or an import. */
 
 import { pack } from "../../../base/packed.ts";
-import type { ApiCall, Connection } from "../../../client/connection.ts";
+import type { ApiRequest, Connection } from "../../../client/connection.ts";
 import { isProblem } from "../../../client/errors.ts";
 import { pause } from "../../../client/pause.ts";
 import { controlAt } from "../../../handlers/rules/restore.ts";
@@ -33,9 +33,9 @@ export async function sendSteps(
   let done = 0;
   let isReported = false;
   /** Retries while the cluster is full, because its archive may make room. Throws after the deadline. */
-  const send = async (call: ApiCall, deadline: number): Promise<PartlyDone | undefined> => {
+  const send = async (request: ApiRequest, deadline: number): Promise<PartlyDone | undefined> => {
     try {
-      return await connection.json(call);
+      return await connection.json(request);
     } catch (error) {
       if (!isProblem(error, "storage-full") || performance.now() > deadline) throw error;
       if (!isReported)
@@ -45,12 +45,15 @@ export async function sendSteps(
         );
       isReported = true;
       await pause(FULL_RETRY_MS);
-      return send(call, deadline);
+      return send(request, deadline);
     }
   };
-  const sendAll = async (commands: readonly RestoreCommand[], call: ApiCall): Promise<void> => {
+  const sendAll = async (commands: readonly RestoreCommand[], request: ApiRequest): Promise<void> => {
     for (let left = commands; left.length > 0; ) {
-      const partly = await send(left === commands ? call : callWith(left), performance.now() + FULL_WAIT_MS);
+      const partly = await send(
+        left === commands ? request : requestWith(left),
+        performance.now() + FULL_WAIT_MS,
+      );
       left = left.slice(partly?.done ?? left.length);
     }
     done += commands.reduce((sum, { step }) => sum + (step.kind === "batch" ? step.count : 0), 0);
@@ -59,9 +62,9 @@ export async function sendSteps(
   let sending = Promise.resolve();
   try {
     for await (const commands of requestsOf(steps)) {
-      const call = callWith(commands);
+      const request = requestWith(commands);
       await sending;
-      sending = sendAll(commands, call);
+      sending = sendAll(commands, request);
       // Let the request leave, and then prepare the next one while the cluster works.
       await Promise.race([sending, pause(0)]);
     }
@@ -78,11 +81,11 @@ export async function sendControls(
 ): Promise<void> {
   for (const [handler, control] of controls) {
     const value = pack([{ handler, control: controlAt(phase, control) }]);
-    await connection.json(callWith([{ kind: "layer", value }]));
+    await connection.json(requestWith([{ kind: "layer", value }]));
   }
 }
 
-const callWith = (commands: readonly object[]): ApiCall => ({
+const requestWith = (commands: readonly object[]): ApiRequest => ({
   method: "POST",
   path: "cluster/restore",
   headers: { "Content-Type": "application/vnd.timberline.restore" },

@@ -21,42 +21,42 @@ const HANDLER_TIMEOUT_MS = 30_000;
  */
 export async function slowHandlers(trial: Trial): Promise<readonly Finding[]> {
   const { client, url, signal } = trial;
-  const { calls, prefix, begun, release, outputs } = slowHandler;
+  const { runs, prefix, begun, release, outputs } = slowHandler;
   for (const log of [begun, release, outputs]) await client.log(log).create({}, { signal });
   const { region } = await leaderOf(trial);
   const appendMs = () => medianMs(() => probe(trial, { region, op: "append" }));
   const beforeMs = await appendMs();
 
-  for (let at = 0; at < calls; at += 1)
+  for (let at = 0; at < runs; at += 1)
     await client.log(`${prefix}${at}`).append({ json: { url, region } }, { signal });
-  const open = await recordsIn(trial, begun, calls);
+  const open = await recordsIn(trial, begun, runs);
   const duringMs = await appendMs();
   const { failingLogs } = await client.handler(slowHandler.name).get({ signal });
   await client.log(release).append({ data: "x" }, { signal });
-  const emitted = await recordsIn(trial, outputs, calls);
+  const emitted = await recordsIn(trial, outputs, runs);
 
   const result = [
-    `${open} of ${calls} runs open, ${failingLogs} failed, ${emitted} outputs`,
+    `${open} of ${runs} runs open, ${failingLogs} failed, ${emitted} outputs`,
     `append from ${region} ${rounded(duringMs)} ms, before them ${rounded(beforeMs)} ms`,
   ].join("; ");
-  return [checked("slow handlers", open === calls && failingLogs === 0 && emitted === calls, result)];
+  return [checked("slow handlers", open === runs && failingLogs === 0 && emitted === runs, result)];
 }
 
 /** Cloudflare evicts an object after at most 140 seconds without an event. */
-const LONG_CALL_MS = 170_000;
+const LONG_RUN_MS = 170_000;
 
 /** Sends no request during one long run. If the leader or the runner were evicted, it would be repeated. */
-export async function longCall(trial: Trial): Promise<readonly Finding[]> {
+export async function longRun(trial: Trial): Promise<readonly Finding[]> {
   const { client, time, signal } = trial;
   const { log, begun, outputs } = longHandler;
-  const ms = Math.min(LONG_CALL_MS, time);
+  const ms = Math.min(LONG_RUN_MS, time);
   for (const name of [begun, outputs]) await client.log(name).create({}, { signal });
   await client.log(log).append({ json: ms }, { signal });
   await pause(ms, signal);
   const emitted = await recordsIn(trial, outputs, 1);
-  const calls = await recordsIn(trial, begun, 1);
-  const result = `${count(calls, "run")} of ${span(ms)}, ${count(emitted, "output")}`;
-  return [checked("a long run", calls === 1 && emitted === 1, result)];
+  const runs = await recordsIn(trial, begun, 1);
+  const result = `${count(runs, "run")} of ${span(ms)}, ${count(emitted, "output")}`;
+  return [checked("a long run", runs === 1 && emitted === 1, result)];
 }
 
 /** The load outlasts the 30 seconds for which the trial's objects may keep their old code. */

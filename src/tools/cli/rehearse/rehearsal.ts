@@ -13,7 +13,7 @@ import { sentenceOf } from "../failure.ts";
 import { say } from "../output.ts";
 import { cache } from "./cache.ts";
 import { checkpointPause } from "./checkpoint.ts";
-import { deploymentUnderLoad, longCall, slowHandlers } from "./handlers.ts";
+import { deploymentUnderLoad, longRun, slowHandlers } from "./handlers.ts";
 import { pauses, splitPause } from "./pauses.ts";
 import { checkAssumptions, dataCentres } from "./platform.ts";
 import { processorTime } from "./processor.ts";
@@ -93,7 +93,7 @@ function stepsOf({ deployment, directory }: Context): Readonly<Record<string, St
     "pause: a large checkpoint": checkpointPause,
     "new leader after a reset": failover,
     "slow handlers": slowHandlers,
-    "a long run": longCall,
+    "a long run": longRun,
     pauses,
     "pause: a split": splitPause,
     "public suite": (trial) => publicSuite(trial, directory),

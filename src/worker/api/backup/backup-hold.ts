@@ -43,9 +43,9 @@ export const holdOutputs = route({
   body: holdInput,
   responses: { 200: json("Every shard is held. Send this body to release the hold.", hold) },
   async handle({ c, body, context }) {
-    const shards = await inEachShard(await context(), async ({ api, call, shard }) => {
-      await api.router.command(call, shard, createCommand(BACKUPS_LOG));
-      const outcome = await api.router.command(call, shard, holdCommand(api.world.now(), body.hold_ms));
+    const shards = await inEachShard(await context(), async ({ api, scope, shard }) => {
+      await api.router.command(scope, shard, createCommand(BACKUPS_LOG));
+      const outcome = await api.router.command(scope, shard, holdCommand(api.world.now(), body.hold_ms));
       if (isRefused(outcome)) throw refusalProblem(outcome.refusal, BACKUPS_LOG);
       return { slot: firstSlotOf(shard.name), version: outcome.version };
     });
@@ -64,11 +64,11 @@ export const releaseOutputs = route({
   body: hold,
   responses: { 200: json("The hold is over.", released) },
   async handle({ c, body, context }) {
-    const lasted = await inEachShard(await context(), async ({ api, call, shard }) => {
+    const lasted = await inEachShard(await context(), async ({ api, scope, shard }) => {
       // A shard that has split off since has a copy of the entry, with the same version.
       const held = body.shards.findLast(({ slot }) => slot <= firstSlotOf(shard.name));
       return (
-        held !== undefined && !isRefused(await api.router.command(call, shard, releaseCommand(held.version)))
+        held !== undefined && !isRefused(await api.router.command(scope, shard, releaseCommand(held.version)))
       );
     });
     return c.json({ intact: lasted.every(Boolean) });

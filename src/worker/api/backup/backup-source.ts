@@ -63,12 +63,12 @@ export class BackupSource {
 
   /** Only the node of the last part has a pin. One answer by another node must not cost the whole scan. */
   async #fromOthers(query: BackupQuery, asked: NodeId): Promise<ServedPart | undefined> {
-    const { api, call, shard } = this.context();
+    const { api, scope, shard } = this.context();
     const request = requestOf(query, notOlderThan(query.from.index));
     const others = api.membership.present(shard).members.filter(({ id }) => id !== asked);
     this.queries += others.length;
     const answers = await Promise.allSettled(
-      others.map(async ({ id }) => ({ ...(await api.router.toNode(call, shard, id, request)), node: id })),
+      others.map(async ({ id }) => ({ ...(await api.router.toNode(scope, shard, id, request)), node: id })),
     );
     return answers.flatMap((one) => (one.status === "fulfilled" ? one.value : [])).find(continues);
   }

@@ -11,7 +11,7 @@ import * as z from "../../../protocol/http/zod.ts";
 import { toIndex } from "../../../raft/types.ts";
 import type { RequestContext } from "../../../routing/context.ts";
 import { binary, queryWith, route } from "../../http/api-route.ts";
-import { callOf } from "../../http/request-context.ts";
+import { scopeOf } from "../../http/request-context.ts";
 import { reachShard } from "../cluster/cluster-status.ts";
 import { BackupSource } from "./backup-source.ts";
 import { SalvageSource } from "./salvage-source.ts";
@@ -64,7 +64,7 @@ export const backupCluster = route({
     const isSalvage = query.salvage === "true";
     const ctx = await context();
     const shard = isSalvage ? await shardWith(ctx, query.shard) : (await reachShard(ctx, query.shard)).shard;
-    const inShard = (): RequestContext => ({ api, shard, call: callOf(c, api.world, query.timeout_ms) });
+    const inShard = (): RequestContext => ({ api, shard, scope: scopeOf(c, api.world, query.timeout_ms) });
     const source = isSalvage ? new SalvageSource(inShard) : new BackupSource(inShard);
     const first = await source.firstPart(from);
     if (from.index > first.index)
@@ -88,9 +88,9 @@ export const backupCluster = route({
  * that no backup of a shard needs another shard. Returns 0 if even the reserve has no room for that log: it
  * must be possible to back up a full cluster before trimming it.
  */
-async function firstBackupAt({ api, call, shard }: RequestContext): Promise<number> {
+async function firstBackupAt({ api, scope, shard }: RequestContext): Promise<number> {
   try {
-    const outcome = await api.router.command(call, shard, createCommand(BACKUPS_LOG));
+    const outcome = await api.router.command(scope, shard, createCommand(BACKUPS_LOG));
     return isRefused(outcome) ? 0 : outcome.state.createdAt;
   } catch (error) {
     if (error instanceof ProblemError && error.kind === "storage-full") return 0;

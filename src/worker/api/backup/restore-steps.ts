@@ -13,7 +13,7 @@ import { refusalProblem } from "../../../routing/refusal.ts";
 
 /** Limits on the rounds of a request and the calls of a round, because a Worker may make only 1,000 calls. */
 const ROUNDS_MAX = 32;
-const CALLS_MAX = 16;
+const RPCS_MAX = 16;
 
 /**
  * Carries out the steps of a restore. Returns how many are done, counted from the start. That is at least
@@ -79,22 +79,22 @@ async function sendToHolders(
   ctx: RequestContext,
   steps: readonly RestoreCommand[],
 ): Promise<readonly RestoreCommand[]> {
-  const { api, call } = ctx;
+  const { api, scope } = ctx;
   const locate = ({ name }: RestoreCommand) => api.shards.locate(ctx.shard, name);
   const send = async (own: readonly RestoreCommand[], order: number): Promise<readonly RestoreCommand[]> => {
-    if (own[0] === undefined || order >= CALLS_MAX) return own;
+    if (own[0] === undefined || order >= RPCS_MAX) return own;
     const { shard, alias } = locate(own[0]);
-    const header = { ...call.header, ...(alias !== null && { slot: alias }) };
+    const header = { ...scope.header, ...(alias !== null && { slot: alias }) };
     try {
-      return await sendToShard({ api, call: { ...call, header }, shard }, own);
+      return await sendToShard({ api, scope: { ...scope, header }, shard }, own);
     } catch (error) {
       // We have just learned of a split. Report all steps as undone, since repeating them is harmless.
       if (own.some((step) => locate(step).shard.name !== shard.name)) return own;
       throw error;
     }
   };
-  const calls = Map.groupBy(steps, (step) => locate(step).alias ?? locate(step).shard.name);
-  const undone = new Set((await Promise.all([...calls.values()].map(send))).flat());
+  const rpcs = Map.groupBy(steps, (step) => locate(step).alias ?? locate(step).shard.name);
+  const undone = new Set((await Promise.all([...rpcs.values()].map(send))).flat());
   return steps.filter((step) => undone.has(step));
 }
 
@@ -103,10 +103,10 @@ async function sendToHolders(
  * `moved`, or the leader is busy, returns the remaining steps, so that the caller can send them again.
  */
 async function sendToShard(
-  { api, call, shard }: RequestContext,
+  { api, scope, shard }: RequestContext,
   commands: readonly RestoreCommand[],
 ): Promise<readonly RestoreCommand[]> {
-  const { answers } = await api.router.toLeader(call, shard, { kind: "commands", commands });
+  const { answers } = await api.router.toLeader(scope, shard, { kind: "commands", commands });
   for (const [at, answer] of answers.entries()) {
     // An error would make the client start over. Suppose that the first step restores a large timer that is
     // due. It fires, each retry restores it again, and the leader never has room for the later steps.
@@ -125,14 +125,14 @@ async function sendToShard(
 }
 
 /** How many pages of forgotten names one call can change. */
-const PAGES_PER_CALL = 8;
+const PAGES_PER_RPC = 8;
 
 /** Restores forgotten names, each in its shard. Throws the problems of `Router.toLeader`. */
 export async function restoreForgotten(ctx: RequestContext, command: RestoreCommand): Promise<void> {
-  const commands = [createCommand(FORGOTTEN_LOG), ...Array.from({ length: PAGES_PER_CALL }, () => command)];
-  await inEachShard(ctx, async ({ api, call, shard }) => {
+  const commands = [createCommand(FORGOTTEN_LOG), ...Array.from({ length: PAGES_PER_RPC }, () => command)];
+  await inEachShard(ctx, async ({ api, scope, shard }) => {
     for (;;) {
-      const { answers } = await api.router.toLeader(call, shard, { kind: "commands", commands });
+      const { answers } = await api.router.toLeader(scope, shard, { kind: "commands", commands });
       for (const answer of answers) {
         if (answer.kind === "failure") throw failureProblem(answer.reason, shard.name, answer.limit);
         if (isRefused(answer.outcome)) throw refusalProblem(answer.outcome.refusal, FORGOTTEN_LOG);

@@ -83,9 +83,9 @@ export class SalvageSource extends BackupSource {
   }
 
   #ask<R extends SalvageRequest>(node: NodeId, request: R): Promise<DoneAnswer<R>> {
-    const { api, call, shard } = this.context();
+    const { api, scope, shard } = this.context();
     this.queries += 1;
-    return api.router.toNode(call, shard, node, request);
+    return api.router.toNode(scope, shard, node, request);
   }
 
   /**

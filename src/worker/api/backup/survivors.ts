@@ -24,7 +24,7 @@ export async function shardWith(ctx: RequestContext, id: string): Promise<Shard>
 }
 
 const shardStatusOf = (ctx: RequestContext): Promise<ShardStatus> =>
-  ctx.api.router.status(ctx.call, ctx.shard, leftMs(ctx));
+  ctx.api.router.status(ctx.scope, ctx.shard, leftMs(ctx));
 
 /** A node of a new shard has a log of its own only once it is initialized. Damage may hide its end. */
 const hasLog = ({ phase, lastIndex, damage }: Status): boolean =>
@@ -43,10 +43,10 @@ export interface Survivors {
  */
 export async function survivorsOf(context: () => RequestContext): Promise<Survivors> {
   const { statuses, found } = await shardStatusOf(context());
-  const { api, call, shard } = context();
+  const { api, scope, shard } = context();
   const summaryOf = async (status: Status) => ({
     ...status,
-    ...(await api.router.toNode(call, shard, status.identity.id, { kind: "salvage-summary" })),
+    ...(await api.router.toNode(scope, shard, status.identity.id, { kind: "salvage-summary" })),
   });
   const damage = (status: Pick<Status, "damage">): number => Number(status.damage !== undefined);
   const [newest = null] = (await Promise.all(statuses.filter(hasLog).map(summaryOf))).sort(

@@ -26,7 +26,7 @@ const WAKE_MS = 2_000;
 
 /** Shortens the wait for a minority of slow nodes. Operators need the status most while a region hangs. */
 export function withGrace(ctx: RequestContext): RequestContext {
-  return { ...ctx, call: { ...ctx.call, graceMs: 1.5 * hedgeMsOf(ctx.call.env) } };
+  return { ...ctx, scope: { ...ctx.scope, graceMs: 1.5 * hedgeMsOf(ctx.scope.env) } };
 }
 
 /**
@@ -34,11 +34,11 @@ export function withGrace(ctx: RequestContext): RequestContext {
  * calls `heard`.
  */
 function askMembers(
-  { api, call, shard }: RequestContext,
+  { api, scope, shard }: RequestContext,
   timeoutMs: number,
   heard?: () => void,
 ): Promise<ShardStatus> {
-  return api.router.status(call, shard, timeoutMs, ({ identity, splitPoints }) => {
+  return api.router.status(scope, shard, timeoutMs, ({ identity, splitPoints }) => {
     api.membership.learnShards(shard, identity.shards ?? 1, splitPoints);
     heard?.();
   });
@@ -65,8 +65,8 @@ export async function statusOfShard(ctx: RequestContext, heard?: () => void): Pr
 }
 
 /** It has no deadline: a leader that hangs may have used up the time of this call. */
-function wake({ api, call, shard }: RequestContext, node: NodeAddress, waitMs?: number): Promise<boolean> {
-  return api.router.wake({ ...call, deadline: Number.POSITIVE_INFINITY }, shard, node, waitMs);
+function wake({ api, scope, shard }: RequestContext, node: NodeAddress, waitMs?: number): Promise<boolean> {
+  return api.router.wake({ ...scope, deadline: Number.POSITIVE_INFINITY }, shard, node, waitMs);
 }
 
 /**

@@ -43,8 +43,8 @@ export const compareReplicas = route({
   query: queryWith(shardQuery),
   responses: { 202: json("The pass has begun.", begunOutput) },
   handle: async ({ c, query, context }) => {
-    const { api, call, shard } = await reachShard(await context(), query.shard);
-    const { pass } = await api.router.toLeader(call, shard, { kind: "compare" });
+    const { api, scope, shard } = await reachShard(await context(), query.shard);
+    const { pass } = await api.router.toLeader(scope, shard, { kind: "compare" });
     return c.json({ pass }, 202);
   },
 });

@@ -55,12 +55,12 @@ export const transferLeadership = route({
  * problem `unavailable`, and the problems of `Router.toLeader`.
  */
 async function transfer(ctx: RequestContext, to: NodeId): Promise<z.infer<typeof leaderOutput>> {
-  const { api, call, shard } = ctx;
+  const { api, scope, shard } = ctx;
   const { router, world } = api;
-  const transferTimeoutMs = Number(call.env.TIMBERLINE_ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS);
-  for (let asked = 0; asked < ASKS_MAX && world.now() < call.deadline; asked += 1) {
-    await router.toLeader(call, shard, { kind: "transfer", to });
-    const term = await termLed(ctx, to, Math.min(world.now() + transferTimeoutMs, call.deadline));
+  const transferTimeoutMs = Number(scope.env.TIMBERLINE_ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS);
+  for (let asked = 0; asked < ASKS_MAX && world.now() < scope.deadline; asked += 1) {
+    await router.toLeader(scope, shard, { kind: "transfer", to });
+    const term = await termLed(ctx, to, Math.min(world.now() + transferTimeoutMs, scope.deadline));
     if (term !== null) return { leader: to, term };
   }
   throw new ProblemError("unavailable", `Node ${to} did not become the leader.`);
@@ -68,7 +68,7 @@ async function transfer(ctx: RequestContext, to: NodeId): Promise<z.infer<typeof
 
 /** Waits until a member leads, and returns its term. Null if it does not lead before `until`. */
 async function termLed(
-  { api, call, shard }: RequestContext,
+  { api, scope, shard }: RequestContext,
   id: NodeId,
   until: number,
 ): Promise<Term | null> {
@@ -77,7 +77,7 @@ async function termLed(
     const member = membership.present(shard).members.find((candidate) => candidate.id === id);
     if (member === undefined) throw nodeNotFound(shard.name, id);
     // Asks only this member, because another member that hangs would delay the answer.
-    const status = await fetchNodeStatus(call.nodes, member, until - world.now());
+    const status = await fetchNodeStatus(scope.nodes, member, until - world.now());
     if (typeof status !== "string" && status.role === "leader") return status.currentTerm;
     await world.sleep(Math.min(POLL_MS, Math.max(0, until - world.now())));
   }
@@ -108,7 +108,7 @@ export const abortNode: Route = (routes, api, { method, path }) => {
     if (node === undefined) throw new ProblemError("no-leader", "There is no leader now.");
     const member = membersFound(status, ctx.shard).find((candidate) => candidate.id === node);
     if (member === undefined) throw nodeNotFound(ctx.shard.name, node);
-    const { nodes } = ctx.call;
+    const { nodes } = ctx.scope;
     const kind = erase === undefined ? "restart" : "erase";
     if (id !== "leader" || status.leader === null) {
       await nodes.abort(member, kind);

@@ -93,7 +93,7 @@ type AskedChange = z.infer<typeof membersInput>;
 /** Begins a change of members. Throws the `problems` above, and those of `Router.toLeader`. */
 async function change(ctx: RequestContext, asked: AskedChange): Promise<Response> {
   const locations = asked.add.map(({ region }) => region);
-  assertInJurisdiction(ctx.call.env, locations, "The body", "invalid-body");
+  assertInJurisdiction(ctx.scope.env, locations, "The body", "invalid-body");
   for (;;) {
     const { answer, added } = await attempt(ctx, asked);
     if (answer.kind === "members") {
@@ -117,8 +117,9 @@ async function attempt(
   ctx: RequestContext,
   asked: AskedChange,
 ): Promise<{ readonly answer: MembersAnswer | MembersRefused; readonly added: NodeId[] }> {
-  const { api, call, shard } = ctx;
-  const send = (change: ConfigurationChange) => api.router.toLeader(call, shard, { kind: "members", change });
+  const { api, scope, shard } = ctx;
+  const send = (change: ConfigurationChange) =>
+    api.router.toLeader(scope, shard, { kind: "members", change });
   const expectedIndex = asked.expected_index === undefined ? null : toIndex(asked.expected_index);
   // Probe with an empty change. Its refusal returns the current configuration, and says whether a change is
   // possible now.
@@ -134,9 +135,9 @@ async function attempt(
   // find the new members through the bootstrap record. So in this case the record must be stored first.
   if (before.configuration.voters.length === 1 && add.length > 0) {
     const record = { shards: exact.shards, lastId: Math.max(...add.map(({ id }) => id)) };
-    await reachingAll(leftMs(ctx), call.nodes.bootstrapRecord(recordAddressOf(exact), record), incomplete);
+    await reachingAll(leftMs(ctx), scope.nodes.bootstrapRecord(recordAddressOf(exact), record), incomplete);
   }
-  await leaveRedirectors(call.nodes, exact, before, add);
+  await leaveRedirectors(scope.nodes, exact, before, add);
   const answer = await send({ add, remove: asked.remove, expectedIndex: before.configurationIndex });
   return { answer, added: add.map(({ id }) => id) };
 }
@@ -157,7 +158,7 @@ function assertSize({ voters, learners }: Configuration, { add, remove }: AskedC
  * another region.
  */
 async function setUpEach(
-  { call: { nodes }, shard: { name: shard, regions, shards } }: RequestContext,
+  { scope: { nodes }, shard: { name: shard, regions, shards } }: RequestContext,
   { configuration, configurationIndex }: MembersRefused,
   { add }: AskedChange,
 ): Promise<readonly NodeAddress[]> {

@@ -41,7 +41,7 @@ export const purgeCluster = route({
         "conflict",
         `${name} is the cluster that this Worker serves. Change TIMBERLINE_CLUSTER and deploy first.`,
       );
-    const purged = purging.eraseCluster(ctx.call, shardOf(name, ctx.shard.regions));
+    const purged = purging.eraseCluster(ctx.scope, shardOf(name, ctx.shard.regions));
     return c.json(
       await reachingAll(leftMs(ctx), purged, `Not all of ${name} is erased yet. Purge it again.`),
     );

@@ -63,11 +63,11 @@ const refusals: Readonly<Record<SplitRefusal, string>> = {
 
 /** Throws the problem `conflict`, and those of `Router.toLeader`. */
 async function send(
-  { api, call, shard }: RequestContext,
+  { api, scope, shard }: RequestContext,
   asked: Omit<SplitRequest, "kind">,
 ): Promise<z.infer<typeof splitOutput>> {
   const request: SplitRequest = { kind: "split", ...asked };
-  const answer = await api.router.toLeader(call, shard, request);
+  const answer = await api.router.toLeader(scope, shard, request);
   if (answer.kind === "split") return { into: shardIdAt(answer.at) };
   throw new ProblemError("conflict", refusals[answer.reason]);
 }

@@ -42,8 +42,8 @@ async function statusOf(
 }
 
 /** Undefined if the Worker has no bucket for backups. */
-export async function backupOf({ api, call, shard }: RequestContext): Promise<BackupStatus | undefined> {
-  const { TIMBERLINE_BACKUPS: bucket } = call.env;
+export async function backupOf({ api, scope, shard }: RequestContext): Promise<BackupStatus | undefined> {
+  const { TIMBERLINE_BACKUPS: bucket } = scope.env;
   return bucket && backupStatus(bucket, shard.name, api.world.now());
 }
 
@@ -59,13 +59,13 @@ export function publicStatus(
   return { ...facts, verdicts: verdictsOf(facts) };
 }
 
-function factsOf({ api, call, shard }: RequestContext, reports: Reports): Omit<StatusOutput, "verdicts"> {
+function factsOf({ api, scope, shard }: RequestContext, reports: Reports): Omit<StatusOutput, "verdicts"> {
   const [shown] = reports;
   const { statuses, leader } = shown.status;
   const limit = reports.find(({ status }) => status.limit !== undefined)?.status.limit;
   const transfers = statuses.flatMap(({ lastTransfer }) => lastTransfer ?? []);
   const { configuration, members, ...state } = stateOf(shown);
-  const jurisdiction = jurisdictionOf(call.env);
+  const jurisdiction = jurisdictionOf(scope.env);
   return {
     name: shard.name,
     ...(jurisdiction && { jurisdiction }),

@@ -214,9 +214,9 @@ interface Activity {
 }
 
 /** What the members report about tenants. Only the cluster's owner may ask: no tenant pays for this work. */
-async function activityOf({ api, call, shard }: RequestContext): Promise<Activity> {
+async function activityOf({ api, scope, shard }: RequestContext): Promise<Activity> {
   const deadline = api.world.now() + ACTIVITY_MS;
-  const reports = await statusOfCluster({ api, call: { ...call, deadline }, shard });
+  const reports = await statusOfCluster({ api, scope: { ...scope, deadline }, shard });
   const statuses = reports.flatMap(({ status }) => status.statuses);
   return {
     measures: statuses.flatMap(({ measures }) => measures?.tenants ?? []),
@@ -256,7 +256,7 @@ export type TenantUsage = Omit<TenantOutput, "activity" | "refused_subjects">;
  * This allows one call per tenant and shard, for a full page and 16 shards. Each shard is asked at least
  * once, even if the budget is used up.
  */
-const CALLS_MAX = 400;
+const RPCS_MAX = 400;
 
 /** Counts the logs of these prefixes. Throws the problems of `Router.query`. */
 export function fetchUsage(
@@ -264,7 +264,7 @@ export function fetchUsage(
   prefixes: readonly string[],
   fresh: Freshness,
 ): Promise<TenantUsage[]> {
-  return Promise.all(prefixes.map((prefix) => counted(ctx, prefix, CALLS_MAX / prefixes.length, fresh)));
+  return Promise.all(prefixes.map((prefix) => counted(ctx, prefix, RPCS_MAX / prefixes.length, fresh)));
 }
 
 /** Counts one prefix in all shards. The limits are read from the first shard, since all have the same. */
@@ -277,10 +277,10 @@ async function counted(
   const { stored, index } = await storedIn(ctx, prefix, fresh);
   const { appendsPerSecond, ...others } = stored === null ? noLimits : decodeLimits(stored);
   const limits = { appends_per_second: appendsPerSecond, ...others };
-  const calls = { left: Math.floor(budget) };
+  const rpcs = { left: Math.floor(budget) };
   // An index means something only in its own shard.
   const once = await inEachShard(ctx, (there) =>
-    usedIn(there, prefix, calls, there.shard.name === ctx.shard.name ? notOlderThan(index) : fresh),
+    usedIn(there, prefix, rpcs, there.shard.name === ctx.shard.name ? notOlderThan(index) : fresh),
   );
   // If a shard split after its count began, both halves have counted the moved logs. Count it again.
   const used = await Promise.all(
@@ -288,7 +288,7 @@ async function counted(
       const next = once[nth + 1]?.there.shard;
       const hasSplit =
         next?.isSplitOff && !one.splitPoints?.some((point) => point.at === firstSlotOf(next.name));
-      return hasSplit ? usedIn(one.there, prefix, calls, fresh) : one;
+      return hasSplit ? usedIn(one.there, prefix, rpcs, fresh) : one;
     }),
   );
   const sum = (name: "logs" | "bytes"): number => used.reduce((total, one) => total + one[name], 0);
@@ -300,14 +300,14 @@ async function counted(
  * Counts a prefix in one shard, and returns the splits that were known when the count began. All shards share
  * the `calls` that are left.
  */
-async function usedIn(there: RequestContext, prefix: string, calls: { left: number }, first: Freshness) {
+async function usedIn(there: RequestContext, prefix: string, rpcs: { left: number }, first: Freshness) {
   let logs = 0;
   let bytes = 0;
   let fresh = first;
   let after: string | null = "";
   let splitPoints: Answer["splitPoints"];
   do {
-    calls.left -= 1;
+    rpcs.left -= 1;
     const query: UsageQuery = { kind: "usage", prefix, after };
     const answer: QueryAnswer<UsagePart> & Pick<Answer, "splitPoints"> = await askShard(there, query, fresh);
     if (after === "") splitPoints = answer.splitPoints;
@@ -315,6 +315,6 @@ async function usedIn(there: RequestContext, prefix: string, calls: { left: numb
     bytes += answer.result.bytes;
     after = answer.result.next;
     if (fresh.consistency !== "local") fresh = notOlderThan(answer.index);
-  } while (after !== null && calls.left > 0);
+  } while (after !== null && rpcs.left > 0);
   return { there, splitPoints, logs, bytes, complete: after === null };
 }

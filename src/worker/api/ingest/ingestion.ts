@@ -93,15 +93,15 @@ export class Ingestion {
    * old log would refuse them (`predatesProducer`). They don't need to, because a new log lacks that batch 0.
    */
   async #send(command: AppendCommand): Promise<OutcomeOf<AppendCommand>> {
-    const { api, call, shard } = this.#ctx;
+    const { api, scope, shard } = this.#ctx;
     const now = api.world.now();
-    const beganAt = this.#producer !== null && this.#done > 0 ? now : call.beganAt;
+    const beganAt = this.#producer !== null && this.#done > 0 ? now : scope.beganAt;
     const deadline = now + this.#upload.timeoutMs;
     for (;;) {
       // This renews the permit for the body, which would otherwise expire while we still hold it.
-      call.workingSet?.add(0);
+      scope.workingSet?.add(0);
       try {
-        return await api.shards.command({ ...call, beganAt, deadline }, shard, command);
+        return await api.shards.command({ ...scope, beganAt, deadline }, shard, command);
       } catch (error) {
         // Suppose that a tenant may append five times a second, and sends ten batches without a key. If we
         // gave up here, each retry would store the first five again, and never the rest.

@@ -108,8 +108,8 @@ async function takeSteps(ctx: RequestContext, selection: Selection, start: Progr
 
 /** A check begins by telling each shard where all Raft logs end: see `LayerTerm.raiseFences`. */
 async function takeStep(ctx: RequestContext, selection: Selection, progress: Progress, current: Position) {
-  const ask = ({ api, call, shard }: RequestContext, step: Pick<EraseRequest, "position" | "fences">) =>
-    api.router.toLeader(call, shard, { kind: "erase", ...selection, ...step });
+  const ask = ({ api, scope, shard }: RequestContext, step: Pick<EraseRequest, "position" | "fences">) =>
+    api.router.toLeader(scope, shard, { kind: "erase", ...selection, ...step });
   const beginsCheck = current.pass === "check" && current.after === "";
   const answers = beginsCheck ? await inEachShard(ctx, (shard) => ask(shard, { position: current })) : [];
   const fences = answers.map(({ end }) => end);

@@ -22,7 +22,7 @@ import { lastsWithin, type RequestContext, renew, waitWithin } from "../../../ro
 import { keepAliveMsOf } from "../../../routing/hedging.ts";
 import type { World } from "../../../routing/world.ts";
 import { accounts, type MemoryAccount, paidPages, readTooLate, UnreadBytes } from "../../http/account.ts";
-import { type AppEnv, callOf } from "../../http/request-context.ts";
+import { type AppEnv, scopeOf } from "../../http/request-context.ts";
 import { keepAlive, openNearestSocket } from "../../reading/open-socket.ts";
 import type { PageReader, Pages } from "../../reading/page-reader.ts";
 import { pageHeaders } from "../../reading/page-response.ts";
@@ -202,7 +202,7 @@ function lastsMs({ ctx, expiresAt }: Relayed, state: Settings): number | null {
 function renewalOf({ c, ctx, log, query }: Relayed, state: Settings): EventOptions["renewal"] {
   if (state.ttlS === null) return undefined;
   const renewed = async (): Promise<void> =>
-    renew({ ...ctx, call: callOf(c, ctx.api.world, query.timeout_ms) }, log, state, true);
+    renew({ ...ctx, scope: scopeOf(c, ctx.api.world, query.timeout_ms) }, log, state, true);
   // If the log is gone, the node ends the live reader. If no node answers, the renewal is tried again later.
   const run = () => renewed().catch(nullIfProblem);
   return { everyMs: waitWithin(state, TIMER_MS_MAX), run };
@@ -215,8 +215,8 @@ async function open({ ctx, log, reader, expiresAt }: Followed, first: FoundPage)
   const opening = { kind: "events", grant, protocol: null, position } as const;
   // If the client's location is unknown, the leader has served the page. Live readers should spread over the
   // other nodes.
-  const call = ctx.call.location === null ? ctx.call : reader.atSameNode(ctx.call);
-  return openNearestSocket({ ...ctx, call, shard: reader.shard }, opening);
+  const scope = ctx.scope.location === null ? ctx.scope : reader.atSameNode(ctx.scope);
+  return openNearestSocket({ ...ctx, scope, shard: reader.shard }, opening);
 }
 
 /** Where a broken event stream continues (HTML Standard §9.2.4). */

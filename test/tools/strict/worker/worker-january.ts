@@ -2,7 +2,7 @@
 import worker, { handle, TimberlineNode as PlainNode } from "../../../../src/index.ts";
 import type { NodeEnv } from "../../../../src/node/node-object.ts";
 import type { Env } from "../../../../src/protocol/platform/env.ts";
-import { paths } from "../../../../src/protocol/transport/calls.ts";
+import { paths } from "../../../../src/protocol/transport/rpcs.ts";
 
 export { TimberlineRunner } from "../../../../src/index.ts";
 

@@ -11,7 +11,7 @@
 
 import type { Message } from "../raft/messages.ts";
 import type { NodeId } from "../raft/types.ts";
-import type { NodeDeps, PeerCall } from "./host.ts";
+import type { NodeDeps, PeerRpc } from "./host.ts";
 
 type Deps = Pick<NodeDeps, "host" | "options" | "counters" | "now">;
 
@@ -25,10 +25,10 @@ const ANSWER_SHARE = 0.75;
 interface Unanswered {
   readonly since: number;
   /** Oldest first. */
-  calls: { readonly call: PeerCall; readonly sentAt: number }[];
+  rpcs: { readonly rpc: PeerRpc; readonly sentAt: number }[];
 }
 
-export class PeerCalls {
+export class PeerRpcs {
   readonly #deps: Deps;
   readonly #unanswered = new Map<NodeId, Unanswered>();
 
@@ -40,16 +40,16 @@ export class PeerCalls {
   send(to: NodeId, messages: readonly Message[]): void {
     const { host, options, counters, now } = this.#deps;
     const sentAt = now();
-    const peer = this.#unanswered.get(to) ?? { since: sentAt, calls: [] };
+    const peer = this.#unanswered.get(to) ?? { since: sentAt, rpcs: [] };
     this.#unanswered.set(to, peer);
-    const newest = this.#limit(peer, sentAt) ? peer.calls[1] : undefined;
+    const newest = this.#limit(peer, sentAt) ? peer.rpcs[1] : undefined;
     if (newest !== undefined) {
       const mayBeAnswered = sentAt - newest.sentAt < ANSWER_SHARE * options.heartbeatMs;
       if (mayBeAnswered && messages.every(isHeartbeat)) return;
-      newest.call.abort();
+      newest.rpc.abort();
     }
     counters.sent(messages);
-    peer.calls.push({ call: host.send(to, messages), sentAt });
+    peer.rpcs.push({ rpc: host.send(to, messages), sentAt });
   }
 
   /** The calls that are still open time out before the peer can count as silent again. */
@@ -67,10 +67,9 @@ export class PeerCalls {
   #limit(peer: Unanswered, now: number): boolean {
     const { electionTimeoutMs } = this.#deps.options;
     if (now - peer.since < electionTimeoutMs) return false;
-    for (const { call, sentAt } of peer.calls)
-      if (call.isOpen && now - sentAt >= electionTimeoutMs) call.abort();
-    peer.calls = peer.calls.filter(({ call }) => call.isOpen);
-    for (const { call } of peer.calls.splice(1, peer.calls.length - 2)) call.abort();
+    for (const { rpc, sentAt } of peer.rpcs) if (rpc.isOpen && now - sentAt >= electionTimeoutMs) rpc.abort();
+    peer.rpcs = peer.rpcs.filter(({ rpc }) => rpc.isOpen);
+    for (const { rpc } of peer.rpcs.splice(1, peer.rpcs.length - 2)) rpc.abort();
     return true;
   }
 }

@@ -18,10 +18,10 @@ import { originOf } from "./boundary.ts";
 import { CLASS_PATH } from "./classes.ts";
 import { askDated } from "./dating.ts";
 import { decodeMessages, encodeMessages } from "./message-codec.ts";
-import { type DatedReply, decodeReply, encodeCall, type NodeCall } from "./request-codec.ts";
+import { type DatedReply, decodeReply, encodeRequest, type RequestEnvelope } from "./request-codec.ts";
 import type { Failure, NodeAddress, Reply, Request } from "./requests.ts";
 import type { Status } from "./status.ts";
-import { type CallLimits, nullIfUnreachable, reach, TransportError } from "./transport-error.ts";
+import { nullIfUnreachable, type RpcLimits, reach, TransportError } from "./transport-error.ts";
 
 /** How much longer than the node's own time limit the caller waits for an answer, in ms. */
 const GRACE_MS = 500;
@@ -32,7 +32,7 @@ const CONTROL_TIMEOUT_MS = 5_000;
 /** The paths that a node's object serves. Only our own calls reach them (see `boundary.ts`). */
 export const paths = {
   messages: "/messages",
-  call: "/call",
+  request: "/call",
   status: "/status",
   prepare: "/prepare",
   start: "/start",
@@ -54,7 +54,7 @@ export interface ObjectLink {
  * A link to a node. It belongs to one object, or to one request of the Worker. A link that has failed stays
  * broken.
  */
-export interface NodeLink extends ObjectLink, CallLimits {
+export interface NodeLink extends ObjectLink, RpcLimits {
   /** The node's name, for errors. */
   readonly name: string;
 }
@@ -64,7 +64,7 @@ export interface NodeLink extends ObjectLink, CallLimits {
  * that the first attempt arrives, its answer is lost, and the runtime's retry is refused for overload. We
  * would only see the refusal, and wrongly report that nothing happened.
  */
-export function linkTo(nodes: DurableObjectNamespace, address: NodeAddress, limits?: CallLimits): NodeLink {
+export function linkTo(nodes: DurableObjectNamespace, address: NodeAddress, limits?: RpcLimits): NodeLink {
   return Object.assign(openLink(nodes, address, { maxRetries: 0 }), limits);
 }
 
@@ -140,7 +140,7 @@ const clocks = isolateLocal(() => new Clocks());
 export function askNode<R extends Request>(
   link: NodeLink,
   request: R,
-  options: Omit<NodeCall, "request">,
+  options: Omit<RequestEnvelope, "request">,
 ): Promise<Reply<AnswerOf<R>>> {
   const caller = { clocks: clocks(), now: () => Date.now() };
   return askDated(caller, link.name, request, options.timeoutMs, (sent, timeoutMs) =>
@@ -152,12 +152,12 @@ export function askNode<R extends Request>(
 async function askOnce<R extends Request>(
   link: NodeLink,
   request: R,
-  options: Omit<NodeCall, "request">,
+  options: Omit<RequestEnvelope, "request">,
 ): Promise<DatedReply<AnswerOf<R>> | Reply<Failure>> {
-  const init = initWith(encodeCall({ request, ...options }, packShared));
+  const init = initWith(encodeRequest({ request, ...options }, packShared));
   const decode = (bytes: Uint8Array): DatedReply<AnswerOf<R>> => decodeReply(request, bytes);
   try {
-    return await post(link, paths.call, init, options.timeoutMs + GRACE_MS, decode);
+    return await post(link, paths.request, init, options.timeoutMs + GRACE_MS, decode);
   } catch (error) {
     if (!(error instanceof TransportError)) throw error;
     const { refusal, limit } = error;

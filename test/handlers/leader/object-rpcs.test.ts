@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { declarations } from "../../../src/handlers/isolate/declarations.ts";
-import { ObjectCalls } from "../../../src/handlers/leader/turns/object-calls.ts";
+import { ObjectRpcs } from "../../../src/handlers/leader/turns/object-rpcs.ts";
 import type { Report } from "../../../src/handlers/rules/invocation.ts";
 import { frameOf } from "../../../src/handlers/wire/reports.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
@@ -8,7 +8,7 @@ import { refusals } from "../../../src/tools/strict/rules.ts";
 import { eachRecord, jobOf, runner } from "../runner/invoking.ts";
 
 const callsOf = (shard: string, env: object) =>
-  new ObjectCalls({
+  new ObjectRpcs({
     id: {} as DurableObjectId,
     env: env as Env,
     address: () => ({ shard, id: 1, region: "weur" }),

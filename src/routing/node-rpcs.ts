@@ -17,7 +17,7 @@ import type { NearestMember } from "./nearest-member.ts";
 import type { Shard } from "./shard.ts";
 import { fetchNodeStatus, nodesSeenBy, tryBootstrapRecord } from "./shard-status.ts";
 import type { Traffic, TrafficClass } from "./throttle.ts";
-import type { Call, World } from "./world.ts";
+import type { RequestScope, World } from "./world.ts";
 
 /** The time limit for probing a node or waking a follower. */
 const PROBE_MS = 1_000;
@@ -42,18 +42,18 @@ export interface RoutingState {
 }
 
 /** Calls the nodes of one shard on behalf of one request. */
-export class NodeCalls {
+export class NodeRpcs {
   readonly state: RoutingState;
-  readonly call: Call;
+  readonly scope: RequestScope;
   readonly shard: Shard;
   readonly traffic: Traffic;
   #discovery: Promise<void> | null = null;
   /** The nodes that have told this request that they can't start. */
   #unusable: readonly NodeAddress[] = [];
 
-  constructor(state: RoutingState, call: Call, shard: Shard) {
+  constructor(state: RoutingState, scope: RequestScope, shard: Shard) {
     this.state = state;
-    this.call = call;
+    this.scope = scope;
     this.shard = shard;
     this.traffic = state.traffic.get(shard.name) ?? {
       search: new LeaderSearch(),
@@ -78,11 +78,11 @@ export class NodeCalls {
     onSlow?: () => void,
     isHedge = false,
   ): Promise<AnswerOf<R>> {
-    const { call, shard } = this;
+    const { scope, shard } = this;
     const { world, membership, silent } = this.state;
     const now = (): number => world.now();
     const sentAt = now();
-    const hedgeMs = hedgeMsOf(call.env);
+    const hedgeMs = hedgeMsOf(scope.env);
     const runsHandler = "call" in request;
     const waitMs = runsHandler ? 0 : waitMsOf(request);
     // If a hedge is slow too, its node is probably waiting for the leader. So move on earlier: the sooner all
@@ -93,13 +93,13 @@ export class NodeCalls {
     const knownIndex = membership.configurationIndex(shard);
     // Only a command may go without an abort signal. Other calls need one: an outage causes many probes,
     // which would pile up if they were never aborted.
-    const endsWithRequest = request.kind === "command" && call.endsWithRequest;
+    const endsWithRequest = request.kind === "command" && scope.endsWithRequest;
     const options = { timeoutMs, mayForward, slow, knownIndex, endsWithRequest };
     const suspects = silent.suspectsIn(this.present).filter((id) => id !== node.id);
     try {
-      const { answer, members, shards } = await call.nodes.ask(
+      const { answer, members, shards } = await scope.nodes.ask(
         node,
-        { ...request, ...call.header, ...(suspects.length > 0 && { suspects }) },
+        { ...request, ...scope.header, ...(suspects.length > 0 && { suspects }) },
         options,
       );
       silent.answered(node, isLeaderless(answer) || (isLocal(request) ? null : false));
@@ -162,15 +162,15 @@ export class NodeCalls {
   }
 
   async #askOthers(known: NodeAddress, onFound: () => void): Promise<void> {
-    const { call, shard, state } = this;
-    const timeoutMs = (call.deadline - state.world.now()) / 2;
+    const { scope, shard, state } = this;
+    const timeoutMs = (scope.deadline - state.world.now()) / 2;
     const isOther = ({ id }: NodeAddress): boolean => id !== known.id;
     const ask = async (node: NodeAddress): Promise<void> => {
-      const status = await fetchNodeStatus(call.nodes, node, timeoutMs);
+      const status = await fetchNodeStatus(scope.nodes, node, timeoutMs);
       if (typeof status === "object") state.membership.learnFromStatus(shard, status);
       if (this.present.members.some(isOther)) onFound();
     };
-    const record = await tryBootstrapRecord(call.nodes, shard, null, timeoutMs);
+    const record = await tryBootstrapRecord(scope.nodes, shard, null, timeoutMs);
     await Promise.all(nodesSeenBy(record, shard).filter(isOther).map(ask));
   }
 
@@ -201,7 +201,7 @@ export class NodeCalls {
 
   /** Wakes a member, and returns whether a majority has confirmed it as the leader within `waitMs`. */
   async wake(node: NodeAddress, waitMs = PROBE_MS): Promise<boolean> {
-    const timeoutMs = Math.min(waitMs, this.call.deadline - this.state.world.now());
+    const timeoutMs = Math.min(waitMs, this.scope.deadline - this.state.world.now());
     if (timeoutMs <= 0) return false;
     const answer = await this.ask({ node, mayForward: false }, { kind: "read-index" }, timeoutMs);
     return answer.kind !== "failure";
@@ -210,7 +210,7 @@ export class NodeCalls {
   /** Whether a node answers, and knows a leader. Nobody waits for a probe, so it never throws. */
   probe(node: NodeAddress): Promise<boolean> {
     // The header names the tenant, whose rate limit must not delay a probe.
-    const withoutTenant = new NodeCalls(this.state, { ...this.call, header: {} }, this.shard);
+    const withoutTenant = new NodeRpcs(this.state, { ...this.scope, header: {} }, this.shard);
     // The request itself looks for other members, if it has to.
     withoutTenant.#discovery = Promise.resolve();
     return withoutTenant.ask({ node, mayForward: false }, { kind: "leader" }, PROBE_MS).then(
@@ -239,14 +239,14 @@ export class NodeCalls {
 
   /** Where an append comes from, or null if that is not known. */
   locate(): GeoLocation | null {
-    const { location, env } = this.call;
+    const { location, env } = this.scope;
     if (location !== null || !env.mount?.isOwn || !isDistant(env)) return location;
     return this.state.nearest.locate(this.present.members, (node) => this.probe(node));
   }
 
   /** The members by distance from the client. If its location is unknown, the leader comes first. */
   nearestFirst(): readonly NodeAddress[] {
-    const { location } = this.call;
+    const { location } = this.scope;
     const { members } = this.present;
     if (location !== null)
       return members.toSorted((a, b) => distance(a.region, location) - distance(b.region, location));

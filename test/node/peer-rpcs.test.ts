@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { PeerCall } from "../../src/node/host.ts";
+import type { PeerRpc } from "../../src/node/host.ts";
 import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import type { NodeId } from "../../src/raft/types.ts";
 import { Random } from "../simulation/world/random.ts";
@@ -12,7 +12,7 @@ const ROUND_TRIP_MS = 150;
 
 /** A shard that gets reads and appends at random, and whose network counts the open calls. */
 class LoadedShard extends DistantShard {
-  readonly #calls = new Set<{ readonly from: NodeId; readonly to: NodeId; readonly call: PeerCall }>();
+  readonly #rpcs = new Set<{ readonly from: NodeId; readonly to: NodeId; readonly rpc: PeerRpc }>();
   readonly #random: Random;
   readonly #rate: number;
 
@@ -24,15 +24,15 @@ class LoadedShard extends DistantShard {
     for (const machine of this.machines) {
       const send = machine.send.bind(machine);
       machine.send = (to, messages) => {
-        const call = send(to, messages);
-        this.#calls.add({ from: machine.id, to, call });
-        return call;
+        const rpc = send(to, messages);
+        this.#rpcs.add({ from: machine.id, to, rpc });
+        return rpc;
       };
     }
   }
 
   openCalls(from: NodeId, to: NodeId): number {
-    return [...this.#calls].filter((one) => one.from === from && one.to === to && one.call.isOpen).length;
+    return [...this.#rpcs].filter((one) => one.from === from && one.to === to && one.rpc.isOpen).length;
   }
 
   /** Keeps up the load for `ms`, or until `isDone`. Returns the time that has passed. */

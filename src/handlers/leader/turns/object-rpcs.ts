@@ -16,8 +16,8 @@ import type { AppendCommand } from "../../../log/types.ts";
 import type { LayerObject } from "../../../node/layer/layer.ts";
 import { isInUse } from "../../../protocol/http/cluster-name.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
-import { linkToRunner, type ObjectLink, runnerName } from "../../../protocol/transport/calls.ts";
 import { howToBind } from "../../../protocol/transport/classes.ts";
+import { linkToRunner, type ObjectLink, runnerName } from "../../../protocol/transport/rpcs.ts";
 import { reach, TransportError } from "../../../protocol/transport/transport-error.ts";
 import { packWire } from "../../../protocol/transport/wire-format.ts";
 import { appendsOfObject } from "../../../routing/isolate.ts";
@@ -41,7 +41,7 @@ interface InFlight {
   body: Uint8Array | null;
 }
 
-export class ObjectCalls implements HandlerHost {
+export class ObjectRpcs implements HandlerHost {
   readonly #deps: LayerObject;
   readonly #runners = new Map<string, ObjectLink>();
   #send: ((command: AppendCommand, version: number) => Promise<Outcome>) | null = null;
