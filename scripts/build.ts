@@ -11,6 +11,7 @@ import { existsSync } from "node:fs";
 import { chmod, rm, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { bundleWorker } from "../src/tools/local/bundle.ts";
+import { VERSION } from "../src/worker/api/service/version.ts";
 import { buildDashboard } from "./build-dashboard.ts";
 import { packageBin } from "./package-bin.ts";
 
@@ -31,6 +32,7 @@ buildDashboard();
 await compile("workers", ["src"], ["src/dashboard", "src/client", "src/wording", ...nodeSources]);
 await compile("node", nodeSources);
 await compile("browser", ["src/client", "src/wording"]);
+await writeFile("dist/worker/api/service/version.js", `export const VERSION = "${VERSION}";\n`);
 // `npx timberline` runs it in this folder.
 await chmod("dist/tools/cli/cli.js", 0o755);
 for (const name of ["tools/strict/strict", "tools/distance/distance", "tools/rehearsal/worker", "worker"])
@@ -48,6 +50,8 @@ async function compile(
     compilerOptions: {
       noEmit: false,
       declaration: true,
+      // Otherwise the hooks that tests override would put the whole node into the public types.
+      stripInternal: true,
       rewriteRelativeImportExtensions: true,
       rootDir: "../src",
       outDir: ".",

@@ -20,7 +20,7 @@ export default defineConfig({
   // Without it, browsers ask for an icon that is not there.
   head: [["link", { rel: "icon", href: "data:," }]],
   srcDir: "..",
-  srcExclude: ["templates/**", "dist/**"],
+  srcExclude: ["templates/**", "dist/**", "test/surface/**"],
   rewrites: pagePath,
   outDir: "dist",
   cacheDir: "../node_modules/.vitepress",

@@ -112,6 +112,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
   readonly #startedAt = Date.now();
   readonly #counters = new ObjectCounters(() => Date.now());
 
+  /** @internal */
   constructor(
     ctx: DurableObjectState,
     env: NodeEnv,
@@ -162,16 +163,17 @@ export class NodeObject extends DurableObject<NodeEnv> {
     if (ctx.getWebSockets().length > 0) void ctx.blockConcurrencyWhile(async () => this.#openSockets());
   }
 
-  /** The simulator overrides this, to shrink the node's limits and to check its steps. */
+  /** @internal The simulator overrides this, to shrink the node's limits and to check its steps. */
   protected openNode(...parts: ConstructorParameters<typeof Node>): Node {
     return new Node(...parts);
   }
 
+  /** @internal */
   protected fanOutOptions(): FanOutOptions {
     return { pageRecords: 1_000, pageBytes: 65_536, roundBytes: 8_388_608, stallMs: 30_000 };
   }
 
-  /** Where this node keeps its state. */
+  /** @internal Where this node keeps its state. */
   protected openStorage(options: NodeOptions): NodeTables {
     return new NodeTables(this.#counted(), memory(), options.store);
   }

@@ -5,9 +5,7 @@ import { isProblemName, type ProblemName, problemTable } from "../../../protocol
 import * as z from "../../../protocol/http/zod.ts";
 import { prefixOf } from "../../../protocol/platform/env.ts";
 import { json, route } from "../../http/api-route.ts";
-
-/** The version of package.json. A test compares them. */
-export const VERSION = "1.0.0-rc.1";
+import { VERSION } from "./version.ts";
 
 const running = { status: "ok", name: "timberline", version: VERSION };
 const runningOutput = z

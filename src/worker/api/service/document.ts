@@ -4,7 +4,7 @@ import { constantBody } from "../../../protocol/http/constant-body.ts";
 import { prefixOf } from "../../../protocol/platform/env.ts";
 import type { ApiApp, OpenApiPart } from "../../http/api-app.ts";
 import type { AppEnv } from "../../http/request-context.ts";
-import { VERSION } from "./about.ts";
+import { VERSION } from "./version.ts";
 
 const documentConfig = {
   openapi: "3.1.0",
