@@ -95,6 +95,7 @@ const nodeLayers = [
   ["requests"],
   ["layer"],
   ["splits", "erasures.ts"],
+  ["sleep-hints.ts"],
   ["task-list.ts"],
   ["wiring.ts"],
   ["serving", "status.ts"],

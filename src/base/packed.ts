@@ -196,6 +196,16 @@ export class CodecError extends Error {
   override readonly name = "CodecError";
 }
 
+/** The result of `read`, or null if it throws `CodecError`. */
+export function nullIfUndecodable<T>(read: () => T): T | null {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof CodecError) return null;
+    throw error;
+  }
+}
+
 /** An entry as a list. */
 export function packEntry({ index, term, kind, checksum, data }: Entry): readonly unknown[] {
   return [index, term, entryKinds.indexOf(kind), checksum, data];

@@ -4,6 +4,7 @@ import type { Divergence } from "./comparison/divergence.ts";
 import type { NodeDeps } from "./host.ts";
 import type { Quotas } from "./requests/quotas.ts";
 import type { SicknessMonitor } from "./sickness/monitor.ts";
+import type { SleepHints } from "./sleep-hints.ts";
 import { Growth } from "./splits/growth.ts";
 import type { Splitter } from "./splits/splitter.ts";
 import { Cleaner } from "./tasks/cleaner.ts";
@@ -26,7 +27,7 @@ export function createTasks(
     readonly sickness: SicknessMonitor;
     readonly divergence: Divergence;
   },
-  hints: object,
+  hints: SleepHints,
   splitter: Splitter,
   quotas: Quotas,
 ) {

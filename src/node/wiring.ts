@@ -29,6 +29,7 @@ import { type CoalescingAppend, Waiting, WaitingReaders } from "./requests/waiti
 import { WriteThrottle } from "./requests/write-throttle.ts";
 import { SharedCycles } from "./shared-cycles.ts";
 import { SicknessMonitor } from "./sickness/monitor.ts";
+import { readSleepHints } from "./sleep-hints.ts";
 import { Splitter } from "./splits/splitter.ts";
 import { createTasks } from "./task-list.ts";
 import { rankIn } from "./tasks/placement.ts";
@@ -115,7 +116,7 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop
     divergence,
   };
 
-  const hints: object = JSON.parse(boot.hints ?? "{}");
+  const hints = readSleepHints(boot.hints);
   const limiter = new RateLimiter({
     quota: options.tenantQuota,
     now: () => host.now(),

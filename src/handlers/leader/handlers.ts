@@ -25,7 +25,6 @@ import { handlerKeys } from "../rules/keys.ts";
 import { type AnswerBody, isRequestBody, type RequestBody, wrapAnswer } from "../wire/envelope.ts";
 import type { IdleRequest, ShardHandlerStatus } from "../wire/requests.ts";
 import { proposeWithHandlers } from "./cursors/lifecycle.ts";
-import type { RetentionHints } from "./cursors/retention.ts";
 import { proposeListing, withChanges } from "./cursors/unprocessed.ts";
 import type { HandlerDeps, HandlerHost } from "./host.ts";
 import { acceptedChanges, whyRolledBack } from "./metadata/accepted.ts";
@@ -33,12 +32,8 @@ import { raiseFences, removeCopies } from "./requests/erasure.ts";
 import { operate } from "./requests/operations.ts";
 import { restoreHandler } from "./requests/restore.ts";
 import { readState, setState } from "./requests/states.ts";
-import { HandlerTerm, type TermHints } from "./term.ts";
-
-interface Hints {
-  readonly handlers?: TermHints;
-  readonly heldBack?: RetentionHints;
-}
+import type { HandlerHints } from "./sleep-hints.ts";
+import { HandlerTerm } from "./term.ts";
 
 type IdleWait = (answer: LayerAnswer | FailureReason) => void;
 
@@ -47,7 +42,7 @@ export class Handlers implements LayerTerm {
   readonly #term: HandlerTerm;
   readonly #idleWaits = new Set<IdleWait>();
 
-  constructor(leader: LeaderTerm, app: HandlerHost, hints: Hints) {
+  constructor(leader: LeaderTerm, app: HandlerHost, hints: HandlerHints) {
     const propose = (given: NewEntry): ProposeResult => {
       const { store } = this.#current;
       const proposal = withChanges(given, acceptedChanges(store, given));
@@ -126,7 +121,7 @@ export class Handlers implements LayerTerm {
     else store.put(handlerKeys.due(), { until, ms: until - now });
   }
 
-  sleep(): Hints {
+  sleep(): HandlerHints {
     const term = this.#current;
     const heldBack = term.store.retention.hints;
     return this.#declared.length === 0 ? { heldBack } : { heldBack, handlers: term.sleep() };

@@ -4,6 +4,7 @@ import { handlerKeys } from "../rules/keys.ts";
 import { CommittedStates } from "./committed-states.ts";
 import { Handlers } from "./handlers.ts";
 import type { HandlerHost } from "./host.ts";
+import { readHandlerHints } from "./sleep-hints.ts";
 
 /** Handlers as the layer of a node. */
 export function handlerLayer(app: HandlerHost): Layer {
@@ -13,7 +14,7 @@ export function handlerLayer(app: HandlerHost): Layer {
     },
     keys: layerKeys,
     states: new CommittedStates(app),
-    beginTerm: (term, hints) => new Handlers(term, app, hints),
+    beginTerm: (term, hints) => new Handlers(term, app, readHandlerHints(hints)),
     storedDelay: (logs) => handlerKeys.due().get(logs)?.value ?? null,
   };
 }

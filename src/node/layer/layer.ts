@@ -46,7 +46,10 @@ export interface Layer {
   readonly isActive: boolean;
   readonly keys: LayerKeys;
   readonly states: LayerStates;
-  /** `hints` has what `LayerTerm.sleep` returned, if the leader has restarted since. Must not propose. */
+  /**
+   * `hints` has what `LayerTerm.sleep` returned, if the leader has restarted since. That may have been in
+   * another build, so the layer must check them. Must not propose.
+   */
   beginTerm(term: LeaderTerm, hints: object): LayerTerm;
   /** Reads the wait that `LayerTerm.prepareSleep` has stored, on any member. Null if no work is left. */
   storedDelay(logs: MapReads): SleepDelay | null;

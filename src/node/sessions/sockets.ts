@@ -29,7 +29,7 @@ import type { Answer, Request as NodeRequest } from "../../protocol/transport/re
 import type { Host } from "../host.ts";
 import type { Node } from "../node.ts";
 import { FanOut, type FanOutOptions } from "../reading/fan-out.ts";
-import { type Attachment, fromAttachment, toAttachment } from "./attachment.ts";
+import { fromAttachment, toAttachment } from "./attachment.ts";
 import { LeaderWaits } from "./leader-waits.ts";
 import { Session, type SessionNode, type Wire } from "./session.ts";
 import { Unread } from "./unread.ts";
@@ -97,14 +97,18 @@ export class Sockets implements SessionNode {
     this.leaderWaits = new LeaderWaits(host);
     this.unread = new Unread(host, (socket) => isReleased(state, socket));
     for (const socket of state.getWebSockets()) {
-      const saved = socket.deserializeAttachment() as Attachment | null;
-      if (saved === null) continue;
+      const saved = fromAttachment(socket.deserializeAttachment());
+      if (saved === null) {
+        if (socket.readyState === WebSocket.OPEN)
+          socket.close(closeCodes.moved, "the session can't be resumed");
+        continue;
+      }
       // A socket can outlive a deployment that changes `TIMBERLINE_CLUSTER`. Its client must not keep writing
       // to the old cluster, which nobody else sees any more.
       if (socket.readyState === WebSocket.OPEN && !isInUse(env, saved.cluster))
         socket.close(closeCodes.moved, "the Worker now uses a different cluster");
       if (socket.readyState !== WebSocket.OPEN) this.#hold(socket, saved);
-      else this.#add(socket, fromAttachment(saved));
+      else this.#add(socket, saved);
     }
     node.followed(this.fanOut.hasReaders);
   }

@@ -26,7 +26,7 @@ export interface BackgroundTask {
    * Called when a leader falls asleep. Returns hints, which are JSON values that the task would otherwise
    * have to rebuild by reading many rows. They are stored with the sleep state, so they cost no extra write
    * and are valid exactly as long as that state is. The next instance gets all tasks' hints in one object, so
-   * each key must be unique and optional.
+   * each key must be unique and optional. It also needs a reader in `../sleep-hints.ts`.
    */
   sleep?(): object;
 }

@@ -55,7 +55,7 @@ export const closeCodes = {
   /** The token expired, or the client exceeded a limit. */
   policy: 1008,
   tooBig: 1009,
-  /** The node was removed from its shard, is sick or cut off, or has diverged. */
+  /** The node was removed from its shard, is sick or cut off, has diverged, or can't resume the session. */
   moved: 1012,
   /** The tenant sends far more than its quota of the node's time allows, or leaves too much unread. */
   overloaded: 1013,

@@ -1,3 +1,4 @@
+import { expect } from "vitest";
 import { type Attachment, fromAttachment, toAttachment } from "../../../src/node/sessions/attachment.ts";
 import { Sockets } from "../../../src/node/sessions/sockets.ts";
 import { everything } from "../../../src/protocol/auth/grant.ts";
@@ -19,15 +20,22 @@ export class ClientSocket {
   /** How many messages `request` and `nextMessage` have gone through. */
   #seen = 0;
 
-  constructor(cluster: ScriptedCluster, name: string, saved: Partial<SessionState> = {}) {
+  /** `rewrite` turns the attachment into what another build has left. */
+  constructor(
+    cluster: ScriptedCluster,
+    name: string,
+    saved: Partial<SessionState> = {},
+    rewrite = (attachment: Attachment): unknown => attachment,
+  ) {
     const machine = cluster.machine(name);
-    const socket = nodeEndOf(this.wire, {
+    const attachment = toAttachment({
       kind: "session",
       cluster: "main",
       grant: everything,
       readers: [],
       ...saved,
     });
+    const socket = nodeEndOf(this.wire, rewrite(attachment));
     const state = { id: { name }, getWebSockets: () => [socket] } as unknown as DurableObjectState;
     const step = machine.wayBack();
     const guard = (run: () => void): void => (machine.isInStep ? run() : step(run));
@@ -89,13 +97,14 @@ export class ClientSocket {
   }
 }
 
-function nodeEndOf(wire: FakeWire, saved: SessionState): WebSocket {
+function nodeEndOf(wire: FakeWire, saved: unknown): WebSocket {
   return Object.assign(new EventTarget(), {
     readyState: WebSocket.OPEN,
     bufferedAmount: 0,
     send: (message: string | Uint8Array) => wire.send(message),
     close: (code: number, reason: string) => wire.close(code, reason),
-    serializeAttachment: (attachment: Attachment) => wire.save(fromAttachment(attachment)),
-    deserializeAttachment: () => toAttachment(saved),
+    serializeAttachment: (attachment: Attachment) =>
+      wire.save(fromAttachment(attachment) ?? expect.unreachable()),
+    deserializeAttachment: () => saved,
   }) as unknown as WebSocket;
 }

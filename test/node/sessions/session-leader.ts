@@ -59,7 +59,7 @@ export class FakeWire implements Wire {
   }
 
   save(state: SessionState): void {
-    this.saved = fromAttachment(toAttachment(state));
+    this.saved = fromAttachment(toAttachment(state)) ?? expect.unreachable();
   }
 }
 
