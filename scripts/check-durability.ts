@@ -8,11 +8,11 @@ import { join } from "node:path";
 import type { Leadership } from "../src/client/cluster.ts";
 import { Connection } from "../src/client/connection.ts";
 import { readLines } from "../src/client/read-pages.ts";
-import { appendBatches, batchesOf, emptyTotal } from "../src/tools/cli/files/append-batches.ts";
-import { inputsOf, recordsIn } from "../src/tools/cli/files/inputs.ts";
-import { shown } from "../src/tools/cli/files/write-out.ts";
+import { appendBatches, emptyTotal, gatherBatches } from "../src/tools/cli/files/append-batches.ts";
+import { openInputs, readAllInputs } from "../src/tools/cli/files/inputs.ts";
+import { formatRecordLines } from "../src/tools/cli/files/write-out.ts";
 import { withCluster } from "../src/tools/local/cluster.ts";
-import { crashLeader, untilServed } from "../src/tools/local/requests.ts";
+import { crashLeader, fetchUntilOk } from "../src/tools/local/requests.ts";
 import { integerOption, parseCommandLine, runProgram, UsageError } from "./options.ts";
 
 const LINES = 100_000;
@@ -69,7 +69,7 @@ async function appendCrashing(url: string, file: string, lines: number, crashes:
   const target = { connection: new Connection({ url }), log: LOG, id: "check" };
   let total = emptyTotal;
   for await (total of appendBatches(
-    batchesOf(recordsIn(await inputsOf([file]), "lines"), "repeatable"),
+    gatherBatches(readAllInputs(await openInputs([file]), "lines"), "repeatable"),
     target,
   ))
     if (crashed.length < crashes && total.records >= interval * (crashed.length + 1))
@@ -86,7 +86,7 @@ async function appendCrashing(url: string, file: string, lines: number, crashes:
 /** Throws if anything differs. */
 async function compare(step: string, expected: Fingerprint, url: string): Promise<void> {
   const found = await fingerprint(bytesOf(url));
-  const { tail } = await untilServed<{ tail: number }>(new URL(`/v1/logs/${LOG}`, url));
+  const { tail } = await fetchUntilOk<{ tail: number }>(new URL(`/v1/logs/${LOG}`, url));
   console.log(`${step} ${describe(found)}, ${tail} records`);
   if (found.sha256 !== expected.sha256) throw new Error("The checksums differ");
   if (found.lines !== expected.lines || tail !== expected.lines) throw new Error("The counts differ");
@@ -95,7 +95,7 @@ async function compare(step: string, expected: Fingerprint, url: string): Promis
 /** What `timberline read` writes. */
 async function* bytesOf(url: string): AsyncGenerator<Buffer> {
   const pages = readLines(new Connection({ url }), `logs/${LOG}/records`, {});
-  for await (const { records } of pages) yield shown(records, "text", false);
+  for await (const { records } of pages) yield formatRecordLines(records, "text", false);
 }
 
 /** A last line without a newline counts too. */

@@ -6,9 +6,9 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { steadily } from "../src/tools/cli/measure.ts";
+import { runAtFixedRate } from "../src/tools/cli/measure.ts";
 import { withCluster } from "../src/tools/local/cluster.ts";
-import { untilServed } from "../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../src/tools/local/requests.ts";
 import type { Task } from "./live-readers/readers.ts";
 import type { Report } from "./live-readers/tally.ts";
 import { integerOption, parseCommandLine, runProgram } from "./options.ts";
@@ -67,7 +67,7 @@ interface Load {
 
 /** Throws if a record is lost, repeated or out of order. */
 async function check(url: string, counts: Omit<Task, "url">, load: Load): Promise<void> {
-  await untilServed(new URL(`/v1/logs/${LOG}`, url), { method: "PUT" });
+  await fetchUntilOk(new URL(`/v1/logs/${LOG}`, url), { method: "PUT" });
   const records = new URL(`/v1/logs/${LOG}/records`, url);
   const readers = fork(READERS);
   try {
@@ -95,7 +95,7 @@ async function heard<T>(process: ChildProcess): Promise<T> {
 /** Returns the number of records. */
 async function write(url: URL, load: Load): Promise<number> {
   const startedAt = performance.now();
-  const answers = await steadily(load, () => append(url));
+  const answers = await runAtFixedRate(load, () => append(url));
   const elapsedS = (performance.now() - startedAt) / 1_000;
   console.log(`Appended   ${answers.length} records in ${elapsedS.toFixed(1)} s`);
   return Math.max(...answers.map(({ tail }) => tail));
@@ -104,7 +104,7 @@ async function write(url: URL, load: Load): Promise<number> {
 /** The text of the record is the time at which it was sent, in milliseconds since the epoch. */
 function append(url: URL): Promise<Appended> {
   const body = String(performance.timeOrigin + performance.now());
-  return untilServed(url, { method: "POST", headers: { "Content-Type": "text/plain" }, body });
+  return fetchUntilOk(url, { method: "POST", headers: { "Content-Type": "text/plain" }, body });
 }
 
 function judge(report: Report, total: number): void {

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { withCluster } from "../src/tools/local/cluster.ts";
-import { untilServed } from "../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../src/tools/local/requests.ts";
 import { integerOption, parseCommandLine, runProgram } from "./options.ts";
 
 const LOG = "sleep";
@@ -56,7 +56,7 @@ await runProgram(USAGE, async () => {
 
 /** Throws if the cluster did anything. */
 async function check(url: string, seconds: number): Promise<void> {
-  await untilServed(new URL(`/v1/logs/${LOG}`, url), { method: "PUT" });
+  await fetchUntilOk(new URL(`/v1/logs/${LOG}`, url), { method: "PUT" });
   await append(url, 0);
   await untilAsleep(url);
   await setTimeout(SETTLE_MS);
@@ -90,7 +90,7 @@ function workOf({ members }: Status): readonly string[] {
 }
 
 function statusOf(url: string): Promise<Status> {
-  return untilServed(new URL("/v1/cluster", url));
+  return fetchUntilOk(new URL("/v1/cluster", url));
 }
 
 /** Appends a record and returns its term; the producer's headers make a retry safe. */
@@ -103,7 +103,7 @@ async function append(url: string, seq: number): Promise<number> {
   };
   const path = new URL(`/v1/logs/${LOG}/records`, url);
   const init = { method: "POST", headers, body: `record ${seq}` };
-  return (await untilServed<{ term: number }>(path, init)).term;
+  return (await fetchUntilOk<{ term: number }>(path, init)).term;
 }
 
 /** Waits until all members sleep; reading the status wakes none. */

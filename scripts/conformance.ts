@@ -9,7 +9,7 @@ import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { SHARDS_MAX } from "../src/log/slot.ts";
 import { withCluster } from "../src/tools/local/cluster.ts";
-import { attempt, currentLeader, moveLeadership, Platform } from "../src/tools/local/requests.ts";
+import { currentLeader, moveLeadership, Platform, tryFetch } from "../src/tools/local/requests.ts";
 import { shardsNow, widestOf } from "../test/chaos/world/shards.ts";
 import { parseCommandLine, runProgram, shardsOption, UsageError, urlOption } from "./options.ts";
 
@@ -114,7 +114,11 @@ async function splitShards(url: string, over: AbortSignal): Promise<string> {
   let shards = first;
   while (shards.length < SHARDS_MAX && (await isDue(over))) {
     shards = await shardsNow(url);
-    await attempt(new URL(`/v1/cluster/shards/${widestOf(shards).id}/splits`, url), { method: "POST" }, over);
+    await tryFetch(
+      new URL(`/v1/cluster/shards/${widestOf(shards).id}/splits`, url),
+      { method: "POST" },
+      over,
+    );
   }
   if (shards.length === first.length) throw new Error("No shard has split");
   return `Shards split ${shards.length - first.length} times`;

@@ -2,7 +2,7 @@
 
 import { isShardSize, NODES_MAX } from "../src/protocol/platform/placement.ts";
 import { isRegion } from "../src/protocol/platform/regions.ts";
-import { type Workload, workOf } from "../src/tools/cli/cost.ts";
+import { billedWorkOf, type Workload } from "../src/tools/cli/cost.ts";
 import { ORDERS_PER_SECOND } from "./bench/reference/workload.ts";
 import { countWork } from "./cost/count.ts";
 import { compare, distancesOf, type Places, TOLERANCE, tellMonth } from "./cost/month.ts";
@@ -96,7 +96,7 @@ await runProgram(USAGE, async () => {
 });
 
 async function check(load: Workload, places: Places, seconds: number): Promise<void> {
-  const { text, off } = compare(workOf(load), await countWork(load, places, seconds), load);
+  const { text, off } = compare(billedWorkOf(load), await countWork(load, places, seconds), load);
   console.log(text);
   const summary = `The model is ${(off * 100).toFixed(1)} % off`;
   if (Math.abs(off) > TOLERANCE) throw new Error(summary);

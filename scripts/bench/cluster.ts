@@ -1,6 +1,6 @@
 import { setTimeout } from "node:timers/promises";
 import { type ClusterOptions, startCluster } from "../../src/tools/local/cluster.ts";
-import { untilServed } from "../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../src/tools/local/requests.ts";
 import type { Runtime } from "../../src/tools/local/runtime.ts";
 import { withDirectory } from "./directory.ts";
 
@@ -13,7 +13,7 @@ const POLL_MS = 100;
 
 /** Resolves when all members sleep. Asking for the status wakes no node. */
 export async function untilAsleep(url: string): Promise<void> {
-  const status = () => untilServed<{ readonly asleep: boolean }>(new URL("/v1/cluster", url));
+  const status = () => fetchUntilOk<{ readonly asleep: boolean }>(new URL("/v1/cluster", url));
   while (!(await status()).asleep) await setTimeout(POLL_MS);
 }
 
@@ -23,7 +23,7 @@ type TimberlineOptions = Pick<ClusterOptions, "entryPoint" | "inspect" | "vars">
 export async function startTimberline(data: string, options: TimberlineOptions = {}): Promise<Runtime> {
   const cluster = await startCluster({ data, nodes: 3, port: 0, strict: false, ...options });
   try {
-    await untilServed(new URL(`/v1/logs/${LOG}`, cluster.url), { method: "PUT" });
+    await fetchUntilOk(new URL(`/v1/logs/${LOG}`, cluster.url), { method: "PUT" });
     return cluster;
   } catch (error) {
     await cluster.stop();

@@ -1,4 +1,4 @@
-import { untilServed } from "../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../src/tools/local/requests.ts";
 import type { Work } from "./contender.ts";
 import { type LoadRequest, loadResult } from "./load.ts";
 
@@ -17,7 +17,7 @@ export const failover = ({ method, path, contentType, body }: Append): Work => (
     do {
       const crashedAt = performance.now();
       await server.crashLeader();
-      await untilServed(new URL(path, server.url), {
+      await fetchUntilOk(new URL(path, server.url), {
         method,
         headers: { "content-type": contentType },
         body,

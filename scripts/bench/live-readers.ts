@@ -1,4 +1,4 @@
-import { steadily } from "../../src/tools/cli/measure.ts";
+import { runAtFixedRate } from "../../src/tools/cli/measure.ts";
 import type { Seen } from "../live-readers/follow-events.ts";
 import { followSocket } from "../live-readers/follow-socket.ts";
 import type { Server, Work, Works } from "./contender.ts";
@@ -45,7 +45,7 @@ function followWork(makeLog: MakeLog, { readers, rate }: Audience, measured: "de
       see = (sentAt) => {
         if (delaysMs.push(performance.now() - sentAt) === deliveries) resolve();
       };
-      const appendsMs = await steadily({ rate, seconds }, () => append(log));
+      const appendsMs = await runAtFixedRate({ rate, seconds }, () => append(log));
       await allSeen;
       return loadResult(measured === "delays" ? delaysMs : appendsMs, performance.now() - startedAt);
     },

@@ -3,7 +3,7 @@
 import { defaultStoreOptions } from "../../src/base/store-options.ts";
 import { KEPT_BYTES_MAX } from "../../src/store/log-rows.ts";
 import { defaultMemoryLimits } from "../../src/store/memory.ts";
-import { cyclesOf, type Workload } from "../../src/tools/cli/cost.ts";
+import { cycleRatesOf, type Workload } from "../../src/tools/cli/cost.ts";
 
 /** What a load stores. Its logs are old, so they share no pages. */
 export interface Records {
@@ -33,7 +33,7 @@ export function checkpointRowsOf(load: Workload, records: Records): number {
   const { appendsPerS, nodes, logs = 1, handlers = 0, emitting = 0, areCalls = false } = load;
   const { bytes, keptDays, shares, hasRandomIds } = records;
   const { replayMax, replayAsleepMax, pageBytes, blobBytesMin } = defaultStoreOptions;
-  const { writes, background, sleeps } = cyclesOf(load);
+  const { writes, background, sleeps } = cycleRatesOf(load);
   const batches = 1 + emitting + (load.setsTimers ? handlers : 0);
   const memoryBytes = batches * bytes + (batches + handlers + 5 * Number(areCalls)) * ENTRY_MEMORY_BYTES;
   // Falling asleep takes a row of the log too.

@@ -2,8 +2,8 @@
 
 import type { RequestListener } from "node:http";
 import { fileURLToPath } from "node:url";
-import type { Work, Workload } from "../../src/tools/cli/cost.ts";
-import { steadily } from "../../src/tools/cli/measure.ts";
+import type { BilledWork, Workload } from "../../src/tools/cli/cost.ts";
+import { runAtFixedRate } from "../../src/tools/cli/measure.ts";
 import { Platform } from "../../src/tools/local/requests.ts";
 import type { BilledUsage } from "../../src/tools/strict/rules.ts";
 import { withReceiver } from "../bench/handlers/receiver.ts";
@@ -26,13 +26,13 @@ async function billOfEach(
   url: string,
   { rate, warmUp, count }: Run,
   action: (at: number) => Promise<unknown>,
-): Promise<Work> {
+): Promise<BilledWork> {
   const platform = new Platform(url);
   const last = warmUp + count;
   // The first action loads code, and the next ones would pile up behind it.
   await action(0);
   let next = 1;
-  const bills = await steadily({ rate, seconds: last / rate }, async () => {
+  const bills = await runAtFixedRate({ rate, seconds: last / rate }, async () => {
     const at = next++;
     if (at === warmUp) await platform.beginDay();
     if (at >= last) return platform.usage();
@@ -45,7 +45,7 @@ async function billOfEach(
 }
 
 /** Leaves out new rows. A young node inserts each row of its Raft log once, and reuses it from then on. */
-export const lastingWork = ({ requests, rowsWritten, rowsInserted, activeS }: BilledUsage): Work => ({
+export const lastingWork = ({ requests, rowsWritten, rowsInserted, activeS }: BilledUsage): BilledWork => ({
   requests,
   rows: rowsWritten - rowsInserted,
   activeS,
@@ -54,7 +54,7 @@ export const lastingWork = ({ requests, rowsWritten, rowsInserted, activeS }: Bi
 type LiveLoad = Workload & { readonly hasRetention?: boolean };
 
 /** The work of one second of a load, on a new cluster. */
-export function countWork(load: LiveLoad, places: Places, seconds: number): Promise<Work> {
+export function countWork(load: LiveLoad, places: Places, seconds: number): Promise<BilledWork> {
   const answer: RequestListener = (_, response) =>
     setTimeout(() => response.writeHead(204).end(), load.waitMs);
   return withReceiver(answer, (RECEIVER) => {
@@ -70,7 +70,7 @@ export function countWork(load: LiveLoad, places: Places, seconds: number): Prom
   });
 }
 
-async function countAt(url: string, load: LiveLoad, places: Places, seconds: number): Promise<Work> {
+async function countAt(url: string, load: LiveLoad, places: Places, seconds: number): Promise<BilledWork> {
   const { appendsPerS: rate, logs: length = 1, hasRetention } = load;
   const clientIn = (regions: readonly string[], at: number) =>
     new Client(url, regions[at % regions.length] ?? "").library;

@@ -1,5 +1,12 @@
 import { roundTripMs } from "../../src/protocol/platform/round-trips.ts";
-import { fullPriceOf, priceOf, prices, type Work, type Workload, workOf } from "../../src/tools/cli/cost.ts";
+import {
+  type BilledWork,
+  billedWorkOf,
+  fullPriceOf,
+  priceOf,
+  prices,
+  type Workload,
+} from "../../src/tools/cli/cost.ts";
 import { checkpointRowsOf, OVERHEAD_BYTES, type Records } from "./checkpoints.ts";
 
 /** How far the model's price may be from that of the strict runtime's bill. */
@@ -26,15 +33,15 @@ export function distancesOf({ nodes, producers }: Places) {
 
 const monthS = 30 * 86_400;
 
-export const scaled = ({ requests, rows, activeS }: Work, factor: number): Work => ({
+export const scaled = ({ requests, rows, activeS }: BilledWork, factor: number): BilledWork => ({
   requests: requests * factor,
   rows: rows * factor,
   activeS: activeS * factor,
 });
 
 /** The work of one second, with its share of the checkpoints. */
-export function fullWorkOf(load: Workload, records: Records): Work {
-  const second = workOf(load);
+export function fullWorkOf(load: Workload, records: Records): BilledWork {
+  const second = billedWorkOf(load);
   return { ...second, rows: second.rows + checkpointRowsOf(load, records) };
 }
 
@@ -46,7 +53,7 @@ export function tellMonth(load: Workload, records: Records): string {
 }
 
 /** The prices of a month in dollars, given the work of one second. */
-export function monthlyBill(second: Work, load: Workload, { bytes, keptDays }: Records) {
+export function monthlyBill(second: BilledWork, load: Workload, { bytes, keptDays }: Records) {
   const { appendsPerS, nodes, handlers = 0, emitting = 0, otherWritesPerS = 0 } = load;
   const copies = nodes * ((keptDays ?? 30) / 30 + emitting + (load.setsTimers ? handlers : 0));
   const work = scaled(second, monthS);
@@ -65,11 +72,11 @@ export function monthlyBill(second: Work, load: Workload, { bytes, keptDays }: R
 
 /** Both for one append, with the full price of a month, and how far the model is off. */
 export function compare(
-  model: Work,
-  counted: Work,
+  model: BilledWork,
+  counted: BilledWork,
   { appendsPerS }: Workload,
 ): { readonly text: string; readonly off: number } {
-  const row = (name: string, work: Work): string => {
+  const row = (name: string, work: BilledWork): string => {
     const amounts = [work.requests, work.rows, work.activeS].map((each) => (each / appendsPerS).toFixed(2));
     return [
       name.padEnd(8),

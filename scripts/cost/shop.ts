@@ -1,5 +1,5 @@
 /** The reference application, in the terms of the cost model. */
-import type { Work, Workload } from "../../src/tools/cli/cost.ts";
+import type { BilledWork, Workload } from "../../src/tools/cli/cost.ts";
 import {
   CUSTOMERS,
   carts,
@@ -35,5 +35,5 @@ export const shopRecords: Records = {
 };
 
 /** The prices of a month, given the measured work of one order. */
-export const shopMonth = (order: Work, perSecond: number) =>
+export const shopMonth = (order: BilledWork, perSecond: number) =>
   monthlyBill(scaled(order, perSecond), shopLoad(perSecond), shopRecords);

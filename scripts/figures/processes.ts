@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { currentLeader, untilServed } from "../../src/tools/local/requests.ts";
+import { currentLeader, fetchUntilOk } from "../../src/tools/local/requests.ts";
 import { ProcessCluster, processWorker } from "../../test/chaos/processes/process-cluster.ts";
 
 const KILLS = 5;
@@ -34,7 +34,7 @@ async function failOver(cluster: ProcessCluster): Promise<number> {
 }
 
 const append = ({ url }: ProcessCluster): Promise<{ start: number; end: number }> =>
-  untilServed(new URL("/v1/logs/failover/records", url), {
+  fetchUntilOk(new URL("/v1/logs/failover/records", url), {
     method: "POST",
     headers: { "Content-Type": "text/plain", "Idempotency-Key": randomUUID() },
     body: "a record",

@@ -24,7 +24,7 @@ import { LIVE_READERS_MAX, SOCKETS_MAX } from "../../src/node/sessions/sockets.t
 import { unreadBytesMax, userUnreadBytesMax } from "../../src/node/sessions/unread.ts";
 import { JSON_DEPTH_MAX } from "../../src/protocol/http/json-scanner.ts";
 import type { ProblemName } from "../../src/protocol/http/problem-table.ts";
-import { defaultHeldBackMax, optionsFrom } from "../../src/protocol/platform/node-options.ts";
+import { defaultHeldBackMax, nodeOptionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { NODES_MAX } from "../../src/protocol/platform/placement.ts";
 import { JSON_BODY_BYTES_MAX } from "../../src/protocol/records/append-body.ts";
 import { sessionLimits } from "../../src/protocol/sessions/protocol.ts";
@@ -45,7 +45,7 @@ const disconnected = ["the connection is closed"] as const;
 const recordFails = ["the record fails without retries"] as const;
 const emitThrows = ["[`emit`](handlers.md#emit) throws a `NonRetryableError`"] as const;
 
-const { storageBytesMax, uncommittedBytesMax, requestsMax, readersMax, callBytesMax } = optionsFrom({
+const { storageBytesMax, uncommittedBytesMax, requestsMax, readersMax, callBytesMax } = nodeOptionsFrom({
   TIMBERLINE_PLAN: "paid",
 });
 
@@ -126,7 +126,7 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ],
     [
       "storage of a shard on the free plan, with a reserve of a quarter; less if the cluster has more than five nodes",
-      `${optionsFrom({ TIMBERLINE_PLAN: "free" }).storageBytesMax / 1e9} GB`,
+      `${nodeOptionsFrom({ TIMBERLINE_PLAN: "free" }).storageBytesMax / 1e9} GB`,
       "storage-full",
     ],
     ["appends waiting to be committed", mebibytes(uncommittedBytesMax / 2), "too-many-requests"],

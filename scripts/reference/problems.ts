@@ -1,4 +1,4 @@
-import { leavesOpen } from "../../src/client/failure.ts";
+import { leavesOutcomeUnknown } from "../../src/client/failure.ts";
 import {
   clusterProblems,
   isProblemName,
@@ -32,6 +32,10 @@ function chapter(title: string, names: readonly string[]): string {
 
 function section(name: ProblemName): string {
   const { status, title, description, retryAfterS }: ProblemDefinition = problemTable[name];
-  const next = leavesOpen({ kind: name }) ? ", may have happened" : retryAfterS ? ", try again" : "";
+  const next = leavesOutcomeUnknown({ kind: name })
+    ? ", may have happened"
+    : retryAfterS
+      ? ", try again"
+      : "";
   return `### ${name}\n\n**${title}** (${status}${next}). ${withLinks(description)}`;
 }

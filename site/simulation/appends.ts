@@ -3,7 +3,7 @@ import type { Decision } from "../../src/log/decision.ts";
 import { decodeLogEntry, encodeLogEntry } from "../../src/log/entry-codec.ts";
 import type { Outcome } from "../../src/log/outcome.ts";
 import { decodeRecords, encodeRecords } from "../../src/log/records.ts";
-import { appendCommand, plainState } from "../../src/log/state.ts";
+import { appendCommand, defaultLogState } from "../../src/log/state.ts";
 import { type AppendEntry, type ProducerTuple, toSeq } from "../../src/log/types.ts";
 import type { Incarnation, LogView, ProducerBatch, Tail } from "../../src/log/view.ts";
 import type { Raft } from "../../src/raft/raft.ts";
@@ -98,7 +98,7 @@ const incarnation: Incarnation = {
   id: toIndex(0),
   name: "log",
   deleted: false,
-  state: plainState(toSeq(0), 0),
+  state: defaultLogState(toSeq(0), 0),
   index: toIndex(0),
 };
 

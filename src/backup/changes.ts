@@ -22,7 +22,7 @@ export const copyStart: CopyPosition = { index: toIndex(0), key: SCAN_START };
 export const isCopyStart = ({ key }: CopyPosition): boolean => key === SCAN_START;
 
 /** A part of the stream. One that is from `copyStart` first deletes all keys, so it can follow any other. */
-export interface Changes {
+export interface CopyChanges {
   readonly kind: "changes";
   readonly from: CopyPosition;
   readonly to: CopyPosition;

@@ -7,18 +7,18 @@ import { decodeNames, encodeNames, NAMES_PREFIX, slotOfDigest } from "../log/for
 import { FORGOTTEN_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
 import { decodeLimits, hasLimits, type TenantLimits } from "../log/metadata.ts";
 import type { RecordRange } from "../log/needed.ts";
-import { hasSlot, holds, type Slots, shardIdOf, slotOf } from "../log/slot.ts";
+import { hasSlot, type Slots, shardIdOf, slotOf, slotsHoldLog } from "../log/slot.ts";
 import type { LogId, LogState } from "../log/types.ts";
-import { firstReadable, type Incarnation } from "../log/view.ts";
-import { type FoundLog, withoutGaps } from "./found-logs.ts";
-import { FoundShard, itemsOf } from "./found-shard.ts";
+import { firstReadableSeq, type Incarnation } from "../log/view.ts";
+import { type FoundLog, trimPastGaps } from "./found-logs.ts";
+import { decodeSectionChanges, FoundShard } from "./found-shard.ts";
 import { BackupError } from "./frames.ts";
-import type { Extent, LayerPart } from "./layer.ts";
-import type { Loss, Section, WholeShard } from "./sections.ts";
-import { type FoundLoss, withSuspicion } from "./suspect-states.ts";
+import type { LayerPart, RestoreScope } from "./layer.ts";
+import type { SalvageLoss, Section, WholeShard } from "./sections.ts";
+import { type FoundLoss, markIfSuspect } from "./suspect-states.ts";
 
 /** The contents of a backup, without the records. */
-export interface Contents {
+export interface BackupContents {
   readonly cluster: string;
   /** The shards in slot order, each with its head and end from the last round. */
   readonly shards: readonly WholeShard[];
@@ -42,10 +42,10 @@ export const logKey = (shard: string, id: LogId): string => `${shard} ${id}`;
  * Reads a whole backup. It keeps logs, consumers and the keys of the layer in memory, but no records or
  * snapshots. Throws `BackupError`.
  */
-export async function contentsOf(
+export async function readBackupContents(
   sections: AsyncIterable<Section>,
   readLayer: LayerReader,
-): Promise<Contents> {
+): Promise<BackupContents> {
   const read = await readShards(sections);
   const [first] = read;
   if (first === undefined) throw new BackupError("truncated", "It is empty.");
@@ -71,7 +71,7 @@ export async function contentsOf(
 
 interface ReadShard extends WholeShard {
   readonly found: FoundShard;
-  readonly losses: Loss[];
+  readonly losses: SalvageLoss[];
 }
 
 async function readShards(sections: AsyncIterable<Section>): Promise<readonly ReadShard[]> {
@@ -87,21 +87,21 @@ async function readShards(sections: AsyncIterable<Section>): Promise<readonly Re
     if (shard === null) break;
     if (section.kind === "end") shards.set(shard.head.shard, { ...shard, end: section });
     if (section.kind === "loss") shard.losses.push(section);
-    for (const item of itemsOf(section)) shard.found.add(item);
+    for (const item of decodeSectionChanges(section)) shard.found.add(item);
   }
   return [...shards.values()].sort((a, b) => a.end.slots.from - b.end.slots.from);
 }
 
 function contentsOfShard({ head, end, found, losses: reported }: ReadShard, readLayer: LayerReader) {
   // After a split, each half deletes the other half's logs. Those deletions must not be restored.
-  const own = found.finish().filter((log) => !systemLogs.includes(log.name) && holds(end.slots, log));
+  const own = found.finish().filter((log) => !systemLogs.includes(log.name) && slotsHoldLog(end.slots, log));
   const partOf = readLayer(found, end.slots);
   const logs = own.sort((a, b) => a.id - b.id).map((log) => found.logOf(log, partOf(log)));
   const losses = reported.map(({ cause, at, keys }) => {
     return { shard: head.shard, cause, at, logs: keys === null ? [] : found.namesIn(keys) };
   });
   if (head.salvagedFrom === undefined) return { logs, losses };
-  return { logs: withoutGaps(logs).map((log) => withSuspicion(log, losses)), losses };
+  return { logs: trimPastGaps(logs).map((log) => markIfSuspect(log, losses)), losses };
 }
 
 /**
@@ -164,18 +164,18 @@ export interface RestoreSource extends RecordRange {
  * What is restored, and from where. The key of `sources` is the `logKey` of the incarnation that has the
  * records.
  */
-export interface Selection {
-  readonly extent: Extent;
+export interface RestoreSelection {
+  readonly extent: RestoreScope;
   readonly targets: readonly RestoreTarget[];
   readonly sources: ReadonlyMap<string, RestoreSource>;
-  /** See `Contents.forgotten`. Only a restore of the whole cluster has any. */
+  /** See `BackupContents.forgotten`. Only a restore of the whole cluster has any. */
   readonly forgotten?: readonly Uint8Array[];
 }
 
 const everything = { from: 0, until: Number.POSITIVE_INFINITY, isInherited: false };
 
 /** Selects all logs. A fork stays a fork if the backup has its source. */
-export function allLogs({ logs, forgotten }: Contents): Selection {
+export function selectAllLogs({ logs, forgotten }: BackupContents): RestoreSelection {
   const present = new Set(logs.map(({ shard, id }) => logKey(shard, id)));
   const targets = logs.map((log) => {
     const { fork } = log.state;
@@ -199,11 +199,11 @@ export function allLogs({ logs, forgotten }: Contents): Selection {
  * Selects the log `from`, to be restored as `name`. A fork becomes an independent log, with copies of the
  * records that it inherited. Returns null if there is no such log.
  */
-export function oneLog({ logs }: Contents, from: string, name: string): Selection | null {
+export function selectOneLog({ logs }: BackupContents, from: string, name: string): RestoreSelection | null {
   const log = logs.find((found) => found.name === from && !found.deleted);
   if (log === undefined) return null;
   const { fork, start } = log.state;
-  const earliest = firstReadable(log.state);
+  const earliest = firstReadableSeq(log.state);
   const state = { ...log.state, fork: null, start: fork !== null && earliest < start ? earliest : start };
   const lineage = fork?.lineage ?? [];
   const target = { log, name, state };

@@ -41,7 +41,7 @@ export interface FoundLog {
 }
 
 /** The position from which a union of ranges has every record up to `end`. */
-export const denseUpTo = (end: number, ranges: readonly RecordRange[]): Seq =>
+export const gaplessSuffixStart = (end: number, ranges: readonly RecordRange[]): Seq =>
   toSeq(ranges.find(({ from, until }) => from < end && end <= until)?.from ?? end);
 
 /**
@@ -49,7 +49,7 @@ export const denseUpTo = (end: number, ranges: readonly RecordRange[]): Seq =>
  * gap, but sequence numbers must be dense. Keeping the newest records, and not the oldest, lets producers and
  * readers continue where they were.
  */
-export function withoutGaps(found: readonly FoundLog[]): readonly FoundLog[] {
+export function trimPastGaps(found: readonly FoundLog[]): readonly FoundLog[] {
   const logs = new Map(found.map((log) => [log.id, log]));
   // A fork shows how far its source went, even if the source's last entries are missing.
   for (const { log: id, until } of found.flatMap(({ state }) => state.fork?.lineage ?? [])) {
@@ -62,7 +62,7 @@ export function withoutGaps(found: readonly FoundLog[]): readonly FoundLog[] {
     // If the salvage lacks a source, all records that its fork inherits are missing.
     if (log === undefined) return Number.POSITIVE_INFINITY;
     const { start, fork } = log.state;
-    const denseFrom = denseUpTo(end, log.ranges);
+    const denseFrom = gaplessSuffixStart(end, log.ranges);
     if (denseFrom > start) return denseFrom;
     return fork === null ? 0 : Math.min(start, gapEnd(logs.get(fork.source), start));
   };

@@ -3,21 +3,21 @@
 import type { KeyRange, MapChange } from "../base/map-change.ts";
 import { systemLogs } from "../log/limits.ts";
 import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX, decodeConsumer } from "../log/metadata.ts";
-import { unionOf } from "../log/needed.ts";
+import { unionOfRanges } from "../log/needed.ts";
 import { MapReads } from "../log/state-machine/reads.ts";
 import { keyRanges, ownerOfKey, schema } from "../log/state-machine/schema.ts";
 import { type BatchStep, type LogId, type ProducerTuple, toSeq } from "../log/types.ts";
 import type { Incarnation, MetadataEntry } from "../log/view.ts";
 import { Memtable } from "../store/map/memtable.ts";
 import { decodeChanges } from "./changes.ts";
-import { denseUpTo, type FoundLog } from "./found-logs.ts";
+import { type FoundLog, gaplessSuffixStart } from "./found-logs.ts";
 import type { LayerPart } from "./layer.ts";
 import type { Section } from "./sections.ts";
 
 export type FoundBatch = Omit<BatchStep, "kind">;
 
 /** A change, with those of its values decoded that may not fit into memory all at once. */
-export type Item =
+export type DecodedChange =
   /** The key of a `producer` describes a batch too, but has no records. */
   | { readonly kind: "batch" | "producer"; readonly log: LogId; readonly batch: FoundBatch }
   | { readonly kind: "snapshot"; readonly log: LogId; readonly entry: Omit<MetadataEntry, "key"> }
@@ -26,13 +26,13 @@ export type Item =
 const noBytes = new Uint8Array(0);
 
 /** Throws `CodecError`. */
-export function itemsOf(section: Section): readonly Item[] {
+export function decodeSectionChanges(section: Section): readonly DecodedChange[] {
   if (section.kind === "changes") return decodeChanges(section.data).map(toItem);
   if (section.kind !== "archived") return [];
   return section.batches.map((batch) => ({ kind: "batch", log: section.log, batch }));
 }
 
-function toItem(change: MapChange): Item {
+function toItem(change: MapChange): DecodedChange {
   const log = change.kind === "put" ? ownerOfKey(change.key) : null;
   if (change.kind !== "put" || log === null) return { kind: "other", change };
   const [, batch] = schema.batches(log).decode(change) ?? [];
@@ -63,7 +63,7 @@ export class FoundShard {
     this.name = name;
   }
 
-  add(item: Item): void {
+  add(item: DecodedChange): void {
     if (item.kind === "other") this.#map.apply(item.change);
     else if (item.kind === "snapshot") this.#addSnapshot(item.log, item.entry);
     else if (item.kind === "batch") this.#addRecords(item.log, item.batch);
@@ -117,7 +117,7 @@ export class FoundShard {
   }
 
   logOf({ id, name, state, deleted }: Incarnation, layer: LayerPart): FoundLog {
-    const ranges = unionOf(this.#records.get(id) ?? []);
+    const ranges = unionOfRanges(this.#records.get(id) ?? []);
     const { seq: tail, timestamp } = schema.tail(id).get(this.#map) ?? {
       seq: toSeq(Math.max(state.start, state.earliest, ranges.at(-1)?.until ?? 0, layer.reached)),
       timestamp: state.createdAt,
@@ -133,7 +133,7 @@ export class FoundShard {
       deleted,
       tail,
       timestamp,
-      denseFrom: denseUpTo(tail, ranges),
+      denseFrom: gaplessSuffixStart(tail, ranges),
       ranges,
       closedBy: this.#closedBy.get(id) ?? null,
       consumers: new Map(consumers),

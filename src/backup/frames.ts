@@ -2,7 +2,7 @@
  * The lowest layer of a backup file: a sequence of frames, each with a length, a checksum and a payload. A
  * payload is only passed on once its checksum matches. `sections.ts` defines what is inside.
  */
-import { viewOf } from "../base/bytes.ts";
+import { dataViewOf } from "../base/bytes.ts";
 import { crc32c } from "../raft/crc32c.ts";
 
 /**
@@ -41,7 +41,7 @@ function checksumOf(length: Uint8Array, payload: Uint8Array): number {
 }
 
 /** Frames a payload with its length and checksum. */
-export function frame(payload: Uint8Array): Uint8Array<ArrayBuffer> {
+export function encodeFrame(payload: Uint8Array): Uint8Array<ArrayBuffer> {
   const bytes = new Uint8Array(HEAD_BYTES + payload.length);
   const head = new DataView(bytes.buffer);
   head.setUint32(0, payload.length);
@@ -51,7 +51,7 @@ export function frame(payload: Uint8Array): Uint8Array<ArrayBuffer> {
 }
 
 /** Yields the payload of each frame, wherever the chunks' boundaries fall. Throws `BackupError`. */
-export async function* framesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+export async function* readFrames(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const pieces = new ByteQueue();
   /** The head of the frame whose payload is still to come. */
   let head: Uint8Array | null = null;
@@ -61,7 +61,7 @@ export async function* framesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerat
       head ??= pieces.take(HEAD_BYTES);
       const payload = head && pieces.take(lengthIn(head));
       if (head === null || payload === null) break;
-      if (checksumOf(head.subarray(0, 4), payload) !== viewOf(head).getUint32(4)) throw damaged();
+      if (checksumOf(head.subarray(0, 4), payload) !== dataViewOf(head).getUint32(4)) throw damaged();
       yield payload;
       head = null;
     }
@@ -70,7 +70,7 @@ export async function* framesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerat
 }
 
 function lengthIn(head: Uint8Array): number {
-  const length = viewOf(head).getUint32(0);
+  const length = dataViewOf(head).getUint32(0);
   if (length > PAYLOAD_BYTES_MAX) throw damaged();
   return length;
 }

@@ -6,7 +6,7 @@
  * unchanged at the release, it was never interrupted, whatever the clocks did.
  */
 
-import { decodeWith, encodeWith, objectOf, toNumber } from "../base/packed.ts";
+import { decodeWith, encodeWith, objectCodec, toNumber } from "../base/packed.ts";
 import { BACKUPS_LOG } from "../log/limits.ts";
 import type { Lease } from "../log/outcome.ts";
 import type { MetadataCommand } from "../log/types.ts";
@@ -18,10 +18,10 @@ export const HOLD_KEY = "hold";
 /** The hold is a lease without a holder. The leader may remove it once it is no longer in force. */
 type HoldLease = Pick<Lease, "until" | "ms">;
 
-export const holdCodec = objectOf<HoldLease>({ until: toNumber, ms: toNumber });
+export const holdCodec = objectCodec<HoldLease>({ until: toNumber, ms: toNumber });
 
 /** Null if the shard is not held. */
-export function holdIn(view: LogView): HoldLease | null {
+export function readBackupHold(view: LogView): HoldLease | null {
   const log = view.incarnation(BACKUPS_LOG);
   const stored = log && view.metadata(log.id, HOLD_KEY);
   return stored && decodeWith(holdCodec, stored.value);

@@ -3,7 +3,7 @@
 import type { Seq, StoredBatch } from "../log/types.ts";
 
 /** What is restored: all logs, one log under its own name, or one log under another name. */
-export type Extent = "cluster" | "log" | "copy";
+export type RestoreScope = "cluster" | "log" | "copy";
 
 /** What the layer has for one log of a backup. */
 export interface LayerPart {
@@ -18,7 +18,7 @@ export interface LayerPart {
 }
 
 export interface RestoredRecords {
-  readonly extent: Extent;
+  readonly extent: RestoreScope;
   readonly tail: Seq;
   /** The position after the last batch that is older than a timestamp, or 0 if there is none. */
   readonly seek: (timestamp: number) => number;

@@ -12,13 +12,13 @@ import { restoredEpochs } from "../log/epochs.ts";
 import { FORGOTTEN_LOG, PRODUCER_MEMORY_MS } from "../log/limits.ts";
 import { decodeAppSnapshot } from "../log/metadata.ts";
 import { sliceBatch } from "../log/records.ts";
-import { isIncomplete, keepAll } from "../log/state.ts";
-import { settingsOf } from "../log/state-codec.ts";
+import { isBeingRestored, keepAll } from "../log/state.ts";
+import { nonDefaultSettings } from "../log/state-codec.ts";
 import { type LogId, type RestoreCommand, type RestoreStep, type Seq, toSeq } from "../log/types.ts";
-import { logKey, type RestoreSource, type RestoreTarget, type Selection } from "./contents.ts";
-import { type FoundBatch, type Item, itemsOf } from "./found-shard.ts";
+import { logKey, type RestoreSelection, type RestoreSource, type RestoreTarget } from "./contents.ts";
+import { type DecodedChange, decodeSectionChanges, type FoundBatch } from "./found-shard.ts";
 import { BackupError } from "./frames.ts";
-import { type Extent, SoughtPositions } from "./layer.ts";
+import { type RestoreScope, SoughtPositions } from "./layer.ts";
 import type { Section } from "./sections.ts";
 
 export interface BackupReplayOptions {
@@ -44,9 +44,9 @@ const SORTED_MAX = 500_000;
  * meets segments last, so the file has records 100 to 199 before records 0 to 99. Instead of buffering the
  * batches that come too early, the restore leaves them for the next pass.
  */
-export async function* stepsOf(
+export async function* generateRestoreSteps(
   read: () => AsyncIterable<Section>,
-  selection: Selection,
+  selection: RestoreSelection,
   options: BackupReplayOptions,
   sortedMax = SORTED_MAX,
 ): AsyncGenerator<RestoreCommand> {
@@ -67,7 +67,7 @@ export async function* stepsOf(
 
 class Replay {
   readonly #read: () => AsyncIterable<Section>;
-  readonly #selection: Selection;
+  readonly #selection: RestoreSelection;
   readonly #options: BackupReplayOptions;
   /** The current tail of each log whose restore has begun. */
   readonly #tails = new Map<RestoreTarget, Seq>();
@@ -80,7 +80,7 @@ class Replay {
   /** How often a log has begun or grown. */
   moves = 0;
 
-  constructor(read: () => AsyncIterable<Section>, selection: Selection, options: BackupReplayOptions) {
+  constructor(read: () => AsyncIterable<Section>, selection: RestoreSelection, options: BackupReplayOptions) {
     for (const target of selection.targets)
       if (target.log.layer.soughtTimes.length > 0)
         this.#positions.set(target, new SoughtPositions(target.log.layer));
@@ -182,12 +182,13 @@ class Replay {
   }
 
   /** Reads the backup once, and yields the selected logs' items of one kind. */
-  async *#pass<Kind extends Exclude<Item["kind"], "other">>(kind: Kind) {
-    const isWanted = (item: Item): item is Item & { kind: Kind; log: LogId } => item.kind === kind;
+  async *#pass<Kind extends Exclude<DecodedChange["kind"], "other">>(kind: Kind) {
+    const isWanted = (item: DecodedChange): item is DecodedChange & { kind: Kind; log: LogId } =>
+      item.kind === kind;
     let shard = "";
     for await (const section of this.#read()) {
       if (section.kind === "head") shard = section.shard;
-      for (const item of itemsOf(section).filter(isWanted)) {
+      for (const item of decodeSectionChanges(section).filter(isWanted)) {
         const source = this.#selection.sources.get(logKey(shard, item.log));
         if (source !== undefined) yield [source, item] as const;
       }
@@ -226,18 +227,18 @@ class Replay {
     return fork === null ? undefined : this.#selection.sources.get(logKey(log.shard, fork.source))?.target;
   }
 
-  *finish(target: RestoreTarget, extent: Extent): Generator<RestoreCommand> {
+  *finish(target: RestoreTarget, extent: RestoreScope): Generator<RestoreCommand> {
     const { log, state } = target;
     const { tail, timestamp, deleted, closedBy: producer } = log;
     // This log was being restored when it was backed up, so it has only a part of its records.
-    if (isIncomplete(log) && !deleted) return;
+    if (isBeingRestored(log) && !deleted) return;
     for (const [consumer, position] of log.consumers)
       yield this.#step(target, { kind: "consumer", consumer, position: toSeq(Math.min(position, tail)) });
     const seek = (time: number): number => this.#positions.get(target)?.at(time) ?? 0;
     for (const value of log.layer.steps({ extent, tail, seek }))
       yield this.#step(target, { kind: "layer", value });
     const forever = this.#options.keepsAll && { retention: keepAll, ttlS: null, expiresAt: null };
-    const settings = settingsOf({ ...state, ...forever });
+    const settings = nonDefaultSettings({ ...state, ...forever });
     const { closed, closedBy, writerSeq, fencingToken } = state;
     const earliest = deleted ? tail : toSeq(Math.min(state.earliest, tail));
     const last = { ...settings, earliest, closed, closedBy, writerSeq, fencingToken };

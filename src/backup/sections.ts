@@ -15,7 +15,7 @@
 import type { KeyRange } from "../base/map-change.ts";
 import {
   CodecError,
-  listOf,
+  listCodec,
   nullable,
   pack,
   toBoolean,
@@ -30,17 +30,23 @@ import { batchCodec } from "../log/entry-codec.ts";
 import { clusterNameOf, SLOTS, type Slots, shardNameAt } from "../log/slot.ts";
 import type { LoggedBatch, LogId } from "../log/types.ts";
 import type { Index } from "../raft/types.ts";
-import { type Changes, type CopyPosition, copyStart, isCopyStart } from "./changes.ts";
-import { BackupError, frame, framesOf } from "./frames.ts";
+import { type CopyChanges, type CopyPosition, copyStart, isCopyStart } from "./changes.ts";
+import { BackupError, encodeFrame, readFrames } from "./frames.ts";
 
 /** The version of the file format. It includes the keys and values of `schema.ts`. */
 export const BACKUP_VERSION = 6;
 const MAGIC = "timberline-backup";
 
 /** The payload of one frame. Raft indexes, and therefore log ids, are only unique within a shard. */
-export type Section = Head | Changes | Archived | Loss | End | { readonly kind: "seal" };
+export type Section =
+  | HeadSection
+  | CopyChanges
+  | Archived
+  | SalvageLoss
+  | EndSection
+  | { readonly kind: "seal" };
 
-export interface Head {
+export interface HeadSection {
   readonly kind: "head";
   /** The name of the shard. The first shard has the name of its cluster. */
   readonly shard: string;
@@ -59,11 +65,11 @@ export interface Head {
  */
 export type SalvagedFrom = "leader" | "nobody" | { readonly node: number; readonly lastTerm: number };
 
-const fieldsOfSource = ({ salvagedFrom: from }: Head): readonly (string | number)[] =>
+const fieldsOfSource = ({ salvagedFrom: from }: HeadSection): readonly (string | number)[] =>
   typeof from === "object" ? [from.node, from.lastTerm] : from === undefined ? [] : [from];
 
 /** Whether two heads describe the same source, so that one download can continue the other. */
-export const isSameSource = (head: Head, earlier: Head): boolean =>
+export const isSameSource = (head: HeadSection, earlier: HeadSection): boolean =>
   head.shard === earlier.shard &&
   head.since === earlier.since &&
   String(fieldsOfSource(head)) === String(fieldsOfSource(earlier));
@@ -85,7 +91,7 @@ const lossCauses = ["damaged-page", "damaged-log", "partial-snapshot", "lost-spl
  * - `lost-split`: the new shard whose first slot is `at`.
  * - `silent-node`: the node whose id is `at`.
  */
-export interface Loss {
+export interface SalvageLoss {
   readonly kind: "loss";
   readonly cause: (typeof lossCauses)[number];
   readonly at: number;
@@ -93,7 +99,7 @@ export interface Loss {
 }
 
 /** The end of a shard's turn in a round. `at` is the time, in ms since the epoch. */
-export interface End {
+export interface EndSection {
   readonly kind: "end";
   readonly index: Index;
   readonly at: number;
@@ -105,15 +111,20 @@ export interface End {
 const positionCodec = tuple<CopyPosition>({ index: toRaftIndex, key: nullable(toText) });
 
 const codecs = {
-  changes: tuple<Changes>({ kind: () => "changes", from: positionCodec, to: positionCodec, data: toBytes }),
-  archived: tuple<Archived>({ kind: () => "archived", log: toRaftIndex, batches: listOf(batchCodec) }),
-  loss: tuple<Loss>({
+  changes: tuple<CopyChanges>({
+    kind: () => "changes",
+    from: positionCodec,
+    to: positionCodec,
+    data: toBytes,
+  }),
+  archived: tuple<Archived>({ kind: () => "archived", log: toRaftIndex, batches: listCodec(batchCodec) }),
+  loss: tuple<SalvageLoss>({
     kind: () => "loss",
     cause: toCause,
     at: toNatural,
     keys: nullable(tuple<KeyRange>({ from: toText, until: toText })),
   }),
-  end: tuple<End>({
+  end: tuple<EndSection>({
     kind: () => "end",
     index: toRaftIndex,
     at: toNatural,
@@ -124,17 +135,17 @@ const codecs = {
 
 /** The head and the end of a shard in one round. */
 export interface WholeShard {
-  readonly head: Head;
-  readonly end: End;
+  readonly head: HeadSection;
+  readonly end: EndSection;
 }
 
-/** Encodes a section, for `sectionsOf` to read. */
+/** Encodes a section, for `readSections` to read. */
 export function encodeSection(section: Section): Uint8Array<ArrayBuffer> {
-  return frame(payloadOf(section));
+  return encodeFrame(encodeSectionPayload(section));
 }
 
 /** A section without its frame. */
-export const payloadOf = (section: Section): Uint8Array => pack(fieldsOf(section));
+export const encodeSectionPayload = (section: Section): Uint8Array => pack(fieldsOf(section));
 
 function fieldsOf(section: Section): readonly unknown[] {
   switch (section.kind) {
@@ -160,7 +171,7 @@ export class BackupPosition {
   /** How many rounds are complete. */
   rounds = 0;
   /** The head of the current shard, or null if a head must come next. */
-  head: Head | null = null;
+  head: HeadSection | null = null;
   /** How far each shard has got, by its first slot. */
   readonly #copied = new Map<number, CopyPosition>();
   /** The shards of the previous round. */
@@ -201,12 +212,12 @@ export class BackupPosition {
     return isCopyStart(from) || (from.index === this.copied.index && from.key === this.copied.key);
   }
 
-  #isNextEnd({ index, slots: { from, until }, isCurrent }: End): boolean {
+  #isNextEnd({ index, slots: { from, until }, isCurrent }: EndSection): boolean {
     const hasAll = index === this.copied.index && (!isCurrent || this.copied.key === null);
     return hasAll && from === this.slot && from < until && until <= SLOTS;
   }
 
-  #isNextShard(head: Head): boolean {
+  #isNextShard(head: HeadSection): boolean {
     const earlier = this.#earlier.find(({ end }) => end.slots.from === this.slot);
     if (earlier !== undefined) return isSameSource(head, earlier.head);
     const { shard } = this.shards[0]?.head ?? head;
@@ -234,9 +245,9 @@ export class BackupPosition {
 }
 
 /** Yields the sections of a whole backup. Throws `BackupError` at the first fault. */
-export async function* sectionsOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Section> {
+export async function* readSections(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Section> {
   const position = new BackupPosition();
-  for await (const payload of framesOf(chunks)) {
+  for await (const payload of readFrames(chunks)) {
     const section = decodeSection(payload, position.isEmpty);
     if (!position.isNext(section)) throw misplaced(section, position);
     position.pass(section);
@@ -277,7 +288,7 @@ export function decodeSection(payload: Uint8Array, isFirst: boolean): Section {
   }
 }
 
-function toHead([version, shard, since, from, lastTerm]: readonly unknown[]): Head {
+function toHead([version, shard, since, from, lastTerm]: readonly unknown[]): HeadSection {
   if (toNatural(version) > BACKUP_VERSION)
     throw new BackupError("newer", "It was written by a newer version of Timberline. Upgrade to read it.");
   if (version !== BACKUP_VERSION) throw new CodecError("this format was never released");
@@ -287,7 +298,7 @@ function toHead([version, shard, since, from, lastTerm]: readonly unknown[]): He
   return { ...head, salvagedFrom: { node: toNatural(from), lastTerm: toNatural(lastTerm) } };
 }
 
-function toCause(field: unknown): Loss["cause"] {
+function toCause(field: unknown): SalvageLoss["cause"] {
   const cause = lossCauses.find((one) => one === field);
   if (cause === undefined) throw new CodecError("a loss has no known cause");
   return cause;

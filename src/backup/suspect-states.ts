@@ -7,16 +7,16 @@
 import { LAYER_LOG } from "../log/limits.ts";
 import { slotOfLog } from "../log/slot.ts";
 import type { FoundLog } from "./found-logs.ts";
-import type { Loss } from "./sections.ts";
+import type { SalvageLoss } from "./sections.ts";
 
-export interface FoundLoss extends Pick<Loss, "cause" | "at"> {
+export interface FoundLoss extends Pick<SalvageLoss, "cause" | "at"> {
   readonly shard: string;
   /** The logs that may have had keys in a damaged map page, if their names are still known. */
   readonly logs: readonly string[];
 }
 
 /** The log with `isSuspect` set, if it has a state that one of its shard's losses may affect. */
-export function withSuspicion(log: FoundLog, losses: readonly FoundLoss[]): FoundLog {
+export function markIfSuspect(log: FoundLog, losses: readonly FoundLoss[]): FoundLog {
   const isAffected = losses.some((loss) => affects(loss, log));
   return isAffected && log.layer.hasState && !log.deleted ? { ...log, isSuspect: true } : log;
 }

@@ -8,7 +8,7 @@ const LOOP_BYTES_MAX = 12;
 const WORD_LOOP_BYTES_MAX = 256;
 
 /** A view on the same memory. */
-export const viewOf = (bytes: Uint8Array): DataView =>
+export const dataViewOf = (bytes: Uint8Array): DataView =>
   new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
 const base64Digits = utf8.encode("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
@@ -21,7 +21,7 @@ const samples: object[] = [];
  * forgets its hidden class and discards all code that was optimized for it. Large batches trigger such a
  * collection several times a second.
  */
-export function keepShape(sample: object): void {
+export function pinHiddenClass(sample: object): void {
   samples.push(sample);
 }
 
@@ -62,7 +62,7 @@ export class ByteWriter {
   /** Copies four bytes at a time. The last word may overlap the one before. */
   #copyWords(source: Uint8Array, start: number, size: number, at: number): void {
     if (this.#copying?.source !== source)
-      this.#copying = { source, from: viewOf(source), to: viewOf(this.#bytes) };
+      this.#copying = { source, from: dataViewOf(source), to: dataViewOf(this.#bytes) };
     const { from, to } = this.#copying;
     const last = size - 4;
     for (let i = 0; i < last; i += 4) to.setInt32(at + i, from.getInt32(start + i, true), true);
@@ -125,7 +125,7 @@ export class ByteWriter {
   }
 }
 
-keepShape(new ByteWriter(0));
+pinHiddenClass(new ByteWriter(0));
 
 /** The bytes of all parts, one after the other. */
 export function concat(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {

@@ -6,7 +6,7 @@ export interface GoldenRow {
   rewrite(bytes: Uint8Array): Uint8Array;
 }
 
-export function golden<T>(
+export function goldenRow<T>(
   encode: (value: T) => Uint8Array,
   decode: (bytes: Uint8Array) => T,
   value: NoInfer<T>,
@@ -15,7 +15,7 @@ export function golden<T>(
 }
 
 /** The names of the rows that this build reads or writes wrongly. `bytes` has each in Base64. */
-export function misreadAmong(
+export function findMisreadRows(
   rows: Readonly<Record<string, GoldenRow>>,
   bytes: Readonly<Record<string, string>>,
 ): readonly string[] {

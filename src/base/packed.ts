@@ -130,7 +130,7 @@ export function tuple<T>(layout: Layout<T>): Codec<T, unknown[]> {
  * The codec of an object that is written as a map. That is larger than a `tuple`, but it keeps unknown
  * fields, so code that is rolled back does not drop them. Only an `optional` field may be missing.
  */
-export function objectOf<T extends object>(layout: Layout<T>): Codec<T> {
+export function objectCodec<T extends object>(layout: Layout<T>): Codec<T> {
   const fields = Object.entries<Form<unknown>>(layout).map(([name, form]) => ({ name, ...codecOf(form) }));
   return {
     write: (value) => {
@@ -151,13 +151,13 @@ export function objectOf<T extends object>(layout: Layout<T>): Codec<T> {
   };
 }
 
-/** Either of two codecs from `objectOf`. Only the objects of the first have the field `name`. */
-export function eitherObject<A, B>(name: keyof A, first: Codec<A>, second: Codec<B>): Codec<A | B> {
+/** Either of two codecs from `objectCodec`. Only the objects of the first have the field `name`. */
+export function unionCodec<A, B>(name: keyof A, first: Codec<A>, second: Codec<B>): Codec<A | B> {
   const codecFor = (map: unknown): Codec<A | B> => (name in Object(map) ? first : second);
   return { write: (value) => codecFor(value).write(value), read: (field) => codecFor(field).read(field) };
 }
 
-/** A field that an object from `objectOf` may lack. */
+/** A field that an object from `objectCodec` may lack. */
 export function optional<T>(form: Form<T>): Codec<T | undefined> {
   const { write, read } = codecOf(form);
   return {
@@ -175,12 +175,12 @@ export function nullable<T>(form: Form<T>): Codec<T | null> {
   };
 }
 
-export function listOf<T>(form: Form<T>): Codec<readonly T[]> {
+export function listCodec<T>(form: Form<T>): Codec<readonly T[]> {
   const { write, read } = codecOf(form);
   return { write: (values) => values.map(write), read: (field) => toList(field).map(read) };
 }
 
-export function pairOf<A, B>(firstForm: Form<A>, secondForm: Form<B>): Codec<readonly [A, B]> {
+export function pairCodec<A, B>(firstForm: Form<A>, secondForm: Form<B>): Codec<readonly [A, B]> {
   const [first, second] = [codecOf(firstForm), codecOf(secondForm)];
   return {
     write: ([a, b]) => [first.write(a), second.write(b)],

@@ -3,7 +3,7 @@
  * changes the linked list of an `LRUCache`. The others would never evict again, or never stop evicting. So a
  * cache whose last use did not finish is replaced by an empty one (decision 71).
  */
-export class Rebuildable<Cache> {
+export class RebuildableCache<Cache> {
   readonly #build: () => Cache;
   /** Null during a use. */
   #cache: Cache | null = null;

@@ -19,13 +19,13 @@ export function softInvariant(condition: boolean, message: string): void {
 }
 
 /** Returns `count - amount`, and checks that it isn't negative. `what` names the count in the error. */
-export function lowered(count: number, amount: number, what: string): number {
+export function checkedSubtract(count: number, amount: number, what: string): number {
   softInvariant(amount <= count, `${what} went below zero`);
   return count - amount;
 }
 
 /** Returns `next`, and checks that it isn't before `position`. `what` names the position in the error. */
-export function advanced<T extends number>(position: T, next: T, what: string): T {
+export function checkedAdvance<T extends number>(position: T, next: T, what: string): T {
   softInvariant(next >= position, `${what} went back`);
   return next;
 }

@@ -1,2 +1,2 @@
 /** A natural number as a part of a key, so that keys sort by it. */
-export const sortable = (number: number): string => String(Math.ceil(number)).padStart(16, "0");
+export const sortableNumber = (number: number): string => String(Math.ceil(number)).padStart(16, "0");

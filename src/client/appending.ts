@@ -8,7 +8,7 @@ import { UNREACHABLE_SEQ } from "../protocol/transport/settling.ts";
 import { encodeBatch, encodeRecord, type RecordInput, type Schema } from "./codec.ts";
 import { type ApiRequest, type Connection, logPath, type QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
-import { isUnfit } from "./failure.ts";
+import { isBadRecordsError } from "./failure.ts";
 import type { Signalled } from "./options.ts";
 
 /** The options of `Log.append`. */
@@ -55,7 +55,7 @@ const apiNames: Readonly<Record<keyof AppendTerms, string>> = {
 };
 
 /** Renames the options for the API, for use in a query string or a session message. */
-export function apiTerms(terms: AppendTerms): QueryParameters {
+export function toApiParameters(terms: AppendTerms): QueryParameters {
   return Object.fromEntries(
     Object.entries(apiNames).map(([name, api]) => [api, terms[name as keyof AppendTerms]]),
   );
@@ -106,7 +106,7 @@ export async function appendBatch(
   const request = {
     method: "POST",
     path: logPath(log, "records"),
-    query: { ...apiTerms(terms), create: create === false ? false : untyped },
+    query: { ...toApiParameters(terms), create: create === false ? false : untyped },
     headers: {
       "Content-Type": "application/json",
       "Producer-Id": producer.id,
@@ -165,7 +165,7 @@ export async function appendWithId<In>(
     if (!isProblem(error, "invalid-value", "batch-mismatch")) throw error;
     return send(given, producer, { expectedSeq: UNREACHABLE_SEQ }).catch((answer) => {
       const isAbsent =
-        isUnfit(answer) || isProblem(answer, "sequence-mismatch", "log-not-found", "log-closed");
+        isBadRecordsError(answer) || isProblem(answer, "sequence-mismatch", "log-not-found", "log-closed");
       throw isAbsent ? error : answer;
     });
   }
@@ -190,7 +190,7 @@ export class ProducerPool {
   #free: BatchNumber[] = [];
 
   async run<T>(append: (batch: BatchNumber) => Promise<T>): Promise<T> {
-    const batch = this.#free.pop() ?? { id: sortedId(), epoch: 0, seq: 0 };
+    const batch = this.#free.pop() ?? { id: timeSortedId(), epoch: 0, seq: 0 };
     try {
       const result = await append(batch);
       this.#free.push({ ...batch, seq: batch.seq + 1 });
@@ -224,4 +224,4 @@ export function randomId(): string {
  * ids, right after its tail. So the newest share a page with that tail, where each random id would cost the
  * write of another page. A wrong clock costs no more than that, and the record shows its time anyway.
  */
-export const sortedId = (now = Date.now()): string => ((-now / 60_000) >>> 0).toString(16) + randomId();
+export const timeSortedId = (now = Date.now()): string => ((-now / 60_000) >>> 0).toString(16) + randomId();

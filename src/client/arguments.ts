@@ -11,7 +11,7 @@ export class ArgumentError extends TypeError {}
 export type TypeRule = readonly [expected: string, fits: (value: unknown) => boolean];
 
 /** A rule for each option. The type check fails if a new option has none. */
-export type Rules<Options> = Readonly<Record<keyof Options, TypeRule>>;
+export type OptionRules<Options> = Readonly<Record<keyof Options, TypeRule>>;
 
 /** Returns the value. Throws a `TypeError` if it breaks the rule. */
 export function checkedValue<T>(name: string, value: T, [expected, fits]: TypeRule): T {
@@ -23,7 +23,7 @@ export function checkedValue<T>(name: string, value: T, [expected, fits]: TypeRu
  * Returns the options. Throws a `TypeError` if one is unknown or breaks its rule. Only `undefined` means that
  * an option is not set.
  */
-export function checkedOptions<T extends object>(options: T, rules: NoInfer<Rules<T>>): T {
+export function checkedOptions<T extends object>(options: T, rules: NoInfer<OptionRules<T>>): T {
   for (const [name, value] of Object.entries(checkedValue("options", options, anObject))) {
     if (value === undefined) continue;
     if (!Object.hasOwn(rules, name))
@@ -54,18 +54,18 @@ function shown(value: unknown): string {
   return Object(value) === value || typeof value === "bigint" ? `of type ${classOf(value)}` : String(value);
 }
 
-export const among = (...values: readonly unknown[]): TypeRule => [
+export const oneOfValues = (...values: readonly unknown[]): TypeRule => [
   values.map((value) => JSON.stringify(value)).join(" or "),
   (value) => values.includes(value),
 ];
 
-export const either = (...rules: readonly TypeRule[]): TypeRule => [
+export const anyOfRules = (...rules: readonly TypeRule[]): TypeRule => [
   rules.map(([expected]) => expected).join(" or "),
   (value) => rules.some(([, fits]) => fits(value)),
 ];
 
 /** An object that has this field and no other. */
-export const only = (field: string, [, fits]: TypeRule): TypeRule => [
+export const objectWithOnly = (field: string, [, fits]: TypeRule): TypeRule => [
   `{ ${field} }`,
   (value) => String(Object.keys(Object(value))) === field && fits(Object(value)[field]),
 ];
@@ -84,7 +84,7 @@ export const anId: TypeRule = matching(
   "1 to 255 visible ASCII characters without a comma",
   /^[!-+\--~]{1,255}$/,
 );
-export const aBoolean: TypeRule = among(true, false);
+export const aBoolean: TypeRule = oneOfValues(true, false);
 export const anAmount: TypeRule = ["a number from 0", (value) => typeof value === "number" && value >= 0];
 export const aCount: TypeRule = [
   "an integer from 0",
@@ -94,7 +94,7 @@ export const aDate: TypeRule = [
   "a valid Date",
   (value) => classOf(value) === "Date" && !Number.isNaN(Number(value)),
 ];
-export const aDuration: TypeRule = either(anAmount, aName);
+export const aDuration: TypeRule = anyOfRules(anAmount, aName);
 export const aFunction: TypeRule = ["a function", (value) => typeof value === "function"];
 export const anArray: TypeRule = ["an array", Array.isArray];
 export const anObject: TypeRule = ["a plain object", (value) => classOf(value) === "Object"];

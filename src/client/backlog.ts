@@ -4,9 +4,9 @@
 // Invariants: batches leave the backlog in order, and a batch is sealed when it is first sent. If a record
 // could join it later, the log would refuse the retry as a different batch.
 
-import { lowered } from "../base/soft-invariant.ts";
-import { byTimer } from "../isolate/timers.ts";
-import { type Appended, type AppendTerms, type BatchNumber, randomId, sortedId } from "./appending.ts";
+import { checkedSubtract } from "../base/soft-invariant.ts";
+import { startPlainTimer } from "../isolate/timers.ts";
+import { type Appended, type AppendTerms, type BatchNumber, randomId, timeSortedId } from "./appending.ts";
 import { ArgumentError } from "./arguments.ts";
 import type { LogRecord } from "./codec.ts";
 
@@ -76,7 +76,7 @@ export class Backlog {
     this.#memory += bytes + RECORD_COST;
     batch.closesLog = closesLog;
     if (closesLog || batch.count === this.#limits.batchRecords) this.flush();
-    else this.#cancelTimer ??= byTimer(this.#limits.lingerMs, () => this.flush());
+    else this.#cancelTimer ??= startPlainTimer(this.#limits.lingerMs, () => this.flush());
     return position;
   }
 
@@ -93,7 +93,7 @@ export class Backlog {
   shift(): PendingBatch | undefined {
     const first = this.batches.shift();
     const memory = first === undefined ? 0 : first.bytes + first.count * RECORD_COST;
-    this.#memory = lowered(this.#memory, memory, "the memory of a producer");
+    this.#memory = checkedSubtract(this.#memory, memory, "the memory of a producer");
     if (this.batches.length === 0) this.#stopWaiting();
     return first;
   }
@@ -232,7 +232,7 @@ export class Sequencer {
    */
   #firstNumber(): BatchNumber {
     const { name, epoch = this.#createdAt || Date.now() } = this.#identity;
-    const instance = name === undefined ? { id: sortedId() } : { id: name, nonce: randomNonce() };
+    const instance = name === undefined ? { id: timeSortedId() } : { id: name, nonce: randomNonce() };
     return { ...instance, epoch: epoch * EPOCHS_EACH, seq: 0 };
   }
 

@@ -6,7 +6,7 @@ import { isProblem, isRefusal } from "./errors.ts";
  * whether the hold is known to have lasted. Throws the errors of `read`, and `TimberlineError` if the cluster
  * refuses.
  */
-export async function whileHeld(
+export async function whileOutputsHeld(
   connection: Connection,
   ms: number,
   read: () => Promise<unknown>,

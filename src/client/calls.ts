@@ -1,16 +1,16 @@
 // Calls a handler, exactly once. Every attempt has the same id, so asking again never applies a record twice.
 
-import { type AppendOptions, sortedId } from "./appending.ts";
+import { type AppendOptions, timeSortedId } from "./appending.ts";
 import {
   aBoolean,
   aDuration,
   aName,
   anId,
   anObject,
+  anyOfRules,
   aSignal,
   checkedJson,
   checkedOptions,
-  either,
 } from "./arguments.ts";
 import { encodeRecord, type RecordInput } from "./codec.ts";
 import { type ApiRequest, type AttemptHistory, type Connection, logPath, pathSegment } from "./connection.ts";
@@ -160,7 +160,7 @@ const callRules = {
   id: anId,
   caller: aName,
   create: aBoolean,
-  recreate: either(aBoolean, anObject),
+  recreate: anyOfRules(aBoolean, anObject),
   timeout: aDuration,
   signal: aSignal,
 };
@@ -190,7 +190,7 @@ function prepareCall(
   record: RecordInput,
   options: CallOptions,
 ): PreparedCall {
-  const { id = sortedId(), caller, create = connection.options.createsLogs, recreate = false } = options;
+  const { id = timeSortedId(), caller, create = connection.options.createsLogs, recreate = false } = options;
   const history = { isUncertain: false };
   const { [directCalls]: serve }: OwnOptions = connection.options;
   const idempotencyKey = JSON.stringify(id);

@@ -3,7 +3,7 @@
 import { aCount, aName, anObject, checkedOptions, checkedValue } from "./arguments.ts";
 import type { ClusterConfiguration, ClusterStatus, Region } from "./cluster-status.ts";
 import { type Connection, pathSegment } from "./connection.ts";
-import { membersChangeRules, shardRules, signalIn } from "./option-rules.ts";
+import { checkedSignal, membersChangeRules, shardRules } from "./option-rules.ts";
 import type { Signalled } from "./options.ts";
 
 /** The nodes to add and the members to remove. Pass both to replace members in one change. */
@@ -87,7 +87,7 @@ export class Cluster {
    * @example console.log(await cluster.metrics());
    */
   async metrics(options: Signalled = {}): Promise<string> {
-    const signal = signalIn(options);
+    const signal = checkedSignal(options);
     return this.#connection().request({ path: "/metrics", signal }, ({ text }) => text);
   }
 
@@ -96,7 +96,7 @@ export class Cluster {
    * @example for await (const { prefix, bytes } of cluster.tenants()) console.log(prefix, bytes);
    */
   tenants(options: Signalled = {}): AsyncGenerator<Tenant, void, undefined> {
-    const signal = signalIn(options);
+    const signal = checkedSignal(options);
     // This route has a fixed page size, so don't send the default `limit` of `list`.
     return this.#connection().list("tenants", "cluster/tenants", { query: { limit: undefined }, signal });
   }
@@ -106,7 +106,7 @@ export class Cluster {
    * @example const { bytes, limits } = await cluster.tenant("acme/");
    */
   async tenant(prefix: string, options: Signalled = {}): Promise<Tenant> {
-    const signal = signalIn(options);
+    const signal = checkedSignal(options);
     return this.#connection().ask("GET", `cluster/tenants/${pathSegment(prefix)}`, { signal });
   }
 
@@ -116,7 +116,7 @@ export class Cluster {
    */
   async limit(prefix: string, limits: Partial<Limits>, options: Signalled = {}): Promise<Limits> {
     checkedValue("limits", limits, anObject);
-    const signal = signalIn(options);
+    const signal = checkedSignal(options);
     const path = `cluster/tenants/${pathSegment(prefix)}/limits`;
     return this.#connection().ask("PUT", path, { json: limitsJson(limits), signal, isRepeatable: true });
   }
@@ -202,7 +202,7 @@ export class Cluster {
    */
   async purge(name: string, options: Signalled = {}): Promise<Purged> {
     checkedValue("name", name, aName);
-    const signal = signalIn(options);
+    const signal = checkedSignal(options);
     const request = { query: { timeout_ms: 60_000 }, json: { name }, signal, isRepeatable: true };
     return this.#connection().ask("POST", "cluster/purge", request);
   }

@@ -4,7 +4,7 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { ArgumentError, aByteArray, anObject, aString, checkedValue } from "./arguments.ts";
 import { TimberlineError } from "./errors.ts";
-import { jsonTextOf, memberOf, partsOf, stringified, withJsonText } from "./json-text.ts";
+import { jsonMemberText, jsonTextOf, splitJson, stringifyStrictly, withJsonText } from "./json-text.ts";
 import { applySchema, describeIssues, storedText, storedTextSync } from "./schema.ts";
 
 /**
@@ -64,8 +64,8 @@ export function parseWithRecords<Answer>(text: string): Answer {
   let texts: readonly string[] | undefined;
   records.forEach((record, at) => {
     record.findText = () => {
-      texts ??= partsOf(memberOf(text, "records") ?? "");
-      return memberOf(texts[at], "json");
+      texts ??= splitJson(jsonMemberText(text, "records") ?? "");
+      return jsonMemberText(texts[at], "json");
     };
   });
   return answer;
@@ -74,7 +74,7 @@ export function parseWithRecords<Answer>(text: string): Answer {
 /** Parses a single record. */
 export function parseRecord(text: string): WireRecord {
   const record: WireRecord = JSON.parse(text);
-  record.findText = () => memberOf(text, "json");
+  record.findText = () => jsonMemberText(text, "json");
   return record;
 }
 
@@ -110,7 +110,7 @@ export function encodeSnapshot(value: SnapshotInput): {
   const { json, data, bytes } = ofOneForm(value as Partial<LogRecord>, "A snapshot");
   const type = bytes ? "application/octet-stream" : data === undefined ? "application/json" : "text/plain";
   // Copy the bytes, because the caller's state may move on before the last attempt is sent.
-  const body = bytes ? new Uint8Array(bytes) : (data ?? stringified(json));
+  const body = bytes ? new Uint8Array(bytes) : (data ?? stringifyStrictly(json));
   return { headers: { "Content-Type": type }, body };
 }
 
@@ -183,7 +183,7 @@ function jsonOf(record: Pick<Partial<LogRecord>, "json" | "jsonText" | "headers"
 }
 
 /** Decodes records that were read. Throws the problem `invalid-value`. */
-export async function decode<Out>(
+export async function decodeWireRecords<Out>(
   schema: Schema<unknown, Out>,
   records: readonly WireRecord[],
 ): Promise<LogRecord<Out>[]> {
@@ -203,9 +203,9 @@ export async function* decodePages<Out>(
 ): AsyncGenerator<readonly (LogRecord<Out> | Snapshot)[], void, undefined> {
   for await (const { records, snapshot } of pages) {
     if (snapshot) yield [decodeSnapshot(snapshot)];
-    const page = await decode(schema, records).catch(() => null);
+    const page = await decodeWireRecords(schema, records).catch(() => null);
     // Some record is invalid. Decode them one by one, so that the error comes at the right position.
-    if (page === null) for (const record of records) yield decode(schema, [record]);
+    if (page === null) for (const record of records) yield decodeWireRecords(schema, [record]);
     else if (page.length > 0) yield page;
   }
 }

@@ -10,13 +10,13 @@ import { aPathSegment, checkedJson, checkedValue } from "./arguments.ts";
 import { camelCased, isControlFlow, isProblem, OutcomeUnknownError } from "./errors.ts";
 import {
   type AttemptFailure,
-  answerInTime,
+  answerWithTimeout,
   type BufferedResponse,
-  failureIn,
+  classifyErrorResponse,
   fetchBuffered,
   isConclusive,
-  unanswered,
-  unread,
+  noResponseFailure,
+  unparsableFailure,
 } from "./failure.ts";
 import { Login } from "./login.ts";
 import type { TimberlineOptions } from "./options.ts";
@@ -289,16 +289,16 @@ export class Connection {
       const timeoutMs = ATTEMPT_MS + serverMsOf(request) + body.length / UPLOAD_RATE;
       answer =
         typeof init === "function"
-          ? await answerInTime(init(), timeoutMs, this.login, signal)
+          ? await answerWithTimeout(init(), timeoutMs, this.login, signal)
           : await fetchBuffered((ended) => this.send(request, init, ended), timeoutMs, body !== "", signal);
       this.saw(Number(answer.headers.get("Timberline-Index")) || 0);
-      result = answer.ok ? { value: read(answer) } : failureIn(answer);
+      result = answer.ok ? { value: read(answer) } : classifyErrorResponse(answer);
     } catch (error) {
       if (isControlFlow(error)) return { controlFlow: error };
       result =
         answer === null
-          ? unanswered(this.#requireRoot(), error, this.#isKnown)
-          : unread(answer, error, this.#isKnown);
+          ? noResponseFailure(this.#requireRoot(), error, this.#isKnown)
+          : unparsableFailure(answer, error, this.#isKnown);
     }
     this.#isKnown ||= "value" in result || !isProblem(result.error, "unreachable", "unexpected-answer");
     const urlOf = (): string => this.url(path, query);

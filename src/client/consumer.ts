@@ -1,6 +1,6 @@
 import { aCount, checkedOptions, checkedValue } from "./arguments.ts";
 import { type Connection, pathSegment } from "./connection.ts";
-import { consumerChangeRules, signalIn } from "./option-rules.ts";
+import { checkedSignal, consumerChangeRules } from "./option-rules.ts";
 import type { Signalled } from "./options.ts";
 
 /** A stored position in a log, which workers share. */
@@ -46,7 +46,7 @@ export class Consumer {
    * @example const { position, lease } = await consumer.get();
    */
   async get(options: Signalled = {}): Promise<ConsumerState> {
-    return this.#connection().ask("GET", this.#path, { signal: signalIn(options) });
+    return this.#connection().ask("GET", this.#path, { signal: checkedSignal(options) });
   }
 
   /**
@@ -63,7 +63,7 @@ export class Consumer {
    * @example await consumer.delete();
    */
   async delete(options: Signalled = {}): Promise<void> {
-    return this.#connection().ask("DELETE", this.#path, { signal: signalIn(options) });
+    return this.#connection().ask("DELETE", this.#path, { signal: checkedSignal(options) });
   }
 
   /**
@@ -79,6 +79,10 @@ export class Consumer {
     checkedOptions({ version }, { version: aCount });
     const condition = version === 0 ? { "If-None-Match": "*" } : { "If-Match": `"${version}"` };
     const conditional = version === undefined ? {} : { headers: condition, isRepeatable: true };
-    return this.#connection().ask("PUT", this.#path, { json, ...conditional, signal: signalIn(options) });
+    return this.#connection().ask("PUT", this.#path, {
+      json,
+      ...conditional,
+      signal: checkedSignal(options),
+    });
   }
 }

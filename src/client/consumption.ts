@@ -6,8 +6,8 @@
 // - Each write expects the version that the previous write returned. So if a worker stalls and another takes
 //   over, the first one's late write is refused, and can't move the position back.
 
-import { advanced } from "../base/soft-invariant.ts";
-import { atIntervals, byTimer } from "../isolate/timers.ts";
+import { checkedAdvance } from "../base/soft-invariant.ts";
+import { startInterval, startPlainTimer } from "../isolate/timers.ts";
 import { randomId } from "./appending.ts";
 import { ArgumentError } from "./arguments.ts";
 import type { LogRecord } from "./codec.ts";
@@ -153,7 +153,7 @@ class Lease {
       try {
         const position = await this.#write(this.#ms, this.signal);
         this.#next = this.#position = this.#saved = position;
-        this.#stopSaves = atIntervals(Math.min(SAVE_MS, this.#ms / 6), () => this.#saveIfDue());
+        this.#stopSaves = startInterval(Math.min(SAVE_MS, this.#ms / 6), () => this.#saveIfDue());
         return position;
       } catch (error) {
         // The write may have acquired the lease despite the error, so make sure that `end` releases it.
@@ -182,7 +182,7 @@ class Lease {
 
   /** Marks the current record and all earlier ones as done. */
   done(): void {
-    this.#position = advanced(this.#position ?? 0, this.#next, "the position of a consumer");
+    this.#position = checkedAdvance(this.#position ?? 0, this.#next, "the position of a consumer");
     if (this.#unsaved >= UNSAVED_MAX) void this.#save(this.#ms);
   }
 
@@ -207,7 +207,7 @@ class Lease {
   async end(): Promise<void> {
     this.#stopSaves?.();
     const leftMs = Math.min(this.#until - Date.now(), END_MS);
-    const cancelTimer = byTimer(leftMs, () => this.#ended.abort(takenOver));
+    const cancelTimer = startPlainTimer(leftMs, () => this.#ended.abort(takenOver));
     while (this.#saving !== null) await this.#saving;
     if (leftMs > 0) await this.#save(0);
     cancelTimer();

@@ -8,8 +8,8 @@
 // have been stored, and can safely be renumbered in a new epoch. The log then refuses any batch of the old
 // epoch that arrives late.
 
-import { byTimer } from "../isolate/timers.ts";
-import { type Appended, apiTerms, appendBatch } from "./appending.ts";
+import { startPlainTimer } from "../isolate/timers.ts";
+import { type Appended, appendBatch, toApiParameters } from "./appending.ts";
 import {
   Backlog,
   type BatchingOptions,
@@ -19,9 +19,9 @@ import {
 } from "./backlog.ts";
 import type { Connection } from "./connection.ts";
 import { isProblem, OutcomeUnknownError, type Problem, TimberlineError } from "./errors.ts";
-import { isUnfit, leavesOpen } from "./failure.ts";
+import { isBadRecordsError, leavesOutcomeUnknown } from "./failure.ts";
 import { unlessAborted, whenAborted } from "./pause.ts";
-import { type Claim, poolOf, type SessionPool, SLOW_OPENING_MS } from "./sessions/pool.ts";
+import { type SessionClaim, type SessionPool, SLOW_OPENING_MS, sessionPoolOf } from "./sessions/pool.ts";
 import {
   type NodeMessage,
   type SessionRequest,
@@ -54,7 +54,7 @@ export class Delivery {
   #isRunning = false;
   readonly #pool: SessionPool;
   /** The producer keeps its claim while it appends over HTTP for lack of a session. */
-  #claim: Claim | null = null;
+  #claim: SessionClaim | null = null;
   #pipeline: Pipeline | null = null;
   /**
    * The limit on batches in flight. It drops after a 429, and then doubles with each round trip, as in TCP's
@@ -78,7 +78,7 @@ export class Delivery {
     this.#log = log;
     this.#sequencer = new Sequencer({ ...options });
     this.#signal = signal;
-    this.#pool = poolOf(connection);
+    this.#pool = sessionPoolOf(connection);
     const stop = (): void => {
       this.#leave();
       this.#wake();
@@ -141,11 +141,11 @@ export class Delivery {
   }
 
   /** Claims a session, and waits a short time for it. Nothing is appended in the meantime. */
-  async #newClaim(): Promise<Claim> {
+  async #newClaim(): Promise<SessionClaim> {
     const claim = this.#pool.claim(this.#log, "producer");
     this.#claim = claim;
     if (claim.session !== null || claim.state !== "opening") return claim;
-    const cancelTimer = byTimer(SLOW_OPENING_MS, () => claim.onChange());
+    const cancelTimer = startPlainTimer(SLOW_OPENING_MS, () => claim.onChange());
     await unlessAborted(claim.changed(), this.#signal).finally(cancelTimer);
     return claim;
   }
@@ -158,7 +158,7 @@ export class Delivery {
     const pipeline = this.#pipeline;
     this.#pipeline = null;
     const sent = pipeline?.requests.filter((request) => !pipeline.session.withdraw(request)) ?? [];
-    const isRefused = problem !== null && !leavesOpen(problem);
+    const isRefused = problem !== null && !leavesOutcomeUnknown(problem);
     for (const batch of this.backlog.batches.slice(isRefused ? 1 : 0, sent.length)) batch.isUncertain = true;
     if (problem?.kind === "too-many-requests") this.#windowBatches = SLOW_START_BATCHES;
     this.#claim?.release();
@@ -172,7 +172,7 @@ export class Delivery {
     const log = this.#log;
     for (let next = this.#next(pipeline); next !== undefined; next = this.#next(pipeline)) {
       const id = session.newId();
-      const terms = apiTerms(this.#sequencer.terms(requests.length, next));
+      const terms = toApiParameters(this.#sequencer.terms(requests.length, next));
       const producer = this.#sequencer.batch(requests.length);
       const head = JSON.stringify({ kind: "append", id, log, producer, ...terms });
       const text = `${head.slice(0, -1)},"records":[${next.seal()}]}`;
@@ -237,7 +237,7 @@ export class Delivery {
     }
     // The first batch was not stored, and the log allows no gaps, so no later batch was stored either.
     for (const batch of this.backlog.batches) batch.isUncertain = false;
-    if (isUnfit(error)) {
+    if (isBadRecordsError(error)) {
       this.#fail(error);
       sequencer.renew();
     } else if (isProblem(error, "producer-sequence-gap")) {

@@ -7,22 +7,22 @@
 // The shards take turns. During the last round, they hold their outputs (decision 47).
 
 import { isCopyStart } from "../backup/changes.ts";
-import { BackupError, framesOf } from "../backup/frames.ts";
+import { BackupError, readFrames } from "../backup/frames.ts";
 import { HOLD_MS_MAX } from "../backup/hold.ts";
 import {
   type BackupPosition,
   decodeSection,
+  encodeSectionPayload,
   isSameSource,
-  payloadOf,
   type Section,
   type WholeShard,
 } from "../backup/sections.ts";
-import { byTimer } from "../isolate/timers.ts";
+import { startPlainTimer } from "../isolate/timers.ts";
 import { shardIdAt } from "../log/slot.ts";
-import { whileHeld } from "./backup-hold.ts";
+import { whileOutputsHeld } from "./backup-hold.ts";
 import type { Connection } from "./connection.ts";
 import { isProblem, isRefusal, TimberlineError } from "./errors.ts";
-import { failureIn, unreachable } from "./failure.ts";
+import { classifyErrorResponse, unreachableError } from "./failure.ts";
 import { backoffMs, pause } from "./pause.ts";
 
 /**
@@ -41,7 +41,7 @@ const HOLDS_MAX = 5;
 const SMALL_ROUND_BYTES = 1_048_576;
 
 /** Where a backup is written. */
-export interface Destination {
+export interface BackupDestination {
   /** How much of the backup has been written. The download advances it. */
   readonly position: BackupPosition;
   /** Adds the next section. `payload` is the payload of its frame. */
@@ -70,9 +70,9 @@ interface Received {
  * `BackupError` and the errors of `destination`. Throws `TimberlineError` if the cluster refuses or can't be
  * reached.
  */
-export async function download(
+export async function downloadBackup(
   connection: Connection,
-  destination: Destination,
+  destination: BackupDestination,
   options: DownloadOptions = {},
 ): Promise<readonly WholeShard[]> {
   const { position } = destination;
@@ -86,8 +86,8 @@ export async function download(
     if (attempt > 1) await pause(Math.random() * HOLD_MS);
     await catchUp(position, round);
     if (position.isWhole) return position.shards;
-    if (!(await whileHeld(connection, Math.min(HOLD_MS * 2 ** attempt, HOLD_MS_MAX), round))) continue;
-    await destination.append(payloadOf({ kind: "seal" }));
+    if (!(await whileOutputsHeld(connection, Math.min(HOLD_MS * 2 ** attempt, HOLD_MS_MAX), round))) continue;
+    await destination.append(encodeSectionPayload({ kind: "seal" }));
     position.pass({ kind: "seal" });
     return position.shards;
   }
@@ -108,14 +108,14 @@ async function catchUp(position: BackupPosition, round: () => Promise<number>): 
 
 class Rounds {
   readonly #connection: Connection;
-  readonly #destination: Destination;
+  readonly #destination: BackupDestination;
   readonly #options: DownloadOptions;
   /** These two are by the first slot of a shard. */
   readonly #sizes = new Map<number, number>();
   readonly #restarts = new Map<number, number>();
   #bytes = 0;
 
-  constructor(connection: Connection, destination: Destination, options: DownloadOptions) {
+  constructor(connection: Connection, destination: BackupDestination, options: DownloadOptions) {
     this.#connection = connection;
     this.#destination = destination;
     this.#options = options;
@@ -214,7 +214,7 @@ async function* answered(
   { salvage = false }: DownloadOptions,
 ): AsyncGenerator<Received, void, undefined> {
   const lost = new AbortController();
-  const listen = () => byTimer(salvage ? silenceMs.salvage : silenceMs.backup, () => lost.abort());
+  const listen = () => startPlainTimer(salvage ? silenceMs.salvage : silenceMs.backup, () => lost.abort());
   const path = "cluster/backup";
   const request = {
     path,
@@ -228,16 +228,16 @@ async function* answered(
   let cancelTimer = listen();
   try {
     const answer = await connection.send(request, init, lost.signal).catch((error: unknown) => {
-      throw unreachable(connection.url(path), error);
+      throw unreachableError(connection.url(path), error);
     });
     const { ok, status, headers, body } = answer;
     // A backup is binary, so text comes from another server, such as a proxy that asks for a login.
     const isPage = headers.get("Content-Type")?.startsWith("text/");
     if (!ok || isPage || body === null)
-      throw failureIn({ ok, status, headers, text: await answer.text() }).error;
+      throw classifyErrorResponse({ ok, status, headers, text: await answer.text() }).error;
     const total = Number(headers.get("Timberline-Size"));
     let isFirst = true;
-    for await (const payload of framesOf(body)) {
+    for await (const payload of readFrames(body)) {
       cancelTimer();
       yield { payload, section: decodeSection(payload, isFirst), total };
       isFirst = false;

@@ -67,7 +67,7 @@ export function isControlFlow(error: unknown): boolean {
 }
 
 /** Returns the problem in a parsed response body, or null if the body is not one. */
-export function problemIn(body: unknown, status: number): Problem | null {
+export function parseProblem(body: unknown, status: number): Problem | null {
   const { type, detail, ...rest } = Object(body) as Readonly<Record<string, unknown>>;
   const kind = /^(?:.*\/)?problems\/([\w-]+)$/.exec(String(type))?.[1];
   if (kind === undefined) return null;

@@ -1,9 +1,9 @@
 // Reads the response to one HTTP attempt, and classifies a failure: can the request have taken effect, and
 // can a retry help? connection.ts acts on the result.
 
-import { byTimer } from "../isolate/timers.ts";
+import { startPlainTimer } from "../isolate/timers.ts";
 import { settlesEarlierAttempts } from "../protocol/transport/settling.ts";
-import { isProblem, type Problem, problemIn, TimberlineError } from "./errors.ts";
+import { isProblem, type Problem, parseProblem, TimberlineError } from "./errors.ts";
 import type { Login } from "./login.ts";
 import { unlessAborted, whenAborted } from "./pause.ts";
 
@@ -30,17 +30,21 @@ const LIMIT_PAUSE_MS = 60_000;
  * Classifies an error response. Timberline's own problems say whether the request may have happened. A
  * proxy's 5xx does not, even with `Retry-After`, because the proxy may have forwarded the request first.
  */
-export function failureIn(answer: BufferedResponse): AttemptFailure {
+export function classifyErrorResponse(answer: BufferedResponse): AttemptFailure {
   const { status, headers, text } = answer;
   const retryAfter = headers.get("Retry-After");
   const retryAfterMs = Number(retryAfter) * 1_000 || 0;
-  const problem = problemIn(jsonOf(text), status) ?? workerLimitIn(answer);
+  const problem = parseProblem(jsonOf(text), status) ?? workerLimitProblem(answer);
   if (problem === null) {
     const fate = status === 429 ? "later" : status >= 500 ? "unknown" : "refused";
     return { fate, error: unexpected(answer), retryAfterMs };
   }
   const isLimit = "accountLimit" in problem;
-  const fate = leavesOpen(problem) ? "unknown" : retryAfter === null && !isLimit ? "refused" : "later";
+  const fate = leavesOutcomeUnknown(problem)
+    ? "unknown"
+    : retryAfter === null && !isLimit
+      ? "refused"
+      : "later";
   return { fate, error: new TimberlineError(problem), retryAfterMs: isLimit ? LIMIT_PAUSE_MS : retryAfterMs };
 }
 
@@ -48,7 +52,10 @@ export function failureIn(answer: BufferedResponse): AttemptFailure {
  * The problem for error 1027. Cloudflare sends it instead of the Worker's answer once the free plan's
  * requests are used up.
  */
-export function workerLimitIn({ status, text }: Pick<BufferedResponse, "status" | "text">): Problem | null {
+export function workerLimitProblem({
+  status,
+  text,
+}: Pick<BufferedResponse, "status" | "text">): Problem | null {
   if (status !== 429 || !/error\D*1027\b/i.test(text)) return null;
   const detail =
     "The Cloudflare account has reached the free plan's daily limit of requests. It resets at 00:00 UTC.";
@@ -60,7 +67,11 @@ export function workerLimitIn({ status, text }: Pick<BufferedResponse, "status" 
  * Classifies a 2xx response that can't be parsed. It is retried only if Timberline is known to be at this URL
  * (`isKnown`), because otherwise the URL is probably wrong.
  */
-export function unread(answer: BufferedResponse, cause: unknown, isKnown: boolean): AttemptFailure {
+export function unparsableFailure(
+  answer: BufferedResponse,
+  cause: unknown,
+  isKnown: boolean,
+): AttemptFailure {
   const retryAfterMs = isKnown ? 0 : Number.POSITIVE_INFINITY;
   return { fate: "unknown", error: unexpected(answer, cause), retryAfterMs };
 }
@@ -69,13 +80,13 @@ export function unread(answer: BufferedResponse, cause: unknown, isKnown: boolea
  * Classifies an attempt that got no response. A failure to connect is retried only if Timberline is known to
  * be at this URL (`isKnown`), so that a mistyped URL fails immediately.
  */
-export function unanswered(url: string, cause: unknown, isKnown: boolean): AttemptFailure {
+export function noResponseFailure(url: string, cause: unknown, isKnown: boolean): AttemptFailure {
   const fate = !wasNotSent(cause) ? "unknown" : isKnown ? "later" : "refused";
-  return { fate, error: unreachable(url, cause), retryAfterMs: 0 };
+  return { fate, error: unreachableError(url, cause), retryAfterMs: 0 };
 }
 
 /** The error of a request to `url` that got no answer. */
-export function unreachable(url: string, cause: unknown): TimberlineError {
+export function unreachableError(url: string, cause: unknown): TimberlineError {
   const sent = wasNotSent(cause) ? " Nothing was sent." : "";
   const detail = `${new URL(url).origin} does not answer (${reasonOf(cause)}).${sent}`;
   return new TimberlineError({ kind: "unreachable", status: 0, detail }, cause);
@@ -134,7 +145,7 @@ const SILENCE_MS = 15_000;
 const TOO_LATE = "no answer in time";
 
 /** Like `fetchBuffered`, for an answer from this isolate. It also rejects when the login ends. */
-export async function answerInTime(
+export async function answerWithTimeout(
   answer: Promise<BufferedResponse>,
   timeoutMs: number,
   login: Login,
@@ -145,7 +156,7 @@ export async function answerInTime(
     stop = reject;
     answer.then(resolve, reject);
   });
-  const cancelTimer = byTimer(timeoutMs, () => stop(new Error(TOO_LATE)));
+  const cancelTimer = startPlainTimer(timeoutMs, () => stop(new Error(TOO_LATE)));
   const release = login.whenEnded(stop);
   try {
     return await unlessAborted(stoppable, signal);
@@ -170,16 +181,16 @@ export async function fetchBuffered(
   const late = new AbortController();
   const timeOut = (): void => late.abort(new Error(TOO_LATE));
   const release = signal && whenAborted(signal, () => late.abort(signal.reason));
-  let cancelTimer = byTimer(timeoutMs, timeOut);
+  let cancelTimer = startPlainTimer(timeoutMs, timeOut);
   try {
     const response = await send(late.signal);
     const { ok, status, headers } = response;
     if (isShort) return { ok, status, headers, text: await unlessAborted(response.text(), late.signal) };
     let text = "";
-    for await (const piece of piecesOf(response.body, late.signal)) {
+    for await (const piece of readTextChunks(response.body, late.signal)) {
       text += piece;
       cancelTimer();
-      cancelTimer = byTimer(SILENCE_MS, timeOut);
+      cancelTimer = startPlainTimer(SILENCE_MS, timeOut);
     }
     return { ok, status, headers, text };
   } finally {
@@ -192,7 +203,7 @@ export async function fetchBuffered(
  * The text of a body, piece by piece. Rejects when the signal is aborted, even if a custom `fetch` ignores
  * the signal.
  */
-export async function* piecesOf(
+export async function* readTextChunks(
   body: Response["body"],
   signal: AbortSignal,
 ): AsyncGenerator<string, void, undefined> {
@@ -208,7 +219,7 @@ export async function* piecesOf(
 }
 
 /** Whether a write may have happened although it got this problem. */
-export function leavesOpen({ kind }: Pick<Problem, "kind">): boolean {
+export function leavesOutcomeUnknown({ kind }: Pick<Problem, "kind">): boolean {
   return kind === "outcome-unknown" || kind === "internal";
 }
 
@@ -218,6 +229,6 @@ export function isConclusive(error: unknown): boolean {
 }
 
 /** Whether the records themselves are the problem, so that no attempt to append them can succeed. */
-export function isUnfit(error: unknown): boolean {
+export function isBadRecordsError(error: unknown): boolean {
   return isProblem(error, "invalid-body", "too-large", "content-type-mismatch");
 }

@@ -13,7 +13,7 @@ import {
 } from "./arguments.ts";
 import { type CallOptions, type StateAtPosition, sendCall } from "./calls.ts";
 import {
-  decode,
+  decodeWireRecords,
   type LogRecord,
   parseRecord,
   parseWithRecords,
@@ -23,12 +23,12 @@ import {
 import { type Connection, logPath, pathSegment } from "./connection.ts";
 import { camelCased } from "./errors.ts";
 import type { HandlerStatus } from "./handler-status.ts";
-import { memberOf, partsOf } from "./json-text.ts";
-import { definitionOf, type LogDefinition } from "./log-definition.ts";
-import { followRules, handlerLogRules, replayRules, signalIn } from "./option-rules.ts";
+import { jsonMemberText, splitJson } from "./json-text.ts";
+import { type LogDefinition, toLogDefinition } from "./log-definition.ts";
+import { checkedSignal, followRules, handlerLogRules, replayRules } from "./option-rules.ts";
 import { type Duration, type Signalled, toMs } from "./options.ts";
 import { Records } from "./reading.ts";
-import { stateAt } from "./state-mailbox.ts";
+import { toStateAtPosition } from "./state-mailbox.ts";
 import { type FollowOptions, StateReader } from "./state-reader.ts";
 import type { ListedState, SetStateOptions, StateSet, StatesOptions } from "./states.ts";
 
@@ -164,7 +164,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
     record: RecordInput<In>,
     options: CallOptions = {},
   ): Promise<Result> {
-    const { name } = definitionOf(log);
+    const { name } = toLogDefinition(log);
     return sendCall(this.#connection(), this.name, name, record, options) as Promise<Result>;
   }
 
@@ -175,8 +175,8 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
    * @example const { state, position } = await client.handler("ledger").state("accounts/anna");
    */
   async state(log: string | LogDefinition, options: Signalled = {}): Promise<StateAtPosition<State>> {
-    const request = { path: this.#logPath(log, "state"), signal: signalIn(options) };
-    return stateAt(await this.#connection().json<StateAtPosition<State>>(request));
+    const request = { path: this.#logPath(log, "state"), signal: checkedSignal(options) };
+    return toStateAtPosition(await this.#connection().json<StateAtPosition<State>>(request));
   }
 
   /**
@@ -190,7 +190,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
   follow(log: string | LogDefinition, options: FollowOptions = {}): AsyncIterable<StateAtPosition<State>> {
     const { signal } = checkedOptions(options, followRules);
     const connection = this.#connection();
-    const target = { handler: this.name, log: definitionOf(log).name, path: this.#logPath(log, "state") };
+    const target = { handler: this.name, log: toLogDefinition(log).name, path: this.#logPath(log, "state") };
     const begin = (stop: AbortSignal) => new StateReader(connection, target, options).states(stop);
     return new Records(begin, signal) as AsyncIterable<StateAtPosition<State>>;
   }
@@ -227,7 +227,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
    * @example const { status, lag, deadLetters } = await client.handler("invoicing").get();
    */
   async get(options: Signalled = {}): Promise<HandlerStatus> {
-    const signal = signalIn(options);
+    const signal = checkedSignal(options);
     return this.#connection().ask("GET", this.#path, { signal });
   }
 
@@ -236,7 +236,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
    * @example await client.handler("invoicing").pause();
    */
   async pause(options: Signalled = {}): Promise<void> {
-    const signal = signalIn(options);
+    const signal = checkedSignal(options);
     return this.#connection().ask("POST", `${this.#path}/pause`, { signal, isRepeatable: true });
   }
 
@@ -245,7 +245,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
    * @example await client.handler("invoicing").resume();
    */
   async resume(options: Signalled = {}): Promise<void> {
-    const signal = signalIn(options);
+    const signal = checkedSignal(options);
     return this.#connection().ask("POST", `${this.#path}/resume`, { signal, isRepeatable: true });
   }
 
@@ -281,8 +281,11 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
   ): AsyncGenerator<DeadLetter, void, undefined> {
     for await (const text of this.#list("dead-letters", "dead_letters", options)) {
       const { record: wire, output, ...letter } = JSON.parse(text);
-      const copy = wire === null ? undefined : memberOf(text, "record");
-      const [record = null] = await decode(undefined, copy === undefined ? [] : [parseRecord(copy)]);
+      const copy = wire === null ? undefined : jsonMemberText(text, "record");
+      const [record = null] = await decodeWireRecords(
+        undefined,
+        copy === undefined ? [] : [parseRecord(copy)],
+      );
       yield { ...camelCased<DeadLetter>(letter), record, output: output ? await outputIn(text) : null };
     }
   }
@@ -348,7 +351,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
   }
 
   #logPath(log: string | LogDefinition, below: string): string {
-    return `${this.#path}/${logPath(definitionOf(log).name, below)}`;
+    return `${this.#path}/${logPath(toLogDefinition(log).name, below)}`;
   }
 
   /** Yields the JSON text of each item of a list. */
@@ -360,7 +363,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
       const request = { path: `${this.#path}/${path}`, query: { log, cursor }, signal };
       const page = await connection.request(request, ({ text }) => ({
         ...(JSON.parse(text) as Page<object>),
-        items: partsOf(memberOf(text, member) ?? ""),
+        items: splitJson(jsonMemberText(text, member) ?? ""),
       }));
       yield* page.items;
       cursor = page.cursor ?? undefined;
@@ -391,6 +394,8 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
 
 /** The output in the JSON text of a timer or a dead letter. */
 async function outputIn(text: string): Promise<PendingOutput> {
-  const output = parseWithRecords<{ log: string; records: WireRecord[] }>(memberOf(text, "output") ?? "");
-  return { log: output.log, records: await decode(undefined, output.records) };
+  const output = parseWithRecords<{ log: string; records: WireRecord[] }>(
+    jsonMemberText(text, "output") ?? "",
+  );
+  return { log: output.log, records: await decodeWireRecords(undefined, output.records) };
 }

@@ -62,7 +62,7 @@ export function withJsonText<R extends object>(record: R, text: () => string | u
 }
 
 /** Replaces a record's value with its schema's output. That does not count as a change of the record. */
-export function setOutput(record: WithJson, json: unknown, strippedText: () => string): void {
+export function setSchemaOutput(record: WithJson, json: unknown, strippedText: () => string): void {
   LazyText.noteOutput(Object.assign(record, { json }), { asRead: comparableText(json), strippedText });
 }
 
@@ -88,7 +88,7 @@ function comparable(_key: string, value: unknown): unknown {
 }
 
 /** Splits valid JSON into the texts of an array's items, or of an object's alternating keys and values. */
-export function partsOf(json: string): string[] {
+export function splitJson(json: string): string[] {
   const parts: string[] = [];
   let depth = 0;
   let start = 0;
@@ -104,7 +104,7 @@ export function partsOf(json: string): string[] {
 }
 
 /**
- * Like `partsOf`, for every array and object within a text. It scans the text once, and not once for each
+ * Like `splitJson`, for every array and object within a text. It scans the text once, and not once for each
  * level. A part is known by the offset at which it starts, which is 0 for the whole text.
  */
 export class JsonIndex {
@@ -144,8 +144,8 @@ function closingQuote(json: string, opening: number): number {
 }
 
 /** The text of a member of an object that the API has sent. */
-export function memberOf(json: string | undefined, name: string): string | undefined {
-  return partsOf(json ?? "").find((_, at, parts) => at % 2 === 1 && parts[at - 1] === `"${name}"`);
+export function jsonMemberText(json: string | undefined, name: string): string | undefined {
+  return splitJson(json ?? "").find((_, at, parts) => at % 2 === 1 && parts[at - 1] === `"${name}"`);
 }
 
 /**
@@ -156,14 +156,15 @@ export function memberOf(json: string | undefined, name: string): string | undef
 export function jsonTextOf(record: WithJson): string | undefined {
   const { json, jsonText } = record;
   if (json === undefined) return jsonText;
-  if (jsonText === undefined) return stringified(json);
+  if (jsonText === undefined) return stringifyStrictly(json);
   const output = LazyText.outputOf(record);
-  if (output?.asRead === undefined) return isEqual(JSON.parse(jsonText), json) ? jsonText : stringified(json);
-  return output.asRead === comparableText(json) ? output.strippedText() : stringified(json);
+  if (output?.asRead === undefined)
+    return isDeepEqual(JSON.parse(jsonText), json) ? jsonText : stringifyStrictly(json);
+  return output.asRead === comparableText(json) ? output.strippedText() : stringifyStrictly(json);
 }
 
 /** Like `JSON.stringify`, but throws a `TypeError` instead of losing a value. */
-export function stringified(json: unknown): string {
+export function stringifyStrictly(json: unknown): string {
   const text: string | undefined = JSON.stringify(json);
   if (text === undefined)
     throw new ArgumentError(`json must be a JSON value, but is of type ${typeof json}.`);
@@ -173,13 +174,13 @@ export function stringified(json: unknown): string {
 }
 
 /** Deep equality that ignores the order of fields. */
-export function isEqual(parsed: unknown, value: unknown): boolean {
+export function isDeepEqual(parsed: unknown, value: unknown): boolean {
   if (typeof parsed !== "object" || parsed === null || typeof value !== "object" || value === null)
     return parsed === value;
   const fields = Object.entries(parsed);
   return (
     Object.getPrototypeOf(parsed) === Object.getPrototypeOf(value) &&
     fields.length === Object.keys(value).length &&
-    fields.every(([name, field]) => isEqual(field, Reflect.get(value, name)))
+    fields.every(([name, field]) => isDeepEqual(field, Reflect.get(value, name)))
   );
 }

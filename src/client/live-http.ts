@@ -1,11 +1,11 @@
 // What a live reader needs without a session: event streams, and a limit on the requests that stay open.
 
-import { byTimer } from "../isolate/timers.ts";
+import { startPlainTimer } from "../isolate/timers.ts";
 import { parseRecord, type WireRecord } from "./codec.ts";
 import type { Connection, QueryParameters } from "./connection.ts";
-import { piecesOf } from "./failure.ts";
+import { readTextChunks } from "./failure.ts";
 import { pause, whenAborted } from "./pause.ts";
-import type { LiveEnd, Update, Updates } from "./reading.ts";
+import type { LiveEnd, LiveUpdate, LiveUpdates } from "./reading.ts";
 import type { Mailbox } from "./state-mailbox.ts";
 
 /** Over HTTP/1.1 a browser opens six connections to a host, and the page needs some for its own requests. */
@@ -20,7 +20,7 @@ const held = new Set<object>();
 export const shortPolls = { lastAt: 0 };
 
 /** Tries to take a permit for an event stream or a long poll. It lasts until the signal aborts. */
-export function holdConnection(connection: Connection, signal: AbortSignal): boolean {
+export function tryReserveConnection(connection: Connection, signal: AbortSignal): boolean {
   if (Reflect.get(globalThis, "location") === undefined) return true;
   if (held.size >= HELD_MAX && !isMultiplexed(connection)) return false;
   held.add(signal);
@@ -53,7 +53,7 @@ export async function* followEvents(
   path: string,
   query: QueryParameters,
   signal: AbortSignal,
-): Updates {
+): LiveUpdates {
   try {
     for await (const events of eventTexts(connection, path, query, signal)) yield* updatesOf(events);
   } catch {
@@ -98,19 +98,19 @@ async function* eventTexts(
   const releaseLogin = connection.login.whenEnded(lose);
   const request = { path, query: { ...query, wait: BEAT_MS }, headers: { Accept: "text/event-stream" } };
   // The server sends its first bytes immediately, so the first timeout can be shorter.
-  let cancelTimer = byTimer(BEAT_MS, lose);
+  let cancelTimer = startPlainTimer(BEAT_MS, lose);
   try {
     const init = connection.initOf(request, await connection.token(lost.signal));
     const { ok, body } = await connection.send(request, init, lost.signal);
     let rest = "";
-    for await (const piece of piecesOf(ok ? body : null, lost.signal)) {
+    for await (const piece of readTextChunks(ok ? body : null, lost.signal)) {
       cancelTimer();
       const text = rest + piece;
       // Only whole events are used. If the connection breaks within an event, that event is read again later.
       const end = text.lastIndexOf("\n\n") + 1;
       rest = text.slice(end);
       yield text.slice(0, end);
-      cancelTimer = byTimer(SILENCE_MS, lose);
+      cancelTimer = startPlainTimer(SILENCE_MS, lose);
     }
   } finally {
     cancelTimer();
@@ -124,7 +124,7 @@ async function* eventTexts(
  * Parses complete events into records, followed by the end of the log if it has come. This relies on our
  * server giving each event a name and a single data line.
  */
-function updatesOf(events: string): readonly (Update | LiveEnd)[] {
+function updatesOf(events: string): readonly (LiveUpdate | LiveEnd)[] {
   const records: WireRecord[] = [];
   let name = "";
   let id = "";

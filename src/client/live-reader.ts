@@ -7,28 +7,28 @@
 // failing. That request returns the next records, or a proper error. A lost session needs no such request,
 // because hundreds of them would queue for the browser's few connections.
 
-import { advanced } from "../base/soft-invariant.ts";
+import { checkedAdvance } from "../base/soft-invariant.ts";
 import { type Connection, logPath } from "./connection.ts";
 import { isProblem, isRefusal, TimberlineError } from "./errors.ts";
-import { followEvents, holdConnection, shortPollTurn } from "./live-http.ts";
+import { followEvents, shortPollTurn, tryReserveConnection } from "./live-http.ts";
 import { backoffMs, pause, unlessAborted, whenAborted } from "./pause.ts";
 import {
-  fromParameter,
+  fetchNextPage,
   type LiveEnd,
+  type LiveUpdates,
   type PageOptions,
   type PageRequest,
   type Position,
   type ProgressOptions,
-  pageOfLoop,
   positionAfter,
+  positionParameter,
   type ReadOptions,
   type ResumePoint,
   recordsQuery,
   type Start,
-  type Updates,
   type WirePage,
 } from "./reading.ts";
-import { type Claim, poolOf, type SessionPool } from "./sessions/pool.ts";
+import { type SessionClaim, type SessionPool, sessionPoolOf } from "./sessions/pool.ts";
 import { webSocketOf } from "./sessions/socket.ts";
 
 /** The options of `Log.tail`. */
@@ -84,13 +84,13 @@ export const RETRY_MS = 600_000;
 const FRUITLESS_MAX = 4;
 
 /** The pool of a reader that may use a session. Throws a `TypeError` if it must, but can't. */
-export function poolFor(connection: Connection, via: Transport | undefined): SessionPool | null {
+export function sessionPoolForReader(connection: Connection, via: Transport | undefined): SessionPool | null {
   const hasSocket = webSocketOf(connection.options) !== null;
   if (via === "websocket" && !hasSocket) throw new TypeError("This runtime has no WebSocket.");
-  return hasSocket && (via ?? "websocket") === "websocket" ? poolOf(connection) : null;
+  return hasSocket && (via ?? "websocket") === "websocket" ? sessionPoolOf(connection) : null;
 }
 
-export const logDeleted = (): TimberlineError =>
+export const logDeletedError = (): TimberlineError =>
   new TimberlineError({ kind: "log-not-found", status: 404, detail: "The log was deleted." });
 
 /** Follows a log until it is closed. Throws if the signal aborts, or on an error that a retry can't fix. */
@@ -101,7 +101,7 @@ export class LiveReader {
   readonly #signal: AbortSignal;
   readonly #pool: SessionPool | null;
   /** The reader keeps its claim while it falls back, and so learns when a session has opened. */
-  #claim: Claim | null = null;
+  #claim: SessionClaim | null = null;
   #fruitless = 0;
   /** When an event stream last failed to open although plain requests work. A proxy may hold them back. */
   #eventsFailedAt = Number.NEGATIVE_INFINITY;
@@ -130,7 +130,7 @@ export class LiveReader {
     this.#log = log;
     this.#options = options;
     this.#signal = signal;
-    this.#pool = poolFor(connection, options.via);
+    this.#pool = sessionPoolForReader(connection, options.via);
   }
 
   async *pages(): Pages<void> {
@@ -177,7 +177,7 @@ export class LiveReader {
   }
 
   /** Waits for the log's session. Returns null if the reader has to do without one for now. */
-  async #awaitSession(): Promise<Claim["subscriptions"]> {
+  async #awaitSession(): Promise<SessionClaim["subscriptions"]> {
     this.#signal.throwIfAborted();
     if (this.#pool === null || (this.#consistency === "cached" && this.#options.via === undefined)) {
       this.#releaseClaim();
@@ -210,7 +210,7 @@ export class LiveReader {
     try {
       // Only a page can show that the reader is live again, or why it was refused a session.
       if (this.#liveAt === null) return await this.#nextPage({ signal });
-      if (via !== "websocket" && holdConnection(this.#connection, signal))
+      if (via !== "websocket" && tryReserveConnection(this.#connection, signal))
         return via === "events" ? yield* this.#followEvents(signal) : await this.#poll(signal, POLL_MS);
       // With a pause before each page, the reader of a busy log would fall ever further behind.
       if (this.#next >= tail) await shortPollTurn(signal);
@@ -227,7 +227,7 @@ export class LiveReader {
   async *#followEvents(signal: AbortSignal): Pages<WirePage | null> {
     const beganAt = performance.now();
     const query = {
-      from: fromParameter(this.#from),
+      from: positionParameter(this.#from),
       ...recordsQuery(this.#connection, this.#consistency, this.#allowMissing),
     };
     const end = yield* this.#read(followEvents(this.#connection, this.#path, query, signal));
@@ -275,16 +275,16 @@ export class LiveReader {
   }
 
   /** Delivers the records of one connection. */
-  async *#read(live: Updates): Pages<LiveEnd | "skipped" | "unopened"> {
+  async *#read(live: LiveUpdates): Pages<LiveEnd | "skipped" | "unopened"> {
     let isOpen = false;
     for await (const update of live) {
       // Don't confirm this with a page request, which might read from a new log with the same name.
-      if (update === "deleted") throw logDeleted();
+      if (update === "deleted") throw logDeletedError();
       if (typeof update === "string") return update;
       const { records, tail = 0 } = update;
       isOpen = true;
       this.#liveAt ??= tail;
-      this.#next = advanced(this.#next, (records.at(-1)?.seq ?? this.#next - 1) + 1, "a live reader");
+      this.#next = checkedAdvance(this.#next, (records.at(-1)?.seq ?? this.#next - 1) + 1, "a live reader");
       this.#epoch = update.epoch ?? this.#epoch;
       yield { records };
       this.#reportProgress();
@@ -372,12 +372,12 @@ export class LiveReader {
     const consistency = this.#consistency;
     const all = { signal: this.#signal, ...options, maxBytes: PAGE_BYTES, allowMissing: this.#allowMissing };
     try {
-      return await pageOfLoop(this.#connection, this.#path, from, { ...all, consistency });
+      return await fetchNextPage(this.#connection, this.#path, from, { ...all, consistency });
     } catch (error) {
       // A lagging node may not have a new log yet, or the record that we last got from another node. So
       // confirm its refusal with a linearizable read.
       if (consistency === "local" && isRefusal(error))
-        return pageOfLoop(this.#connection, this.#path, from, all);
+        return fetchNextPage(this.#connection, this.#path, from, all);
       throw error;
     }
   }

@@ -1,7 +1,7 @@
 // A definition pairs a log's name with its schema, so that writers, readers and handlers share their types.
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { ArgumentError, anObject, aString, checkedValue, either } from "./arguments.ts";
+import { ArgumentError, anObject, anyOfRules, aString, checkedValue } from "./arguments.ts";
 
 /** A log's name with its schema. `In` is the type of appended values, and `Out` of those that are read. */
 export interface LogDefinition<In = unknown, Out = In> {
@@ -33,7 +33,7 @@ const namePart = /^[A-Za-z0-9][\w.~:-]*$/;
 const NAME_PART_RULE = "must begin with a letter or a digit, and have only letters, digits and ._~:-";
 
 /** The name of the parameter, if this part of a pattern is one. */
-export const paramIn = (part: string): string | undefined => /^:([A-Za-z]\w*)$/.exec(part)?.[1];
+export const parseParamName = (part: string): string | undefined => /^:([A-Za-z]\w*)$/.exec(part)?.[1];
 
 /**
  * Defines a log, or a family of logs, for use with `client.log`, `handle`, `emit` and `useLog`. These infer
@@ -53,14 +53,14 @@ export function defineLog(name: string, schema: StandardSchemaV1): LogDefinition
   const invalid = (rule: string) => new ArgumentError(`The log "${name}": ${rule}.`);
   if (schema?.["~standard"] === undefined) throw invalid("it needs a Standard Schema, such as z.object({})");
   const parts = name.split("/");
-  const params = parts.filter(paramIn);
-  if (!parts.every((part) => paramIn(part) || namePart.test(part)))
+  const params = parts.filter(parseParamName);
+  if (!parts.every((part) => parseParamName(part) || namePart.test(part)))
     throw invalid(`a part that is not a parameter like :id ${NAME_PART_RULE}`);
   if (new Set(params).size < params.length) throw invalid("two parameters have the same name");
   if (params.length === 0) return { name, schema };
 
   const fill = (part: string, values: Readonly<Record<string, unknown>>): string => {
-    const param = paramIn(part);
+    const param = parseParamName(part);
     if (param === undefined) return part;
     const value = values[param];
     if (!isId(value)) throw invalid(`${part} ${ID_RULE}`);
@@ -109,9 +109,9 @@ export function decodeId(part: string): string | null {
 }
 
 /** Normalizes a name to a definition. Throws a `TypeError` for a family or any other value. */
-export function definitionOf<In, Out>(log: string | LogDefinition<In, Out>): LogDefinition<In, Out> {
+export function toLogDefinition<In, Out>(log: string | LogDefinition<In, Out>): LogDefinition<In, Out> {
   if (typeof log === "string") return { name: log, schema: undefined };
-  checkedValue("A log", log, either(aString, anObject));
+  checkedValue("A log", log, anyOfRules(aString, anObject));
   if ("pattern" in log)
     throw new ArgumentError(`"${log.pattern}" is a family of logs. Choose one with of().`);
   checkedValue("A log's name", log.name, aString);

@@ -19,9 +19,9 @@ import {
   checkedValue,
 } from "./arguments.ts";
 import {
-  decode,
   decodePages,
   decodeSnapshot,
+  decodeWireRecords,
   encodeBatch,
   encodeSnapshot,
   type RecordInput,
@@ -39,12 +39,12 @@ import type { LogCreated, LogDescription, LogSettings } from "./log-description.
 import {
   aFencingToken,
   appendRules,
+  checkedSignal,
   consumeRules,
   pageRules,
   producerRules,
   queryRules,
   readRules,
-  signalIn,
   tailRules,
 } from "./option-rules.ts";
 import type { Signalled, TrimOptions } from "./options.ts";
@@ -53,15 +53,15 @@ import { readPages } from "./read-pages.ts";
 import {
   consistencyParameters,
   type FromSnapshot,
+  fetchNextPage,
+  fetchWirePage,
   type Page,
   type PageOptions,
   type ProgressOptions,
-  pageOfLoop,
   type ReadOptions,
   Records,
   type SnapshotOrRecord,
   type Start,
-  wirePage,
 } from "./reading.ts";
 
 /** The state of a log after a change. */
@@ -135,8 +135,8 @@ export class Log<In = unknown, Out = In> {
       snapshot,
       isCrowded: _,
       ...page
-    } = await wirePage(this.#connection(), this.#path("records"), options);
-    const records = await decode(this.schema, page.records);
+    } = await fetchWirePage(this.#connection(), this.#path("records"), options);
+    const records = await decodeWireRecords(this.schema, page.records);
     return { ...page, records, ...(snapshot && { snapshot: decodeSnapshot<State>(snapshot) }) };
   }
 
@@ -162,7 +162,8 @@ export class Log<In = unknown, Out = In> {
   read(options: ReadOptions<Start> & ProgressOptions = {}): Records<Out, unknown> {
     checkedOptions(options, readRules);
     const connection = this.#connection();
-    const pageAt = (range: PageOptions) => pageOfLoop(connection, this.#path("records"), options.from, range);
+    const pageAt = (range: PageOptions) =>
+      fetchNextPage(connection, this.#path("records"), options.from, range);
     const pages = (signal: AbortSignal) => readPages({ ...options, signal }, pageAt);
     return new Records((signal) => decodePages(this.schema, pages(signal)), options.signal);
   }
@@ -228,7 +229,7 @@ export class Log<In = unknown, Out = In> {
    * @example await log.deleteSnapshot();
    */
   async deleteSnapshot(options: Signalled = {}): Promise<void> {
-    return this.#connection().ask("DELETE", this.#path("snapshot"), { signal: signalIn(options) });
+    return this.#connection().ask("DELETE", this.#path("snapshot"), { signal: checkedSignal(options) });
   }
 
   /**
@@ -238,7 +239,7 @@ export class Log<In = unknown, Out = In> {
    * @example await log.create({ retention: { records: 1_000_000 } });
    */
   async create(settings: LogSettings = {}, options: Signalled = {}): Promise<LogCreated> {
-    const signal = signalIn(options);
+    const signal = checkedSignal(options);
     const json = snakeCased(checkedJson("settings", checkedValue("settings", settings, anObject)));
     return this.#connection().ask("PUT", this.#path(), { json, signal, isRepeatable: true });
   }
@@ -287,7 +288,7 @@ export class Log<In = unknown, Out = In> {
    * @example const { tail } = await log.close();
    */
   async close(options: Signalled = {}): Promise<LogChanged> {
-    const signal = signalIn(options);
+    const signal = checkedSignal(options);
     return this.#connection().ask("POST", this.#path("close"), { signal, isRepeatable: true });
   }
 
@@ -316,7 +317,7 @@ export class Log<In = unknown, Out = In> {
    * @example await log.delete();
    */
   async delete(options: Signalled = {}): Promise<void> {
-    const signal = signalIn(options);
+    const signal = checkedSignal(options);
     const connection = this.#connection();
     const query = { incarnation: await this.#incarnation(connection, signal) };
     return connection.ask("DELETE", this.#path(), { query, signal });

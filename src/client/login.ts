@@ -3,7 +3,7 @@
 // Invariant: a login never hands out a token after it has ended, nor one that names another user. Suppose
 // that Ada's append is waiting for a retry while she logs out and Bob logs in. It must not be sent as Bob's.
 
-import { byTimer } from "../isolate/timers.ts";
+import { startPlainTimer } from "../isolate/timers.ts";
 import { fromBase64Url } from "./codec.ts";
 import { isControlFlow, TimberlineError } from "./errors.ts";
 import { Listeners } from "./in-worker.ts";
@@ -99,7 +99,7 @@ export class Login {
     calls.push(call);
     let cancelTimer: (() => void) | undefined;
     const late = new Promise<never>((_, reject) => {
-      cancelTimer = byTimer(waitsMs[calls.length - 1] ?? 0, () =>
+      cancelTimer = startPlainTimer(waitsMs[calls.length - 1] ?? 0, () =>
         reject(new Error("It did not answer in time.")),
       );
     });

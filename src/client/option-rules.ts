@@ -6,38 +6,38 @@ import {
   aDate,
   aDuration,
   aFunction,
-  among,
   aName,
   anAmount,
   anArray,
   anId,
   anObject,
+  anyOfRules,
   aPathSegment,
   aSignal,
   aString,
   checkedOptions,
-  either,
   notNull,
-  only,
+  objectWithOnly,
+  oneOfValues,
 } from "./arguments.ts";
 import type { Signalled } from "./options.ts";
 
 /** The signal of a method that has no other option. Throws a `TypeError` if it was given one. */
-export const signalIn = (options: Signalled): AbortSignal | undefined =>
+export const checkedSignal = (options: Signalled): AbortSignal | undefined =>
   checkedOptions(options, { signal: aSignal }).signal;
 
 export const clientRules = {
   url: notNull,
-  token: either(aString, aFunction),
+  token: anyOfRules(aString, aFunction),
   retryForMs: anAmount,
   createsLogs: aBoolean,
   headers: aFunction,
   onAttempt: aFunction,
   fetch: aFunction,
-  WebSocket: either(aFunction, among(null)),
+  WebSocket: anyOfRules(aFunction, oneOfValues(null)),
 };
 
-export const aFencingToken = either(aName, among(null));
+export const aFencingToken = anyOfRules(aName, oneOfValues(null));
 
 const writeRules = { expectedSeq: aCount, fencingToken: aName, signal: aSignal };
 export const appendRules = { ...writeRules, close: aBoolean, create: aBoolean, id: anId };
@@ -56,15 +56,15 @@ function isCheckedPosition(value: unknown): boolean {
   return isCount(seq) && isCount(epoch) && Object.keys(others).length === 0;
 }
 
-const aStart = either(
+const aStart = anyOfRules(
   aCount,
-  among("earliest", "tail", "snapshot"),
-  only("last", aCount),
-  only("time", either(aCount, aDate)),
+  oneOfValues("earliest", "tail", "snapshot"),
+  objectWithOnly("last", aCount),
+  objectWithOnly("time", anyOfRules(aCount, aDate)),
   ["{ seq, epoch }", isCheckedPosition],
 );
 
-export const queryRules = { consistency: among("linearizable", "local", "cached"), signal: aSignal };
+export const queryRules = { consistency: oneOfValues("linearizable", "local", "cached"), signal: aSignal };
 const rangeRules = { ...queryRules, from: aStart, until: aCount };
 export const readRules = { ...rangeRules, onProgress: aFunction };
 export const pageRules = {
@@ -76,7 +76,7 @@ export const pageRules = {
 };
 export const followRules = {
   onStatus: aFunction,
-  via: among("websocket", "events", "poll"),
+  via: oneOfValues("websocket", "events", "poll"),
   signal: aSignal,
 };
 export const tailRules = {
@@ -89,7 +89,12 @@ export const tailRules = {
   ...followRules,
 };
 
-export const consumeRules = { lease: aDuration, commit: among("manual"), follow: aBoolean, signal: aSignal };
+export const consumeRules = {
+  lease: aDuration,
+  commit: oneOfValues("manual"),
+  follow: aBoolean,
+  signal: aSignal,
+};
 export const consumerChangeRules = { position: aCount, lease: anObject };
 
 export const logsRules = { prefix: aString, contains: aString, forksOf: aName, signal: aSignal };
@@ -101,7 +106,7 @@ export const membersChangeRules = { add: anArray, remove: anArray, expectedIndex
 export const handlerLogRules = { log: aName, signal: aSignal };
 export const replayRules = {
   ...handlerLogRules,
-  from: either(aCount, aDate, among("earliest")),
+  from: anyOfRules(aCount, aDate, oneOfValues("earliest")),
   emit: aBoolean,
   dryRun: aBoolean,
 };

@@ -1,10 +1,10 @@
-import { byTimer } from "../isolate/timers.ts";
+import { startPlainTimer } from "../isolate/timers.ts";
 
 /** Waits for `ms`, or rejects with the signal's reason as soon as it aborts. */
 export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
   let cancelTimer: (() => void) | undefined;
   const over = new Promise<void>((resolve) => {
-    cancelTimer = byTimer(ms, resolve);
+    cancelTimer = startPlainTimer(ms, resolve);
   });
   await unlessAborted(over, signal).finally(() => cancelTimer?.());
 }

@@ -4,12 +4,12 @@
 import type { Connection } from "./connection.ts";
 import { eitherSignal } from "./pause.ts";
 import {
-  fieldsIn,
+  fetchLinesPage,
   type LinesPage,
-  linesPage,
   type PageOptions,
   type PageRequest,
   type ProgressOptions,
+  parsePageHeaders,
   positionAfter,
   type ResumePoint,
 } from "./reading.ts";
@@ -50,7 +50,7 @@ export function readLines(
   options: PageOptions,
 ): AsyncGenerator<LinesPage, void, undefined> {
   // We add no limit of our own, because the route `export` would refuse it.
-  return readPages(options, (range) => linesPage(connection, path, range), {});
+  return readPages(options, (range) => fetchLinesPage(connection, path, range), {});
 }
 
 interface PageInFlight<Found> {
@@ -109,7 +109,7 @@ class LaterPages<Found> {
     });
     const onHeaders = (headers: Headers): void => {
       const next = headers.get("Timberline-Next");
-      if (next !== null) found({ next: Number(next), ...fieldsIn(headers) });
+      if (next !== null) found({ next: Number(next), ...parsePageHeaders(headers) });
     };
     const page = this.#pageAt({ ...this.#range, from: positionAfter(start), onHeaders, ...overrides });
     const settled = (): void => found(null);

@@ -11,7 +11,7 @@ import type { ApiRequest, Connection, QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
 import { bindToRequest } from "./in-worker.ts";
 import { eitherSignal, pause } from "./pause.ts";
-import { streamOf } from "./stream-of.ts";
+import { toReadableStream } from "./stream-of.ts";
 
 /**
  * A position in a log: a sequence number, either end of the log, the last N records, or a time (a `Date`, or
@@ -126,7 +126,7 @@ export interface WirePage extends Omit<Page, "records" | "snapshot"> {
 }
 
 /** Records that have arrived for a live reader. A session also gives the log's tail, and the credit used. */
-export interface Update {
+export interface LiveUpdate {
   readonly records: readonly WireRecord[];
   /** The epoch of the last record. */
   readonly epoch?: number | undefined;
@@ -138,7 +138,7 @@ export interface Update {
 export type LiveEnd = "closed" | "deleted" | "lost" | "failed";
 
 /** Follows a log over one connection, and never throws. Its first update shows that it has opened. */
-export type Updates = AsyncGenerator<Update | LiveEnd, void, undefined>;
+export type LiveUpdates = AsyncGenerator<LiveUpdate | LiveEnd, void, undefined>;
 
 /** The query parameters for a consistency. `min_index` lets a local read see this client's own writes. */
 export function consistencyParameters(
@@ -163,16 +163,16 @@ export const recordsQuery = (
 });
 
 /** Fetches one page without decoding its records. */
-export function wirePage(connection: Connection, path: string, options: PageRequest): Promise<WirePage> {
+export function fetchWirePage(connection: Connection, path: string, options: PageRequest): Promise<WirePage> {
   const request = requestOf(connection, path, "application/json", options);
   return connection.request(request, ({ text, headers }) => {
     const page = parseWithRecords<WirePage>(text);
     if (!Array.isArray(page.records)) throw new TypeError("The response is not a page of records.");
-    return { ...page, ...fieldsIn(headers) };
+    return { ...page, ...parsePageHeaders(headers) };
   });
 }
 
-export function fieldsIn(headers: Pick<Headers, "get">): Pick<WirePage, "epoch" | "isCrowded"> {
+export function parsePageHeaders(headers: Pick<Headers, "get">): Pick<WirePage, "epoch" | "isCrowded"> {
   const epoch = headers.get("Timberline-Epoch");
   return {
     ...(epoch !== null && { epoch: Number(epoch) }),
@@ -196,19 +196,19 @@ const CACHED_MS = 2_000;
  * Fetches the next page for a loop that began at `start`. If the loop began at the snapshot and its next
  * records have been trimmed, this returns the newer snapshot instead.
  */
-export async function pageOfLoop(
+export async function fetchNextPage(
   connection: Connection,
   path: string,
   start: Start | undefined,
   options: PageRequest,
 ): Promise<WirePage> {
   try {
-    return await wirePage(connection, path, options);
+    return await fetchWirePage(connection, path, options);
   } catch (error) {
     if (start !== "snapshot" || options.from === start || !isProblem(error, "trimmed")) throw error;
     // A node that lags may still have an older snapshot, so this read is linearizable.
     const { until: _, consistency: __, ...rest } = options;
-    const read = () => wirePage(connection, path, { ...rest, from: start });
+    const read = () => fetchWirePage(connection, path, { ...rest, from: start });
     let page = await read();
     // A read without a token is always cached, so the page may predate the trim. The server marks every such
     // page as crowded. Wait for the cached copy to expire.
@@ -230,7 +230,11 @@ export interface LinesPage extends Omit<WirePage, "records" | "complete" | "snap
 }
 
 /** One page as lines. `path` leads to a log's records, or to its export. */
-export function linesPage(connection: Connection, path: string, options: PageRequest): Promise<LinesPage> {
+export function fetchLinesPage(
+  connection: Connection,
+  path: string,
+  options: PageRequest,
+): Promise<LinesPage> {
   const request = requestOf(connection, path, "application/x-ndjson", options);
   return connection.request(request, ({ text, headers }) => {
     const next = headers.get("Timberline-Next");
@@ -241,14 +245,14 @@ export function linesPage(connection: Connection, path: string, options: PageReq
       next: Number(next),
       tail: Number(tail),
       closed: headers.get("Timberline-Closed") === "true",
-      ...fieldsIn(headers),
+      ...parsePageHeaders(headers),
     };
   });
 }
 
 function requestOf(connection: Connection, path: string, accept: string, options: PageRequest): ApiRequest {
   const { from, until, limit, maxBytes, waitMs, consistency, allowMissing, retryForMs, signal } = options;
-  const position = from === undefined ? undefined : fromParameter(from);
+  const position = from === undefined ? undefined : positionParameter(from);
   const query = { from: position, until, limit, max_bytes: maxBytes, wait: waitMs };
   return {
     path,
@@ -262,7 +266,7 @@ function requestOf(connection: Connection, path: string, accept: string, options
 }
 
 /** A position as the parameter `from`. */
-export function fromParameter(position: Start): string {
+export function positionParameter(position: Start): string {
   if (typeof position !== "object") return String(position);
   if ("seq" in position)
     return position.epoch === undefined ? `${position.seq}` : `${position.seq}@${position.epoch}`;
@@ -290,7 +294,7 @@ export class Records<Json, Item = LogRecord<Json>> implements AsyncIterable<Item
    * @example const reader = log.tail().stream().getReader();
    */
   stream(): ReadableStream<Item> {
-    return streamOf(this.#iterate(), 0);
+    return toReadableStream(this.#iterate(), 0);
   }
 }
 

@@ -7,7 +7,7 @@
 // out, and only kept if readers still get the same output.
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { comparableText, JsonIndex, setOutput, type WithJson } from "./json-text.ts";
+import { comparableText, JsonIndex, setSchemaOutput, type WithJson } from "./json-text.ts";
 
 /** A value that fits its schema. */
 export interface Validated {
@@ -38,7 +38,7 @@ export async function applySchema(
   });
   // Few records are passed on, so their text is stripped on demand. But `emit` can't await a schema.
   const stripped = pending instanceof Promise ? await storedText(schema, value()) : undefined;
-  setOutput(record, result.value, () => stripped ?? storedTextSync(schema, value()));
+  setSchemaOutput(record, result.value, () => stripped ?? storedTextSync(schema, value()));
   return result;
 }
 

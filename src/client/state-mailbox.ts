@@ -20,13 +20,17 @@ export interface WireState extends StateAtPosition<object> {
 }
 
 /** A state, or a node's signal that there is a new one which only the Worker can read. */
-export type Push = WireState | { readonly state?: undefined; readonly epoch: number };
+export type StatePush = WireState | { readonly state?: undefined; readonly epoch: number };
 
 /** Why no more pushes come. `done` is no failure, and `unopened` is an event stream that never began. */
 export type MailboxEnd = LiveEnd | "done" | "unopened";
 
 /** The part of a state's message that callers get. */
-export function stateAt<State>({ state, position, start }: StateAtPosition<State>): StateAtPosition<State> {
+export function toStateAtPosition<State>({
+  state,
+  position,
+  start,
+}: StateAtPosition<State>): StateAtPosition<State> {
   return { state, position, ...(start && { start }) };
 }
 
@@ -36,8 +40,8 @@ export class Mailbox {
   /** Tells the transport to stop. Its reason is a `MailboxEnd`. */
   readonly ended = this.#end.signal;
   /** The newest push, even if it was taken or cleared. */
-  last: Push | null = null;
-  #push: Push | null = null;
+  last: StatePush | null = null;
+  #push: StatePush | null = null;
   #wake: () => void = () => {};
 
   constructor(signal: AbortSignal) {
@@ -45,7 +49,7 @@ export class Mailbox {
     whenAborted(this.ended, release);
   }
 
-  put(push: Push): void {
+  put(push: StatePush): void {
     this.last = push;
     this.#push = push;
     this.#wake();
@@ -62,7 +66,7 @@ export class Mailbox {
   }
 
   /** Waits for a push. The end overtakes one that is waiting, which may be the state of an erased log. */
-  async take(): Promise<Push | MailboxEnd> {
+  async take(): Promise<StatePush | MailboxEnd> {
     while (!this.ended.aborted) {
       const push = this.#push;
       this.clear();

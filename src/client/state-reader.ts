@@ -9,17 +9,17 @@
 import type { StateAtPosition } from "./calls.ts";
 import type { Connection } from "./connection.ts";
 import { isProblem, isRefusal, TimberlineError } from "./errors.ts";
-import { holdConnection, receiveStateEvents, shortPollTurn } from "./live-http.ts";
-import { logDeleted, poolFor, RETRY_MS, type TailOptions } from "./live-reader.ts";
+import { receiveStateEvents, shortPollTurn, tryReserveConnection } from "./live-http.ts";
+import { logDeletedError, RETRY_MS, sessionPoolForReader, type TailOptions } from "./live-reader.ts";
 import type { Signalled } from "./options.ts";
 import { backoffMs, pause, unlessAborted, whenAborted } from "./pause.ts";
-import type { Claim, SessionPool } from "./sessions/pool.ts";
+import type { SessionClaim, SessionPool } from "./sessions/pool.ts";
 import {
   Mailbox,
   type MailboxEnd,
-  type Push,
+  type StatePush,
   type StateTarget,
-  stateAt,
+  toStateAtPosition,
   type WireState,
 } from "./state-mailbox.ts";
 
@@ -55,7 +55,7 @@ export class StateReader {
   readonly #signal = this.#stop.signal;
   readonly #pool: SessionPool | null;
   /** The reader keeps its claim while it falls back, and so learns when a session has opened. */
-  #claim: Claim | null = null;
+  #claim: SessionClaim | null = null;
   /** The newest state, as text because the caller may change its object. It is empty at first. */
   #latest = { text: "", epoch: 0, index: 0 };
   #isLive = false;
@@ -70,7 +70,7 @@ export class StateReader {
     this.#connection = connection;
     this.#target = target;
     this.#options = options;
-    this.#pool = poolFor(connection, options.via);
+    this.#pool = sessionPoolForReader(connection, options.via);
   }
 
   async *states(signal: AbortSignal): States {
@@ -120,7 +120,7 @@ export class StateReader {
     const end = yield* this.#receive(mailbox);
     this.#signal.throwIfAborted();
     // Don't confirm this with a read, which might find a new log with the same name.
-    if (end === "deleted") throw logDeleted();
+    if (end === "deleted") throw logDeletedError();
     this.#unopened = end === "unopened" ? this.#unopened + 1 : 0;
     if (end === "unopened") this.#eventsFailedAt = performance.now();
     if (end !== "done") this.#lost();
@@ -140,7 +140,7 @@ export class StateReader {
     // Suppose that one stream fails because the nodes restart. Minutes of polls would keep the shard awake.
     const retryMs = Math.min(RETRY_MS, SHORT_MS * 4 ** this.#unopened);
     const hasEvents = via === "events" && performance.now() - this.#eventsFailedAt > retryMs;
-    if (!hasEvents || !holdConnection(this.#connection, mailbox.ended)) return false;
+    if (!hasEvents || !tryReserveConnection(this.#connection, mailbox.ended)) return false;
     if (claim !== null) claim.onChange = () => claim.session && mailbox.end("done");
     void receiveStateEvents(this.#connection, this.#target.path, mailbox);
     return true;
@@ -175,7 +175,7 @@ export class StateReader {
    * has sent "free", the read finds "held", and the seat is freed again. If the node skips "held", it sees no
    * change, and sends nothing. So the reader must subscribe again.
    */
-  #hasPassed(push: Push | null): boolean {
+  #hasPassed(push: StatePush | null): boolean {
     const { text, index } = this.#latest;
     if (push?.state === undefined || push.index >= index) return false;
     return JSON.stringify(push.state) !== JSON.stringify(JSON.parse(text).state);
@@ -185,7 +185,7 @@ export class StateReader {
     this.#signal.throwIfAborted();
     const { text } = this.#latest;
     this.#latest = { text: textOf(state), epoch: state.epoch, index: state.index };
-    if (this.#latest.text !== text) yield [stateAt(state)];
+    if (this.#latest.text !== text) yield [toStateAtPosition(state)];
     this.#signal.throwIfAborted();
     if (!this.#isLive) this.#options.onStatus?.("live");
     this.#isLive = true;
@@ -223,7 +223,7 @@ export class StateReader {
   }
 }
 
-const textOf = (state: WireState): string => JSON.stringify(stateAt(state));
+const textOf = (state: WireState): string => JSON.stringify(toStateAtPosition(state));
 
 function stateIn(text: string): WireState {
   const answer: WireState = JSON.parse(text);

@@ -2,7 +2,7 @@
  * A stream that stays at most `ahead` items ahead of its reader, so that a slow reader costs little memory.
  * If `items` throws, the stream is aborted. `ReadableStream.from` is missing in some browsers.
  */
-export function streamOf<Item>(items: AsyncIterator<Item>, ahead: number): ReadableStream<Item> {
+export function toReadableStream<Item>(items: AsyncIterator<Item>, ahead: number): ReadableStream<Item> {
   return new ReadableStream<Item>(
     {
       async pull(controller) {

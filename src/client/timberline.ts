@@ -11,9 +11,9 @@ import { type Erased, type EraseOptions, runErasure } from "./erasure.ts";
 import { Handler } from "./handler.ts";
 import type { HandlerActivity, HandlerStatus } from "./handler-status.ts";
 import { Log } from "./log.ts";
-import { definitionOf, type LogDefinition } from "./log-definition.ts";
+import { type LogDefinition, toLogDefinition } from "./log-definition.ts";
 import type { LogDescription } from "./log-description.ts";
-import { clientRules, logsPageRules, logsRules, signalIn } from "./option-rules.ts";
+import { checkedSignal, clientRules, logsPageRules, logsRules } from "./option-rules.ts";
 import type { Signalled, TimberlineOptions } from "./options.ts";
 import { consistencyParameters, type ReadOptions } from "./reading.ts";
 
@@ -126,7 +126,7 @@ export class Timberline {
     options: { readonly schema?: StandardSchemaV1<In, Out> } = {},
   ): Log<In, Out> {
     checkedOptions(options, { schema: aSchema });
-    const { name, schema = options.schema } = definitionOf(log);
+    const { name, schema = options.schema } = toLogDefinition(log);
     if (schema !== (options.schema ?? schema))
       throw new ArgumentError(`The log "${name}" already has a schema.`);
     return new Log(name, this.#connection, schema, this.#poolOf(name));
@@ -167,7 +167,7 @@ export class Timberline {
    * @example for (const { name, lag } of await client.handlers()) console.log(name, lag);
    */
   async handlers(options: Signalled = {}): Promise<readonly HandlerStatus[]> {
-    const signal = signalIn(options);
+    const signal = checkedSignal(options);
     type List = { readonly handlers: readonly HandlerStatus[] };
     return (await this.#connection().ask<List>("GET", "handlers", { signal })).handlers;
   }
@@ -183,7 +183,7 @@ export class Timberline {
    * await client.handlersIdle();
    */
   async handlersIdle(options: Signalled = {}): Promise<void> {
-    const signal = signalIn(options);
+    const signal = checkedSignal(options);
     const request = { path: "handlers-idle", query: { wait: IDLE_WAIT_MS }, signal };
     for (;;) {
       const { idle } = await this.#connection().json<{ readonly idle: boolean }>(request);
@@ -201,7 +201,7 @@ export class Timberline {
     options: HandlerActivityOptions = {},
   ): Promise<HandlerActivity> {
     const { from, signal } = checkedOptions(options, { from: aCount, signal: aSignal });
-    const query = { log: definitionOf(log).name, from };
+    const query = { log: toLogDefinition(log).name, from };
     return this.#connection().json({ path: "handlers-activity", query, signal });
   }
 

@@ -11,7 +11,7 @@ import { LogsView } from "./logs/logs.tsx";
 import { Rates } from "./rates/rates.tsx";
 import { DashboardSession, useAccess } from "./session.ts";
 import { Tenants } from "./tenants.tsx";
-import { Check, DialogHost, Field, submitTo } from "./widgets.tsx";
+import { CheckField, DialogHost, Field, submitHandler } from "./widgets.tsx";
 
 /** A part of the dashboard, at `#/NAME`. */
 interface View {
@@ -138,13 +138,13 @@ interface TokenFormProps {
 
 /** Asks for a token, if authorization is on. */
 function TokenForm({ reason, hadToken, onEnter }: TokenFormProps) {
-  const submit = submitTo(({ token = "", keep }) => onEnter(token.trim(), keep !== undefined));
+  const submit = submitHandler(({ token = "", keep }) => onEnter(token.trim(), keep !== undefined));
   return (
     <form class="card stack token" onSubmit={submit}>
       <h1>{hadToken ? "This token does not work" : "This cluster requires a token"}</h1>
       <p>{reason}</p>
       <Field label="Token" name="token" type="password" required spellcheck={false} autofocus />
-      <Check label="Keep it until this tab is closed" type="checkbox" name="keep" />
+      <CheckField label="Keep it until this tab is closed" type="checkbox" name="keep" />
       <button type="submit" class="primary">
         Continue
       </button>

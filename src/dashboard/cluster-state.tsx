@@ -8,19 +8,19 @@ import type { ClusterStatus } from "../client/cluster-status.ts";
 import { isProblem } from "../client/errors.ts";
 import type { ClusterVerdict } from "../client/verdict.ts";
 import {
-  down,
+  downHealth,
   type Health,
   healthOf,
   toleranceLines,
   verdictLines,
-  warning,
-  well,
+  warningHealth,
+  wellHealth,
 } from "../wording/health.ts";
-import { lacksMajority, shardsIn } from "../wording/members.ts";
+import { lacksMajority, reportedShards } from "../wording/members.ts";
 import { type LagSample, useLagHistory } from "./handlers/lag.tsx";
 import { type QueryState, useInterval, useQuery } from "./hooks.ts";
-import { handlerHref, messageOf, url, useSession } from "./session.ts";
-import { clockOf } from "./widgets.tsx";
+import { apiUrl, errorMessage, handlerHref, useSession } from "./session.ts";
+import { formatTimeOfDay } from "./widgets.tsx";
 
 /** How long a node has to report its status before it counts as unreachable. */
 export const NODE_TIMEOUT_MS = 3_000;
@@ -85,13 +85,15 @@ export function ClusterPoller({ everyMs, children }: PollerProps) {
   }, [status, readiness.value, intervalMs]);
   const isCurrent = status !== undefined && error === undefined && offlineSince === null && !isOld;
   const isLeaderless =
-    isCurrent && (shardsIn(status).some(({ leader }) => leader === null) || lacksMajority(status));
+    isCurrent && (reportedShards(status).some(({ leader }) => leader === null) || lacksMajority(status));
   const lags = useLagHistory(status, "");
   const currentHealth = (): Health | null => {
     if (offlineSince !== null)
-      return down(`The API has not answered since ${clockOf(offlineSince)}. This page may be out of date.`);
+      return downHealth(
+        `The API has not answered since ${formatTimeOfDay(offlineSince)}. This page may be out of date.`,
+      );
     if (isForbidden) return isOld ? null : (readiness.value ?? null);
-    if (error !== undefined) return warning(`The status is not known. ${messageOf(error)}`);
+    if (error !== undefined) return warningHealth(`The status is not known. ${errorMessage(error)}`);
     if (!isCurrent) return null;
     return healthOf(status);
   };
@@ -115,10 +117,10 @@ export function ClusterPoller({ everyMs, children }: PollerProps) {
 
 /** Health according to `/readyz`, for tokens that can't read the status. It does not wake the cluster. */
 async function readinessOf(signal: AbortSignal): Promise<Health> {
-  const response = await fetch(new URL("readyz", url), { signal }).catch(() => null);
+  const response = await fetch(new URL("readyz", apiUrl), { signal }).catch(() => null);
   return response?.ok
-    ? well("The cluster takes appends. This token doesn't allow a detailed health check.")
-    : down("The cluster is not ready for appends. What you see here may be out of date.");
+    ? wellHealth("The cluster takes appends. This token doesn't allow a detailed health check.")
+    : downHealth("The cluster is not ready for appends. What you see here may be out of date.");
 }
 
 /** Chooses the shard whose nodes the views show, if the cluster has several. */
@@ -141,7 +143,7 @@ export function ShardChoice() {
 }
 
 /** The class that gives each level of health its colour. */
-export const tones = { well: "well", warning: "warning", down: "bad" } as const;
+export const healthClasses = { well: "well", warning: "warning", down: "bad" } as const;
 
 /** The health in a word or two, shown in the header of every view. */
 export function HealthBadge() {
@@ -150,7 +152,7 @@ export function HealthBadge() {
   const words = { well: isForbidden ? "Serving" : "Healthy", warning: "Needs attention", down: "Down" };
   return (
     <a
-      class={`badge ${health ? tones[health.level] : ""}`}
+      class={`badge ${health ? healthClasses[health.level] : ""}`}
       href={isForbidden ? "#/incidents" : view}
       title={health?.text}
     >
@@ -160,7 +162,7 @@ export function HealthBadge() {
 }
 
 /** Renders the parts of a text that are in backticks as code. */
-export const withCode = (text: string) =>
+export const renderBackticks = (text: string) =>
   text.split("`").map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>));
 
 /** More verdicts than this are folded away, so that they leave room for the view. */
@@ -175,7 +177,7 @@ export function HealthBanner() {
     <VerdictLine key={keyOf(one)} verdict={one} />
   ));
   return (
-    <div role={health.level === "down" ? "alert" : "status"} class={`banner ${tones[health.level]}`}>
+    <div role={health.level === "down" ? "alert" : "status"} class={`banner ${healthClasses[health.level]}`}>
       {lines.length === 0 && (
         <p>
           {health.text} <a href="#/incidents">What to do</a>
@@ -204,7 +206,7 @@ function VerdictLine({ verdict: { text, advice, handler, runbook } }: { readonly
     <p>
       {handler === undefined ? (
         <>
-          {text} {withCode(advice)}
+          {text} {renderBackticks(advice)}
         </>
       ) : (
         <>

@@ -9,7 +9,7 @@ import { type LogsPage, Timberline } from "../client/timberline.ts";
 import { signedPermissions } from "../wording/settings.ts";
 
 /** The address of the API. The dashboard is part of it, with its files at `dashboard/`. */
-export const url = new URL("..", import.meta.url);
+export const apiUrl = new URL("..", import.meta.url);
 
 /** The client of the dashboard, and what its token allows. */
 export interface Access {
@@ -68,7 +68,7 @@ export function useAccess(token: string | null, listener: Listener): Access {
 function connect(token: string | null, { onRefused, onContact }: Listener): Timberline {
   let answeredAt = 0;
   return new Timberline({
-    url,
+    url: apiUrl,
     token: token ?? undefined,
     onAttempt({ status, error, durationMs }) {
       const now = performance.now();
@@ -78,7 +78,7 @@ function connect(token: string | null, { onRefused, onContact }: Listener): Timb
       // A slow request may fail after newer ones have succeeded, and that must not mark the API as offline.
       // So a failure only counts if nothing has been answered since its request began.
       if (isAnswered || (!wasAborted(error) && answeredAt < now - durationMs)) onContact(isAnswered);
-      if (status === 401) onRefused(messageOf(error));
+      if (status === 401) onRefused(errorMessage(error));
     },
   });
 }
@@ -88,7 +88,7 @@ const wasAborted = (error: unknown): boolean =>
   error instanceof Error && Object(error.cause).name === "AbortError";
 
 /** What went wrong, in the server's words if it has answered. */
-export function messageOf(error: unknown): string {
+export function errorMessage(error: unknown): string {
   if (error instanceof TimberlineError) return error.problem.detail;
   return error instanceof Error ? error.message : String(error);
 }

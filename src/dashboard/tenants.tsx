@@ -7,12 +7,12 @@ import {
   ChangeButton,
   type Column,
   type ConfirmedAction,
-  clockOf,
   ErrorNotice,
   Field,
+  formatTimeOfDay,
   limitField,
-  limitIn,
-  submitTo,
+  parseLimitField,
+  submitHandler,
   Table,
 } from "./widgets.tsx";
 
@@ -25,7 +25,7 @@ export function Tenants() {
   const cluster = client.cluster();
   const [prefix, setPrefix] = useState(own);
   const { value, at = 0, error, refetch } = useQuery((signal) => find(cluster, prefix, signal), prefix);
-  const lookUp = submitTo((fields) => {
+  const lookUp = submitHandler((fields) => {
     setPrefix(fields.prefix || own);
     refetch();
   });
@@ -48,7 +48,8 @@ export function Tenants() {
         <>
           <Table columns={[...columns, { class: "acts", cell: limitButton }]} rows={value} by="prefix" />
           <p class="soft">
-            Counted at {clockOf(at)}. {value.length === SHOWN_MAX && `These are the first ${SHOWN_MAX}. `}
+            Counted at {formatTimeOfDay(at)}.{" "}
+            {value.length === SHOWN_MAX && `These are the first ${SHOWN_MAX}. `}
             “Work” is estimated processor time since the nodes last started.
           </p>
           <RefusedUsers tenants={value} />
@@ -65,7 +66,7 @@ function RefusedUsers({ tenants }: { readonly tenants: readonly Tenant[] }) {
     { title: "Subject", class: "head", cell: ({ subject }) => subject },
     { title: "Tenant", cell: ({ tenant }) => tenant },
     { title: "Refusals", class: "number", cell: ({ refusals }) => refusals },
-    { title: "Last refused", class: "number", cell: ({ lastRefusedAt }) => clockOf(lastRefusedAt) },
+    { title: "Last refused", class: "number", cell: ({ lastRefusedAt }) => formatTimeOfDay(lastRefusedAt) },
   ];
   return (
     <>
@@ -109,7 +110,7 @@ const limit = (cluster: Cluster, { prefix, limits }: Tenant): ConfirmedAction =>
     const given = fields.filter(([name]) => form[name] !== "");
     return cluster.limit(
       prefix,
-      Object.fromEntries(given.map(([name, , unit]) => [name, limitIn(form[name], unit)])),
+      Object.fromEntries(given.map(([name, , unit]) => [name, parseLimitField(form[name], unit)])),
     );
   },
 });

@@ -3,7 +3,7 @@ import { type ComponentChildren, type ComponentProps, createContext, type Target
 import { useContext, useEffect, useId, useRef, useState } from "preact/hooks";
 import { relativeTime } from "../wording/text.ts";
 import type { QueryState } from "./hooks.ts";
-import { messageOf } from "./session.ts";
+import { errorMessage } from "./session.ts";
 
 /** The values of a form, by the names of its fields. A box that is not checked is left out. */
 export type FormValues = Readonly<Record<string, string>>;
@@ -11,15 +11,15 @@ export type FormValues = Readonly<Record<string, string>>;
 type Submit = (fields: FormValues, form: HTMLFormElement) => unknown;
 
 /** Creates an `onSubmit` handler that passes the form's values to `submit` instead of navigating. */
-export const submitTo = (submit: Submit) => (event: TargetedSubmitEvent<HTMLFormElement>) => {
+export const submitHandler = (submit: Submit) => (event: TargetedSubmitEvent<HTMLFormElement>) => {
   event.preventDefault();
   submit(Object.fromEntries(new FormData(event.currentTarget)) as FormValues, event.currentTarget);
 };
 
-/** Like `submitTo`, for a form that waits for the API. `error` says why the last attempt failed. */
+/** Like `submitHandler`, for a form that waits for the API. `error` says why the last attempt failed. */
 export function useSubmit(submit: Submit) {
   const [state, setState] = useState<{ readonly isRunning?: true; readonly error?: unknown }>({});
-  const onSubmit = submitTo(async (fields, form) => {
+  const onSubmit = submitHandler(async (fields, form) => {
     setState({ isRunning: true });
     try {
       await submit(fields, form);
@@ -44,7 +44,7 @@ export function Field({ label, ...input }: FieldProps) {
 }
 
 /** A checkbox or a radio button, beside its label. */
-export function Check({ label, ...input }: FieldProps) {
+export function CheckField({ label, ...input }: FieldProps) {
   return (
     <label class="check">
       <input {...input} /> {label}
@@ -59,7 +59,7 @@ export function limitField(limit: number | null | undefined, unit = 1) {
 }
 
 /** Reads the value of a `limitField`. */
-export const limitIn = (text = "", unit = 1): number | null =>
+export const parseLimitField = (text = "", unit = 1): number | null =>
   text === "" ? null : Math.round(Number(text) * unit);
 
 /** A change that the user confirms in a dialog. */
@@ -273,7 +273,7 @@ export function ReaderCard({ kind, name, state, href, children }: ReaderCardProp
 export function Refresh({ of: { at, refetch } }: { readonly of: QueryState<unknown> }) {
   return (
     <div class="row end">
-      {at && <span class="state">As of {clockOf(at)}</span>}
+      {at && <span class="state">As of {formatTimeOfDay(at)}</span>}
       <button type="button" onClick={refetch}>
         Refresh
       </button>
@@ -286,7 +286,7 @@ export function ErrorNotice({ of: error }: { readonly of: unknown }) {
   if (error === undefined) return null;
   return (
     <p role="alert" class="notice bad">
-      {messageOf(error)}
+      {errorMessage(error)}
     </p>
   );
 }
@@ -315,4 +315,4 @@ function Distance({ to: at }: { readonly to: number }) {
 }
 
 /** Formats a timestamp in milliseconds as a time of day: `08:00:00`. */
-export const clockOf = (at: number): string => new Date(at).toLocaleTimeString("en-GB");
+export const formatTimeOfDay = (at: number): string => new Date(at).toLocaleTimeString("en-GB");

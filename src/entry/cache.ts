@@ -1,7 +1,7 @@
 import { WorkerEntrypoint } from "cloudflare:workers";
 import type { Env } from "../protocol/platform/env.ts";
 import { openWatch } from "../worker/reading/open-socket.ts";
-import { answerMiss } from "../worker/reading/page-cache.ts";
+import { serveCacheMiss } from "../worker/reading/page-cache.ts";
 import { api } from "./isolate-api.ts";
 
 /**
@@ -19,7 +19,7 @@ import { api } from "./isolate-api.ts";
 export class TimberlineCache extends WorkerEntrypoint<Env> {
   /** Reads a page that the cache does not have. */
   override async fetch(request: Request): Promise<Response> {
-    return answerMiss(request, this.env, api, openWatch);
+    return serveCacheMiss(request, this.env, api, openWatch);
   }
 
   /** Drops the pages with a tag, unless Cloudflare refuses. An entrypoint can purge only its own answers. */

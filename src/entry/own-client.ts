@@ -4,7 +4,7 @@ import { Timberline } from "../client/timberline.ts";
 import { serveDirectCall } from "../handlers/api/direct-calls.ts";
 import { handlerApi } from "../handlers/api/routes.ts";
 import { countOutage } from "../isolate/outages.ts";
-import { everything } from "../protocol/auth/grant.ts";
+import { adminGrant } from "../protocol/auth/grant.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { createApp } from "../worker/api/app.ts";
 import type { ApiApp } from "../worker/http/api-app.ts";
@@ -14,7 +14,7 @@ import { api } from "./isolate-api.ts";
 /** Only the routes that the client uses. The whole app would bring the dashboard into each bundle. */
 const clientApp = createApp(api, handlerApi);
 
-const mount = { prefix: "", isOwn: true, authorize: async () => everything };
+const mount = { prefix: "", isOwn: true, authorize: async () => adminGrant };
 const execution = () => ({ exports, waitUntil }) as ExecutionContext;
 
 /** The runtime's `env` is a proxy. A spread would ask it for each binding twice. */
@@ -26,7 +26,7 @@ function withMount(bindings: object): Env {
 
 const options: OwnOptions = {
   url: "https://timberline",
-  fetch: (url, init) => serveOwn(ownRequest(url, init), ownEnv as unknown as Env),
+  fetch: (url, init) => serveOwnRequest(ownRequest(url, init), ownEnv as unknown as Env),
   [directCalls]: (call) => serveDirectCall(api, { env: withMount(ownEnv), executionCtx: execution() }, call),
   onAttempt: countOutage,
 };
@@ -38,6 +38,10 @@ const options: OwnOptions = {
 export const client: Timberline = new Timberline(options);
 
 /** Serves a request from the Worker's own code, with all permissions. */
-export async function serveOwn(request: Request, env: Env, app: ApiApp = clientApp): Promise<Response> {
+export async function serveOwnRequest(
+  request: Request,
+  env: Env,
+  app: ApiApp = clientApp,
+): Promise<Response> {
   return app.fetch(request, { ...env, mount }, execution());
 }

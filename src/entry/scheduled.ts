@@ -1,6 +1,6 @@
 import type { Env } from "../protocol/platform/env.ts";
 import { backUpOnSchedule } from "../worker/scheduled-backups.ts";
-import { serveOwn } from "./own-client.ts";
+import { serveOwnRequest } from "./own-client.ts";
 
 /**
  * The handler for a cron trigger: it backs up the cluster into the bucket `TIMBERLINE_BACKUPS`, and removes
@@ -9,5 +9,5 @@ import { serveOwn } from "./own-client.ts";
  * @example export default { fetch: app.fetch, scheduled };
  */
 export async function scheduled({ scheduledTime, cron }: ScheduledController, env: object): Promise<void> {
-  await backUpOnSchedule(env as Env, scheduledTime, cron, serveOwn);
+  await backUpOnSchedule(env as Env, scheduledTime, cron, serveOwnRequest);
 }

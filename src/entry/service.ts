@@ -1,6 +1,6 @@
 import { WorkerEntrypoint } from "cloudflare:workers";
 import type { Env } from "../protocol/platform/env.ts";
-import { serveOwn } from "./own-client.ts";
+import { serveOwnRequest } from "./own-client.ts";
 import { wholeApp } from "./timberline.ts";
 
 /**
@@ -10,6 +10,6 @@ import { wholeApp } from "./timberline.ts";
 export class TimberlineService extends WorkerEntrypoint<Env> {
   /** Serves the whole API. Pass the binding's `fetch` to this package's client. */
   override fetch(request: Request): Response | Promise<Response> {
-    return serveOwn(request, this.env, wholeApp);
+    return serveOwnRequest(request, this.env, wholeApp);
   }
 }

@@ -15,7 +15,7 @@ import { setOwnRegions } from "../routing/shard.ts";
 import { createApp } from "../worker/api/app.ts";
 import { publicRoutes } from "../worker/api/public-routes.ts";
 import type { ApiApp } from "../worker/http/api-app.ts";
-import { type AppEnv, executionOf } from "../worker/http/request-context.ts";
+import { type AppEnv, executionContextOf } from "../worker/http/request-context.ts";
 import { streamRoutes } from "../worker/streams/route-table.ts";
 import { api } from "./isolate-api.ts";
 
@@ -85,7 +85,7 @@ export function timberline<Bindings extends object = Cloudflare.Env>(
 export function timberline<Bindings extends object = Cloudflare.Env>(options?: ServerOptions<Bindings>): any;
 export function timberline({ regions, ...options }: ServerOptions = {}): unknown {
   if (regions !== undefined) setOwnRegions(regions);
-  return mounted(wholeApp, options);
+  return mountableApp(wholeApp, options);
 }
 
 /**
@@ -95,7 +95,7 @@ export function timberline({ regions, ...options }: ServerOptions = {}): unknown
 const PREFIX_LENGTH_MAX = 1_000;
 
 /** Wraps an app so that it can be mounted under any path. */
-export function mounted<Bindings extends object>(
+export function mountableApp<Bindings extends object>(
   inner: Pick<Hono<AppEnv>, "fetch">,
   { basePath = "/", origins, authorize }: Omit<ServerOptions<Bindings>, "regions">,
 ): Hono<{ Bindings: Bindings }> {
@@ -117,7 +117,7 @@ export function mounted<Bindings extends object>(
       path: path.slice(prefix.length) || "/",
       ...(authorize && { authorize: async (request: Request) => authorize(request, c.env) }),
     };
-    const response = await inner.fetch(raw, { ...(c.env as Env), ...vars, mount }, executionOf(c));
+    const response = await inner.fetch(raw, { ...(c.env as Env), ...vars, mount }, executionContextOf(c));
     return withEntityTag(raw, response);
   });
 }

@@ -5,8 +5,8 @@ import { withFingerprint } from "../log/fingerprint.ts";
 import { encodeRecords } from "../log/records.ts";
 import { appendCommand } from "../log/state.ts";
 import { logParams } from "../protocol/http/parameters.ts";
-import { validated } from "../protocol/http/validation.ts";
-import { optionsFrom } from "../protocol/platform/node-options.ts";
+import { parseRequestPart } from "../protocol/http/validation.ts";
+import { nodeOptionsFrom } from "../protocol/platform/node-options.ts";
 import { decodeRequest, encodeRequest } from "../protocol/transport/request-codec.ts";
 
 /**
@@ -14,8 +14,8 @@ import { decodeRequest, encodeRequest } from "../protocol/transport/request-code
  * a node would run anyway. The runtime allows no timers, random values or I/O during the start.
  */
 export function warmUp(): void {
-  optionsFrom({});
-  const { log } = validated(logParams, "path", { log: "example" });
+  nodeOptionsFrom({});
+  const { log } = parseRequestPart(logParams, "path", { log: "example" });
   const records = encodeRecords([{ format: "binary", headers: [], value: Uint8Array.of(1) }]);
   const producer = withFingerprint({ id: "example", epoch: 0, seq: 2 ** 40 }, records);
   const command = appendCommand(log, { count: 1, records }, { producer });

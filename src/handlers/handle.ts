@@ -5,14 +5,14 @@ import { client } from "../entry/own-client.ts";
 import { declaredHandler } from "./runner/declared-handler.ts";
 import {
   type BatchContext,
-  type Definition,
-  define,
+  defineHandler,
   type HandlerContext,
+  type HandlerDefinition,
   type HandlerOptions,
   type HandlerRecord,
 } from "./runner/definition.ts";
 import type { ExposedState } from "./runner/expose.ts";
-import { register } from "./runner/registry.ts";
+import { registerHandler } from "./runner/registry.ts";
 
 /**
  * Runs a function with each new record of the given logs, in order within each log. Records that the
@@ -50,7 +50,7 @@ export function handle<
     context: HandlerContext<Bindings, Param, NoInfer<State>, NoInfer<In>>,
   ) => Result,
 ): DeclaredHandler<In, State, Awaited<Result>, Param, Call, ExposedState<State, Field>> {
-  register(define(name, options, { form: "record", run: run as Definition["run"] }));
+  registerHandler(defineHandler(name, options, { form: "record", run: run as HandlerDefinition["run"] }));
   return declaredHandler(client, name, options.logs);
 }
 
@@ -81,6 +81,6 @@ export function handleBatch<
     context: BatchContext<Bindings, Param, NoInfer<State>>,
   ) => Result,
 ): DeclaredHandler<In, State, Awaited<Result>, Param, Call, ExposedState<State, Field>> {
-  register(define(name, options, { form: "batch", run: run as Definition["run"] }));
+  registerHandler(defineHandler(name, options, { form: "batch", run: run as HandlerDefinition["run"] }));
   return declaredHandler(client, name, options.logs);
 }

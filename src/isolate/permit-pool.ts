@@ -1,10 +1,10 @@
 // Shares things that are held for a while, such as sockets and memory (decisions 51 and 75).
 
-import { lowered } from "../base/soft-invariant.ts";
+import { checkedSubtract } from "../base/soft-invariant.ts";
 import { keyOfSender, type Sender } from "./sender.ts";
 
 /** A sender, and optionally where it uses the permits. Each of these counts the same permits. */
-export interface Holder extends Sender {
+export interface PermitHolder extends Sender {
   readonly usedIn?: { readonly handler: string; readonly log?: string };
 }
 
@@ -54,15 +54,15 @@ export class PermitPool {
   }
 
   /** Whether the holder may take this much more. */
-  hasRoom(holder: Holder, amount: number): boolean {
+  hasRoom(holder: PermitHolder, amount: number): boolean {
     const ofUser = holder.subject === undefined ? 0 : this.#users.of(keyOfSender(holder));
     const forOtherUsers = ofUser === 0 ? 0 : ofUser + amount;
     if (this.#tenantHasRoom(holder, amount + forOtherUsers)) return true;
-    if (isLargePart(ofUser, this.#size / 2)) this.#onRefusal?.(holder);
+    if (holdsLargeShare(ofUser, this.#size / 2)) this.#onRefusal?.(holder);
     return false;
   }
 
-  #tenantHasRoom({ tenant = "", usedIn }: Holder, amount: number): boolean {
+  #tenantHasRoom({ tenant = "", usedIn }: PermitHolder, amount: number): boolean {
     let toLeave = this.heldBy(tenant) + amount;
     if (usedIn !== undefined) toLeave += Math.min(this.#handlers.of(usedIn.handler) + amount, this.#size / 8);
     if (usedIn?.log !== undefined) toLeave += this.#logs.of(usedIn.log) + amount;
@@ -74,7 +74,7 @@ export class PermitPool {
     return this.heldBy(tenant) < this.free;
   }
 
-  take(holder: Holder, amount: number): void {
+  take(holder: PermitHolder, amount: number): void {
     const { tenant = "", subject, usedIn } = holder;
     this.#total += amount;
     this.#tenants.add(tenant, amount);
@@ -83,7 +83,7 @@ export class PermitPool {
     if (usedIn?.log !== undefined) this.#logs.add(usedIn.log, amount);
   }
 
-  giveBack(holder: Holder, amount: number): void {
+  giveBack(holder: PermitHolder, amount: number): void {
     this.take(holder, -amount);
   }
 }
@@ -92,7 +92,7 @@ export class PermitPool {
  * Whether a refused user is to blame. Suppose that a crowd has nearly filled a tenant's share. Anna's second
  * socket is refused then, but nobody should lock her out for it.
  */
-export const isLargePart = (held: number, ofTenantMax: number): boolean => held > ofTenantMax / 8;
+export const holdsLargeShare = (held: number, ofTenantMax: number): boolean => held > ofTenantMax / 8;
 
 /** Permits by name. A name without any takes no memory. */
 class Counts {
@@ -103,7 +103,7 @@ class Counts {
   }
 
   add(name: string, change: number): void {
-    const held = lowered(this.of(name), -change, "what a tenant holds");
+    const held = checkedSubtract(this.of(name), -change, "what a tenant holds");
     if (held > 0) this.#held.set(name, held);
     else this.#held.delete(name);
   }

@@ -2,8 +2,8 @@
 
 import type { Sender } from "./sender.ts";
 import { Clock, REQUEST_LAG_MS_MAX } from "./time.ts";
-import { Presence, TimeBalance } from "./time-balance.ts";
-import type { After } from "./timers.ts";
+import { ContentionDetector, TimeBalance } from "./time-balance.ts";
+import type { StartTimer } from "./timers.ts";
 
 /**
  * What work costs an object, in milliseconds of processor time. These are estimates: the platform's clock
@@ -48,7 +48,7 @@ export interface RateLimiterParts {
   readonly quota: number;
   /** The current time, in ms since the epoch. */
   now(): number;
-  readonly after: After;
+  readonly after: StartTimer;
   /** Whether the object sees the work of all tenants. Only then can it know that a tenant is alone. */
   seesAll(): boolean;
 }
@@ -66,7 +66,7 @@ export class RateLimiter {
   readonly #parts: RateLimiterParts;
   readonly #clock: Clock;
   readonly #accounts = new Map<string, Account>();
-  readonly #presence = new Presence();
+  readonly #presence = new ContentionDetector();
 
   constructor(parts: RateLimiterParts) {
     this.#parts = parts;

@@ -14,7 +14,7 @@ const USER_SHARE = 0.25;
 const SWEEP_MS = 1_000;
 
 /** Notices whether more than one party is at work. */
-export class Presence {
+export class ContentionDetector {
   #last = "";
   #lastAt = Number.NEGATIVE_INFINITY;
   #sharedUntil = Number.NEGATIVE_INFINITY;
@@ -52,7 +52,7 @@ export class TimeBalance {
   #largestUntil = Number.NEGATIVE_INFINITY;
   #sweptAt = Number.NEGATIVE_INFINITY;
   readonly #users = new Map<string, UserBalance>();
-  readonly #presence = new Presence();
+  readonly #presence = new ContentionDetector();
 
   isPaid(now: number): boolean {
     return this.#paidAt <= now;

@@ -1,7 +1,7 @@
 // Time limits and clocks. Two facts shape this file. A pending timer keeps a Durable Object in memory, so a
 // timer must not outlive its purpose for long. And wall clocks can jump, and differ between machines.
 
-import { type After, byTimer } from "./timers.ts";
+import { type StartTimer, startPlainTimer } from "./timers.ts";
 
 /** The controller of a call that ended in time, and how many calls it has served. */
 export interface SpareController {
@@ -19,10 +19,10 @@ const USES_MAX = 100;
  * ones. `AbortSignal.timeout` is not used: its timer outlives the answer, and keeps the object in memory.
  * With `spares`, a controller serves many calls, one at a time.
  */
-export async function inTime<T>(
+export async function runWithTimeout<T>(
   timeoutMs: number,
   use: (signal: AbortSignal) => Promise<T>,
-  after: After = byTimer,
+  after: StartTimer = startPlainTimer,
   spares?: SpareController[],
 ): Promise<T> {
   const { controller, uses } = spares?.pop() ?? { controller: new AbortController(), uses: 0 };
@@ -91,10 +91,13 @@ export interface SlowRpc {
 }
 
 /**
- * An `After` for the time limit of a call that also reports when the call is slow. It has one timer at a
+ * An `StartTimer` for the time limit of a call that also reports when the call is slow. It has one timer at a
  * time, because timers are expensive.
  */
-export function reportingSlow({ afterMs, notify }: SlowRpc, after: After = byTimer): After {
+export function timerReportingSlow(
+  { afterMs, notify }: SlowRpc,
+  after: StartTimer = startPlainTimer,
+): StartTimer {
   return (ms, run) => {
     const arm = (nextMs: number, leftMs: number): (() => void) =>
       nextMs >= leftMs
@@ -125,7 +128,7 @@ const QUICK_MS = 1_000;
  * Estimates the clocks of nodes from the timestamps of quick calls (F. Cristian, 1989). Those clocks need not
  * agree with ours, and may jump.
  */
-export class Clocks {
+export class NodeClocks {
   /** An upper bound on how far the clock of each node is ahead of ours, in ms. */
   readonly #aheadMs = new Map<string, number>();
 
@@ -154,11 +157,11 @@ export class Clocks {
 }
 
 /** Waits for `promise`, but rejects with `late()` after `timeoutMs`. */
-export function within<T>(
+export function awaitWithTimeout<T>(
   timeoutMs: number,
   promise: Promise<T>,
   late: () => Error,
-  after: After = byTimer,
+  after: StartTimer = startPlainTimer,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
     const cancelTimer = after(Math.max(0, timeoutMs), () => reject(late()));

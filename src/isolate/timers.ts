@@ -8,22 +8,22 @@
 // - An alarm proves nothing about the time, because it may be a double. Only the clock says what is due.
 
 /** Calls `run` after `ms`, unless the returned function is called before. */
-export type After = (ms: number, run: () => void) => () => void;
+export type StartTimer = (ms: number, run: () => void) => () => void;
 
-let unfakedTimer: After | null = null;
+let unfakedTimer: StartTimer | null = null;
 
 /**
  * Gives this file a timer to use while an application's test fakes `setTimeout`. Nodes run in that test's
  * isolate, and outlive it. A fake timer is dropped when the test ends, so they would wait for it forever.
  */
-export function bypassFakeTimers(after: After): void {
+export function bypassFakeTimers(after: StartTimer): void {
   unfakedTimer = after;
 }
 
 /** Vitest's fake functions each refer to their clock. This is always false in a deployed Worker. */
 export const areTimersFake = (): boolean => unfakedTimer !== null && "clock" in setTimeout;
 
-const setTimer: After = (ms, run) => {
+const setTimer: StartTimer = (ms, run) => {
   if (unfakedTimer && areTimersFake()) return unfakedTimer(ms, run);
   const timer = setTimeout(run, ms);
   // The global function may be a fake by the time that the timer is cancelled.
@@ -37,11 +37,11 @@ const setTimer: After = (ms, run) => {
  */
 const wholeMs = (ms: number): number => Math.max(1, Math.ceil(ms));
 
-/** An `After` that sets a timer for each call. */
-export const byTimer: After = (ms, run) => setTimer(wholeMs(ms), run);
+/** An `StartTimer` that sets a timer for each call. */
+export const startPlainTimer: StartTimer = (ms, run) => setTimer(wholeMs(ms), run);
 
 /** Calls `run` every `ms`, until the returned function is called. */
-export function atIntervals(ms: number, run: () => void): () => void {
+export function startInterval(ms: number, run: () => void): () => void {
   const timer = setInterval(run, wholeMs(ms));
   return () => clearInterval(timer);
 }
@@ -85,7 +85,7 @@ export class Deadlines {
     this.#onChain = onChain;
   }
 
-  readonly after: After = (ms, run) => {
+  readonly after: StartTimer = (ms, run) => {
     const deadline = { at: this.#now() + ms, run };
     this.#pending.add(deadline);
     this.#arm(deadline.at);

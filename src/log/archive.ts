@@ -8,19 +8,19 @@
 
 import { crc32c } from "../raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../raft/types.ts";
-import { entryBase, type Subject } from "./decision.ts";
-import { neededRanges, nextNeeded, storedUntil } from "./needed.ts";
+import { entryBase, type TargetLog } from "./decision.ts";
+import { neededRanges, nextNeededRange, storedUntil } from "./needed.ts";
 import type { ArchiveRule } from "./settings.ts";
 import { allSlots, hasSlot } from "./slot.ts";
-import { isExpired, isRule } from "./state.ts";
+import { hasOwnArchiveRule, isExpired } from "./state.ts";
 import { type Span, seek } from "./sweep.ts";
 import { type ArchiveEntry, type LogId, type Segment, toSeq } from "./types.ts";
 import {
   type BatchPosition,
-  firstNeeded,
+  firstNeededSeq,
   type Incarnation,
   type LogView,
-  presentIncarnation,
+  liveIncarnation,
 } from "./view.ts";
 
 /**
@@ -28,12 +28,12 @@ import {
  * until the archive rule allows all of them to move. `byDefault` applies if the log has no rule of its own.
  * The newest batch is never archived.
  */
-export function nextSegment(subject: Subject, byDefault: ArchiveRule, segmentBytes: number): Span | null {
+export function nextSegment(subject: TargetLog, byDefault: ArchiveRule, segmentBytes: number): Span | null {
   const { incarnation, tail, view, now } = subject;
   const { id: log, state } = incarnation;
   // Most logs are smaller than one segment, and need no lookup.
   if (tail.bytes - state.trimmedBytes < segmentBytes) return null;
-  const { afterBytes, afterAgeMs } = isRule(state.archive) ? state.archive : byDefault;
+  const { afterBytes, afterAgeMs } = hasOwnArchiveRule(state.archive) ? state.archive : byDefault;
   const first = view.batchAt(log, nextToArchive(incarnation, view));
   // During a restore a fork may still read records before a gap, and a segment can't span a gap.
   if (first === null || first.start < (state.restored?.denseFrom ?? 0)) return null;
@@ -61,8 +61,8 @@ function firstMissing({ log, from, until }: Span, view: LogView): number {
 }
 
 /** When `nextSegment` will first find one if the log does not change, in ms since the epoch, or null. */
-export function segmentTime(
-  log: Omit<Subject, "now">,
+export function segmentDueAt(
+  log: Omit<TargetLog, "now">,
   byDefault: ArchiveRule,
   segmentBytes: number,
 ): number | null {
@@ -70,7 +70,7 @@ export function segmentTime(
   const last = span && log.view.batchAt(span.log, span.until - 1);
   if (last === null) return null;
   const { archive } = log.incarnation.state;
-  const { afterBytes, afterAgeMs } = isRule(archive) ? archive : byDefault;
+  const { afterBytes, afterAgeMs } = hasOwnArchiveRule(archive) ? archive : byDefault;
   const isDueBySize = afterBytes !== null && last.bytes <= log.tail.bytes - afterBytes;
   return isDueBySize || afterAgeMs === null ? 0 : last.timestamp + afterAgeMs + 1;
 }
@@ -80,7 +80,7 @@ export function segmentTime(
  * read. This position never moves back.
  */
 function nextToArchive({ id, state }: Incarnation, view: LogView): number {
-  const first = nextNeeded(id, state.archived, view).from;
+  const first = nextNeededRange(id, state.archived, view).from;
   return view.batchAt(id, first)?.start ?? first;
 }
 
@@ -90,8 +90,13 @@ function nextToArchive({ id, state }: Incarnation, view: LogView): number {
  * The log may have been deleted or trimmed during the upload, or may have expired. If the segment no longer
  * fits, the result is null and the segment must not be used.
  */
-export function archival(log: LogId, segment: Segment, view: LogView, now: number): ArchiveEntry | null {
-  const incarnation = presentIncarnation(log, view);
+export function archiveEntryFor(
+  log: LogId,
+  segment: Segment,
+  view: LogView,
+  now: number,
+): ArchiveEntry | null {
+  const incarnation = liveIncarnation(log, view);
   if (incarnation === null) return null;
   const subject = { incarnation, tail: view.tail(log), view, now };
   if (isExpired(incarnation.state, subject.tail, now)) return null;
@@ -111,22 +116,22 @@ export function archival(log: LogId, segment: Segment, view: LogView, now: numbe
  *
  * An object of a newer term is kept, because a new leader may be about to propose its entry. All shards share
  * the archive, so an object outside this shard's `slots` is kept too. A shard that splits off after `index`
- * only has newer terms. `known` is the cache of `firstNeeded`.
+ * only has newer terms. `known` is the cache of `firstNeededSeq`.
  */
-export function isObsolete(
+export function isObsoleteSegment(
   name: string,
   view: LogView,
   { index, term }: { readonly index: Index; readonly term: Term },
   known?: Map<LogId, number>,
   slots = allSlots,
 ): boolean {
-  const named = parseName(name);
+  const named = parseSegmentName(name);
   if (named === null || named.log > index || named.term > term || !hasSlot(slots, named.slot)) return false;
   const { log, from, until } = named;
-  if (until <= firstNeeded(log, view, known)) return true;
+  if (until <= firstNeededSeq(log, view, known)) return true;
   const [segment] = view.segments(log, from, 1);
-  if (segment !== undefined && nameOf(log, segment) === name) return false;
-  const incarnation = presentIncarnation(log, view);
+  if (segment !== undefined && segmentObjectName(log, segment) === name) return false;
+  const incarnation = liveIncarnation(log, view);
   return named.term < term || incarnation === null || from < nextToArchive(incarnation, view);
 }
 
@@ -146,21 +151,21 @@ const padded = (value: number): string => String(value).padStart(DIGITS, "0");
 export const folderOfSlot = (slot: number): string => `${slot.toString(16).padStart(4, "0")}/`;
 
 /** The prefix of the names of a log's segments. */
-export const folderOf = (slot: number, log: LogId): string => `${folderOfSlot(slot)}${padded(log)}/`;
+export const segmentFolderOf = (slot: number, log: LogId): string => `${folderOfSlot(slot)}${padded(log)}/`;
 
 /**
  * The name of a segment's object, which includes its range, its term and a checksum. Suppose that a deposed
  * leader's upload finishes after its successor has archived the same records. The names differ, so the late
  * upload can't overwrite the object that is in use.
  */
-export function nameOf(log: LogId, { slot, term, from, until, blocks }: Segment): string {
+export function segmentObjectName(log: LogId, { slot, term, from, until, blocks }: Segment): string {
   const numbers = new Float64Array(blocks.flatMap(({ length, checksum }) => [length, checksum]));
   const contents = crc32c(new Uint8Array(numbers.buffer));
-  return `${folderOf(slot, log)}${padded(from)}-${padded(until)}-${term}-${contents.toString(16)}`;
+  return `${segmentFolderOf(slot, log)}${padded(from)}-${padded(until)}-${term}-${contents.toString(16)}`;
 }
 
-/** The inverse of `nameOf`. Returns null for any other name. */
-export function parseName(name: string): SegmentName | null {
+/** The inverse of `segmentObjectName`. Returns null for any other name. */
+export function parseSegmentName(name: string): SegmentName | null {
   const found = /^[0-9a-f]{4}\/(\d{16})\/(\d{16})-(\d{16})-(\d+)-[0-9a-f]+$/.exec(name);
   if (found === null) return null;
   const [log = 0, from = 0, until = 0, term = 0] = found.slice(1, 5).map(Number);

@@ -10,22 +10,22 @@
 import { compareUtf8 } from "../base/bytes.ts";
 import type { Index, Term } from "../raft/types.ts";
 import {
-  alteration,
-  answer,
+  alterEntryFor,
+  answerWith,
   batchRefusal,
   type Decision,
   entryBase,
   propose,
   refuse,
-  type Subject,
-  trimmed,
+  type TargetLog,
+  trimChange,
 } from "./decision.ts";
 import { epochBefore } from "./epochs.ts";
 import { BATCH_RECORDS_MAX, PRODUCER_MEMORY_MS } from "./limits.ts";
-import type { Altered, AppendOutcome, Outcome, Refusal } from "./outcome.ts";
+import type { AlteredOutcome, AppendOutcome, Outcome, Refusal } from "./outcome.ts";
 import { joinBatches } from "./records.ts";
-import { type Scope, slotToStore } from "./slot.ts";
-import { isRenewalDue, plainAppend, plainState } from "./state.ts";
+import { type ShardScope, slotToStore } from "./slot.ts";
+import { defaultAppendOptions, defaultLogState, isRenewalDue } from "./state.ts";
 import {
   type AppendCommand,
   type AppendEntry,
@@ -44,26 +44,26 @@ import type { ProducerBatch } from "./view.ts";
 /** The media type of a log whose records are JSON values, not bytes or texts. */
 export const JSON_TYPE = "application/json";
 
-export function decideAppend(command: AppendCommand, subject: Subject): Decision {
+export function decideAppend(command: AppendCommand, subject: TargetLog): Decision {
   const { producer } = command;
   const tooLarge = batchRefusal(command);
   if (tooLarge !== null) return refuse(tooLarge);
   // Look for a retry before checking the conditions. If the first attempt succeeded and its answer was lost,
   // it has moved the tail, and the retry would fail its own `expectedSeq`.
   const verdict = producer && checkProducer(producer, subject);
-  if (verdict !== null) return answer(verdict);
+  if (verdict !== null) return answerWith(verdict);
   const unmet = unmetCondition(command, subject);
   return unmet === null ? proposeAppend(command, subject) : refuse(unmet);
 }
 
 /** Creates a log and stores its first batch, in one entry. `autoCreates` says when an append may do that. */
-export function decideFirstAppend(command: AppendCommand, now: number, scope: Scope): Decision {
+export function decideFirstAppend(command: AppendCommand, now: number, scope: ShardScope): Decision {
   const tooLarge = batchRefusal(command);
   if (tooLarge !== null) return refuse(tooLarge);
   const { name, count, records, producer, writerSeq, closes } = command;
   const position = { start: toSeq(0), bytes: 0, timestamp: now };
   const state: LogState = {
-    ...plainState(position.start, now),
+    ...defaultLogState(position.start, now),
     ...slotToStore(name, scope),
     ...(closes && { closed: true, closedBy: producer }),
     contentType: command.creates === "typed" ? command.contentType : null,
@@ -84,7 +84,7 @@ export function decideFirstAppend(command: AppendCommand, now: number, scope: Sc
  */
 function unmetCondition(
   command: AppendCommand,
-  { incarnation: { state }, tail: { seq: tail } }: Subject,
+  { incarnation: { state }, tail: { seq: tail } }: TargetLog,
 ): Refusal | null {
   const { expectedSeq, fencingToken: token, writerSeq, contentType } = command;
   const { fencingToken } = state;
@@ -104,7 +104,7 @@ function acceptsType(logType: string | null, type: string | null): boolean {
 }
 
 /** Most appends leave the log's state unchanged, so their entry only needs to hold the batch. */
-function proposeAppend(command: AppendCommand, subject: Subject): Decision {
+function proposeAppend(command: AppendCommand, subject: TargetLog): Decision {
   const { count, records, producer, writerSeq, closes } = command;
   const { state } = subject.incarnation;
   const change: Partial<LogState> = {
@@ -113,7 +113,7 @@ function proposeAppend(command: AppendCommand, subject: Subject): Decision {
   };
   const plain: AppendEntry = { kind: "append", ...entryBase(subject), count, records, producer };
   const isPlain = writerSeq === null && !closes;
-  const entry = isPlain ? plain : { ...alteration(subject, change), batch: { count, records }, producer };
+  const entry = isPlain ? plain : { ...alterEntryFor(subject, change), batch: { count, records }, producer };
   const outcome = (index: Index, term: Term): AppendOutcome =>
     appended(state, plain, index, term, producer?.seq ?? null, closes);
   return propose(entry, outcome);
@@ -160,7 +160,7 @@ function appended(
  * in a closed log is refused as `log-closed`, because the missing batches can no longer arrive (Durable
  * Streams §5.2.1).
  */
-function checkProducer(tuple: ProducerTuple, subject: Subject): Outcome | null {
+function checkProducer(tuple: ProducerTuple, subject: TargetLog): Outcome | null {
   const { view } = subject;
   const { id, state } = subject.incarnation;
   const last = remembered(tuple, subject) ?? closing(tuple, state);
@@ -192,11 +192,11 @@ const hasSameNumber = (a: ProducerTuple, b: ProducerTuple): boolean =>
   a.id === b.id && a.epoch === b.epoch && a.seq === b.seq && !isOtherInstance(a, b);
 
 /** The outcome for a number that has been used. `lastSeq` is the producer's newest number. */
-function checkRetry(tuple: ProducerTuple, lastSeq: number, subject: Subject): Outcome {
+function checkRetry(tuple: ProducerTuple, lastSeq: number, subject: TargetLog): Outcome {
   const { view, incarnation } = subject;
   const { earliest, closed, closedBy } = incarnation.state;
   const batch = view.batch(incarnation.id, tuple.id, tuple.epoch, tuple.seq);
-  if (batch !== null && !isForgotten(batch, subject)) {
+  if (batch !== null && !isBatchForgotten(batch, subject)) {
     const first = appended(incarnation.state, batch, batch.index, batch.term, lastSeq, closed);
     const { start, end, timestamp } = first;
     if (hasOtherRecords(tuple, batch)) return refused({ reason: "batch-mismatch", start, end, timestamp });
@@ -212,9 +212,9 @@ function checkRetry(tuple: ProducerTuple, lastSeq: number, subject: Subject): Ou
 }
 
 /** The last batch of a producer, unless the log has forgotten it. */
-function remembered({ id }: ProducerTuple, subject: Subject): ProducerBatch | null {
+function remembered({ id }: ProducerTuple, subject: TargetLog): ProducerBatch | null {
   const last = subject.view.lastBatch(subject.incarnation.id, id);
-  return last !== null && isForgotten(last, subject) ? null : last;
+  return last !== null && isBatchForgotten(last, subject) ? null : last;
 }
 
 /**
@@ -227,7 +227,7 @@ function remembered({ id }: ProducerTuple, subject: Subject): ProducerBatch | nu
  */
 export function predatesProducer(
   command: AppendCommand | CloseCommand,
-  subject: Subject,
+  subject: TargetLog,
   beganAt: number,
 ): boolean {
   const { producer } = command;
@@ -240,14 +240,14 @@ export function predatesProducer(
   // A timestamp in the future comes from an earlier leader whose clock was ahead, and proves nothing.
   if (lastAt <= beganAt || lastAt > now) return false;
   const known = view.batchStoredBy(incarnation.id, producer.id, beganAt);
-  return known === null || isForgotten(known, subject);
+  return known === null || isBatchForgotten(known, subject);
 }
 
 /**
  * Whether any producer can have been forgotten: either an earlier log of this name had records, or this log
  * has been trimmed and is old enough.
  */
-function mayHaveForgotten({ incarnation, now }: Subject): boolean {
+function mayHaveForgotten({ incarnation, now }: TargetLog): boolean {
   const { beyond, start, earliest, createdAt } = incarnation.state;
   return beyond > 0 || (earliest > start && createdAt < now - PRODUCER_MEMORY_MS);
 }
@@ -259,7 +259,7 @@ function mayHaveForgotten({ incarnation, now }: Subject): boolean {
  * forgotten, and its producer starts over at 0. With `now`, a new leader whose clock is behind would remember
  * batch 9 again, and take the producer's next batches for duplicates.
  */
-export const isForgotten = ({ start, count, timestamp }: ProducerBatch, subject: Subject): boolean =>
+export const isBatchForgotten = ({ start, count, timestamp }: ProducerBatch, subject: TargetLog): boolean =>
   start + count <= subject.incarnation.state.earliest &&
   timestamp < entryBase(subject).timestamp - PRODUCER_MEMORY_MS;
 
@@ -269,14 +269,14 @@ const closing = ({ id }: ProducerTuple, { closedBy }: LogState): ProducerTuple |
 
 const refused = (refusal: Refusal): Outcome => ({ kind: "refused", refusal });
 
-export function decideTrim({ before }: TrimCommand, subject: Subject): Decision {
+export function decideTrim({ before }: TrimCommand, subject: TargetLog): Decision {
   const { seq: tail } = subject.tail;
   if (before > tail) return refuse({ reason: "beyond-tail", tail });
   const { earliest } = subject.incarnation.state;
-  return before > earliest ? change(subject, trimmed(subject, before)) : unchanged(subject);
+  return before > earliest ? change(subject, trimChange(subject, before)) : unchanged(subject);
 }
 
-export function decideClose({ producer }: CloseCommand, subject: Subject): Decision {
+export function decideClose({ producer }: CloseCommand, subject: TargetLog): Decision {
   const { incarnation, tail } = subject;
   const { closed, closedBy } = incarnation.state;
   if (producer === null) return closed ? unchanged(subject) : change(subject, { closed: true });
@@ -290,16 +290,16 @@ export function decideClose({ producer }: CloseCommand, subject: Subject): Decis
   // The tuple belongs to an append that did not close the log.
   if (isRetry) return retry(subject);
   const state = { closed: true, closedBy: producer };
-  return propose({ ...alteration(subject, state), producer }, () => altered(subject, state));
+  return propose({ ...alterEntryFor(subject, state), producer }, () => altered(subject, state));
 }
 
-const retry = (subject: Subject): Decision => answer({ ...altered(subject, {}), duplicate: true });
+const retry = (subject: TargetLog): Decision => answerWith({ ...altered(subject, {}), duplicate: true });
 
 /**
  * Sets the fencing token. Repeating a fence returns the answer of the first attempt. A writer that takes over
  * needs the position at which its token took effect, and the tail may have moved by the time it retries.
  */
-export function decideFence({ token, expected }: FenceCommand, subject: Subject): Decision {
+export function decideFence({ token, expected }: FenceCommand, subject: TargetLog): Decision {
   const { fencingToken, fencedAt, earliest, closed } = subject.incarnation.state;
   if (expected !== undefined && expected !== fencingToken)
     return refuse({ reason: "fenced", fencingToken, tail: subject.tail.seq });
@@ -307,21 +307,21 @@ export function decideFence({ token, expected }: FenceCommand, subject: Subject)
     return change(subject, { fencingToken: token, fencedAt: { tail: subject.tail.seq, earliest, closed } });
   if (fencedAt === undefined) return unchanged(subject);
   const { tail, ...then } = fencedAt;
-  return answer({ ...altered(subject, then), tail, duplicate: true });
+  return answerWith({ ...altered(subject, then), tail, duplicate: true });
 }
 
-export function decideRenew({ touch }: RenewCommand, subject: Subject): Decision {
+export function decideRenew({ touch }: RenewCommand, subject: TargetLog): Decision {
   const { incarnation, tail, now } = subject;
   return touch && isRenewalDue(incarnation.state, tail, now) ? change(subject, {}) : unchanged(subject);
 }
 
-function change(subject: Subject, state: Partial<LogState>): Decision {
-  return propose(alteration(subject, state), () => altered(subject, state));
+function change(subject: TargetLog, state: Partial<LogState>): Decision {
+  return propose(alterEntryFor(subject, state), () => altered(subject, state));
 }
 
-const unchanged = (subject: Subject): Decision => answer(altered(subject, {}));
+const unchanged = (subject: TargetLog): Decision => answerWith(altered(subject, {}));
 
-function altered({ incarnation, tail }: Subject, change: Partial<LogState>): Altered {
+function altered({ incarnation, tail }: TargetLog, change: Partial<LogState>): AlteredOutcome {
   return { kind: "altered", tail: tail.seq, state: { ...incarnation.state, ...change }, duplicate: false };
 }
 
@@ -329,10 +329,10 @@ function altered({ incarnation, tail }: Subject, change: Partial<LogState>): Alt
 const COALESCED_BYTES_MAX = 65_536;
 
 /**
- * The options that prevent an append from being coalesced. The list is derived from `plainAppend`, so that a
- * newly added option is safe by default.
+ * The options that prevent an append from being coalesced. The list is derived from `defaultAppendOptions`,
+ * so that a newly added option is safe by default.
  */
-const conditions = (Object.keys(plainAppend) as (keyof typeof plainAppend)[]).filter(
+const conditions = (Object.keys(defaultAppendOptions) as (keyof typeof defaultAppendOptions)[]).filter(
   (key) => key !== "contentType",
 );
 
@@ -340,7 +340,7 @@ const conditions = (Object.keys(plainAppend) as (keyof typeof plainAppend)[]).fi
  * Whether an append can share an entry with others: it has no producer, sender, or condition but its type.
  */
 export const canCoalesce = (command: AppendCommand): boolean =>
-  command.sender === undefined && conditions.every((key) => command[key] === plainAppend[key]);
+  command.sender === undefined && conditions.every((key) => command[key] === defaultAppendOptions[key]);
 
 /** Anything that carries an append command. */
 interface WithAppend {
@@ -354,7 +354,7 @@ type Group<T extends WithAppend> = readonly [T, ...T[]];
  * Group commit: divides appends that can be coalesced into groups, each of which fits into one entry. Within
  * a log they keep their order.
  */
-export function groupsOf<T extends WithAppend>(appends: readonly T[]): readonly Group<T>[] {
+export function groupAppends<T extends WithAppend>(appends: readonly T[]): readonly Group<T>[] {
   const groups: [T, ...T[]][] = [];
   const newest = new Map<string, { readonly group: T[]; count: number; bytes: number }>();
   for (const append of appends) {
@@ -390,7 +390,7 @@ export function coalesce(group: Group<WithAppend>): AppendCommand {
 }
 
 /** The outcome for the append whose `count` records begin at `offset` in its group. */
-export function partOf(outcome: Outcome, offset: number, count: number): Outcome {
+export function sliceOutcome(outcome: Outcome, offset: number, count: number): Outcome {
   if (outcome.kind !== "appended") return outcome;
   const start = toSeq(outcome.start + offset);
   const end = toSeq(start + count);

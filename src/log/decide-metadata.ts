@@ -5,20 +5,28 @@
  * can be used for compare-and-set and as fencing tokens. Leases are judged by the leader's clock.
  */
 
-import { answer, type Decision, entryBase, propose, refuse, type Subject, sizeRefusal } from "./decision.ts";
+import {
+  answerWith,
+  type Decision,
+  entryBase,
+  propose,
+  refuse,
+  sizeRefusal,
+  type TargetLog,
+} from "./decision.ts";
 import { forgottenEnd, forgottenUpTo } from "./forgotten.ts";
 import { ALIASES_LOG } from "./limits.ts";
 import {
   APP_SNAPSHOT_KEY,
   appSnapshotOf,
-  consumerIn,
   consumerKey,
   encodeAppSnapshot,
   encodeConsumer,
-  isInForce,
+  isLeaseValid,
+  toConsumerOffset,
 } from "./metadata.ts";
 import type { ConsumerOffset, Lease, Refusal } from "./outcome.ts";
-import { aliasOf } from "./slot.ts";
+import { aliasedSlot } from "./slot.ts";
 import {
   type AppSnapshotCommand,
   type ConsumerCommand,
@@ -29,7 +37,7 @@ import {
 } from "./types.ts";
 import type { Incarnation, LogView } from "./view.ts";
 
-export function decideMetadata(command: MetadataCommand, subject: Subject): Decision {
+export function decideMetadata(command: MetadataCommand, subject: TargetLog): Decision {
   const { key, value, expectedVersion } = command;
   const refusal =
     command.name === ALIASES_LOG ? aliasRefusal(key, subject.view) : sizeRefusal(value?.length ?? 0);
@@ -38,7 +46,7 @@ export function decideMetadata(command: MetadataCommand, subject: Subject): Deci
   const version = metadata?.version ?? 0;
   if (expectedVersion !== null && expectedVersion !== version)
     return refuse({ reason: "version-mismatch", version });
-  if (value === null && metadata === null) return answer({ kind: "metadata-set", version: 0 });
+  if (value === null && metadata === null) return answerWith({ kind: "metadata-set", version: 0 });
   return propose(metadataChange(subject, key, value), (index) => ({
     kind: "metadata-set",
     version: value === null ? 0 : index,
@@ -48,7 +56,7 @@ export function decideMetadata(command: MetadataCommand, subject: Subject): Deci
 /** Only a name that never had a log gets an alias, and only once. So all logs of a name are in one shard. */
 function aliasRefusal(name: string, view: LogView): Refusal | null {
   if (view.incarnation(name) !== null) return { reason: "name-taken" };
-  const slot = aliasOf(name, view);
+  const slot = aliasedSlot(name, view);
   if (slot !== null) return { reason: "moved", slot };
   return forgottenEnd(name, view) === null ? null : { reason: "name-taken" };
 }
@@ -63,7 +71,7 @@ export function keyChangedAt(log: LogId, key: string, view: LogView): number {
 }
 
 /** The Raft entry that sets a metadata entry. */
-export function metadataChange(subject: Subject, key: string, value: Uint8Array | null): SetMetadataEntry {
+export function metadataChange(subject: TargetLog, key: string, value: Uint8Array | null): SetMetadataEntry {
   return { kind: "metadata", ...entryBase(subject), key, value };
 }
 
@@ -72,7 +80,7 @@ export function metadataChange(subject: Subject, key: string, value: Uint8Array 
  * command changes nothing. The records after the snapshot must still exist, or no reader could continue from
  * it.
  */
-export function decideAppSnapshot(command: AppSnapshotCommand, subject: Subject): Decision {
+export function decideAppSnapshot(command: AppSnapshotCommand, subject: TargetLog): Decision {
   const { before } = command;
   const { incarnation, view } = subject;
   const { seq: tail } = subject.tail;
@@ -80,7 +88,7 @@ export function decideAppSnapshot(command: AppSnapshotCommand, subject: Subject)
   if (before > tail) return refuse({ reason: "beyond-tail", tail });
   const present = appSnapshotOf(incarnation.id, view);
   if (present !== null && present.before >= before)
-    return answer({ kind: "snapshot", before: present.before, stored: false });
+    return answerWith({ kind: "snapshot", before: present.before, stored: false });
   // Suppose that a client summarizes a log up to its tail, and the log is then deleted and created again. The
   // new log starts at that same position, but the snapshot describes the old log's records.
   const isOfEarlierIncarnation = before === start && start > 0 && fork === null && restored === null;
@@ -97,11 +105,11 @@ export function appSnapshotDeletedAt({ id }: Incarnation, view: LogView): number
   return view.metadata(id, APP_SNAPSHOT_KEY) === null ? keyChangedAt(id, APP_SNAPSHOT_KEY, view) : 0;
 }
 
-export function decideConsumer(command: ConsumerCommand, subject: Subject): Decision {
+export function decideConsumer(command: ConsumerCommand, subject: TargetLog): Decision {
   const key = consumerKey(command.consumer);
   const metadata = subject.view.metadata(subject.incarnation.id, key);
-  const consumer = metadata === null ? null : consumerIn(metadata);
-  if (changesNothing(command, consumer)) return answer({ kind: "consumer", consumer });
+  const consumer = metadata === null ? null : toConsumerOffset(metadata);
+  if (changesNothing(command, consumer)) return answerWith({ kind: "consumer", consumer });
   const refusal = consumerRefusal(command, consumer, subject);
   if (refusal !== null) return refuse(refusal);
   const { earliest } = subject.incarnation.state;
@@ -135,7 +143,7 @@ export function consumerChangedAt(
   if (metadata === null) return keyChangedAt(id, key, view);
   const isRelease = position === null && leaseMs === 0;
   if (expectedVersion !== null || isRelease) return 0;
-  const consumer = consumerIn(metadata);
+  const consumer = toConsumerOffset(metadata);
   const isOwn = holder !== null && leaseAt(consumer, now)?.holder === holder;
   return isOwn && (position ?? consumer.position) >= consumer.position ? 0 : metadata.timestamp;
 }
@@ -148,7 +156,7 @@ function changesNothing({ position, leaseMs }: ConsumerCommand, consumer: Consum
 function consumerRefusal(
   { position, expectedVersion, holder, leaseMs }: ConsumerCommand,
   consumer: ConsumerOffset | null,
-  { tail, now }: Subject,
+  { tail, now }: TargetLog,
 ): Refusal | null {
   const lease = leaseAt(consumer, now);
   const version = consumer?.version ?? 0;
@@ -165,7 +173,7 @@ function consumerRefusal(
 /** The lease in force at `now`. */
 function leaseAt(consumer: ConsumerOffset | null, now: number): Lease | null {
   const lease = consumer?.lease ?? null;
-  return lease !== null && isInForce(lease, now) ? lease : null;
+  return lease !== null && isLeaseValid(lease, now) ? lease : null;
 }
 
 function nextLease(

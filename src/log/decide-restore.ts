@@ -11,25 +11,25 @@
 
 import { metadataChange } from "./decide-metadata.ts";
 import {
-  alteration,
-  answer,
+  alterEntryFor,
+  answerWith,
   batchRefusal,
   type Decision,
-  deletion,
+  deleteEntryFor,
   entryBase,
   propose,
   refuse,
-  type Subject,
-  trimmed,
+  type TargetLog,
+  trimChange,
 } from "./decision.ts";
 import { importedEpochs } from "./epochs.ts";
-import { decodeNames, endOfName, forgottenEnd, nameWrites, slotOfDigest } from "./forgotten.ts";
+import { decodeNames, endOfName, forgottenEnd, forgottenNameWrites, slotOfDigest } from "./forgotten.ts";
 import { FORGOTTEN_LOG } from "./limits.ts";
 import { APP_SNAPSHOT_KEY, consumerKey, encodeAppSnapshot, encodeConsumer } from "./metadata.ts";
 import type { Refusal } from "./outcome.ts";
 import { nextRestoreAt, parseRestoreId } from "./restore-id.ts";
-import { hasSlot, holds, type Scope, slotOfLog, slotToStore } from "./slot.ts";
-import { archiveByDefault, isIncomplete, isOver, plainState } from "./state.ts";
+import { hasSlot, type ShardScope, slotOfLog, slotsHoldLog, slotToStore } from "./slot.ts";
+import { archiveByDefault, defaultLogState, isBeingRestored, isDeletedOrExpired } from "./state.ts";
 import {
   type AppSnapshotStep,
   type BatchStep,
@@ -46,24 +46,29 @@ import {
   type SkipStep,
   toSeq,
 } from "./types.ts";
-import { type Incarnation, isHeld, type LogView, lineageOf } from "./view.ts";
+import { type Incarnation, isNeededByFork, type LogView, lineageOf } from "./view.ts";
 
 /** Decides a step of a restore. A log of the same name that it didn't create is never changed. */
-export function decideRestore(command: RestoreCommand, view: LogView, now: number, scope: Scope): Decision {
+export function decideRestore(
+  command: RestoreCommand,
+  view: LogView,
+  now: number,
+  scope: ShardScope,
+): Decision {
   const { name, from, step } = command;
   if (step.kind === "forgotten") return restoreForgotten(step, view, now, scope);
   const incarnation = view.incarnation(name);
   if (staysDeleted(command, incarnation, view, now)) return progress(endOfName(name, view), true);
   const isOurs = incarnation?.state.restored?.from === from;
   // If the log was deleted while it was incomplete, its restore starts over.
-  const hasBegun = isOurs && !(incarnation.deleted && isIncomplete(incarnation));
+  const hasBegun = isOurs && !(incarnation.deleted && isBeingRestored(incarnation));
   if (!hasBegun)
     return step.kind === "begin"
       ? begin(command, step, view, now, scope)
       : refuse({ reason: "log-not-found" });
   const tail = view.tail(incarnation.id);
-  if (step.kind === "begin" || !isIncomplete(incarnation))
-    return progress(tail.seq, !isIncomplete(incarnation));
+  if (step.kind === "begin" || !isBeingRestored(incarnation))
+    return progress(tail.seq, !isBeingRestored(incarnation));
   // Timestamps never decrease within a log. If one step were stamped with the current time, all records after
   // it would lose their original timestamps.
   const subject = { incarnation, tail, view, now: tail.timestamp };
@@ -92,7 +97,7 @@ function staysDeleted(
   view: LogView,
   now: number,
 ): boolean {
-  if (newest !== null && !isOver(newest, view, now)) return false;
+  if (newest !== null && !isDeletedOrExpired(newest, view, now)) return false;
   const { source, beganAt } = parseRestoreId(from);
   const restored = newest?.state.restored;
   const isSameFile = restored && parseRestoreId(restored.from).source === source;
@@ -109,7 +114,7 @@ export function stepBytes(step: RestoreStep): number {
   return step.kind === "batch" ? step.records.length : 0;
 }
 
-const progress = (tail: Seq, whole = false): Decision => answer({ kind: "restored", tail, whole });
+const progress = (tail: Seq, whole = false): Decision => answerWith({ kind: "restored", tail, whole });
 
 function proposed(entry: LogEntry, tail: Seq, whole = false): Decision {
   return propose(entry, () => ({ kind: "restored", tail, whole }));
@@ -120,15 +125,15 @@ function begin(
   step: BeginStep,
   view: LogView,
   now: number,
-  scope: Scope,
+  scope: ShardScope,
 ): Decision {
   const newest = view.incarnation(name);
-  if (newest !== null && !isOver(newest, view, now)) return refuse({ reason: "log-exists" });
+  if (newest !== null && !isDeletedOrExpired(newest, view, now)) return refuse({ reason: "log-exists" });
   // As in `decideCreate`: the new incarnation would delete the old one, which forks still read.
-  if (newest !== null && isHeld(newest.id, view)) return refuse({ reason: "log-gone" });
+  if (newest !== null && isNeededByFork(newest.id, view)) return refuse({ reason: "log-gone" });
   const { start, createdAt, contentType, archive = archiveByDefault } = step;
   const own = {
-    ...plainState(start, createdAt),
+    ...defaultLogState(start, createdAt),
     beyond: toSeq(Math.max(step.beyond, endOfName(name, view))),
     contentType,
     archive,
@@ -149,10 +154,15 @@ function forked(
   fork: NonNullable<BeginStep["fork"]>,
   from: string,
   view: LogView,
-  { slots }: Scope,
+  { slots }: ShardScope,
 ): LogState | Refusal {
   const source = view.incarnation(fork.sourceName);
-  if (source === null || source.deleted || !holds(slots, source) || source.state.restored?.from !== from)
+  if (
+    source === null ||
+    source.deleted ||
+    !slotsHoldLog(slots, source) ||
+    source.state.restored?.from !== from
+  )
     return { reason: "source-not-found" };
   const { seq: tail } = view.tail(source.id);
   if (own.start > tail) return { reason: "beyond-tail", tail };
@@ -166,7 +176,7 @@ function forked(
   };
 }
 
-function append(step: BatchStep, subject: Subject): Decision {
+function append(step: BatchStep, subject: TargetLog): Decision {
   const { start, count, records, producer, timestamp } = step;
   const { incarnation, tail, view } = subject;
   const end = toSeq(start + count);
@@ -175,7 +185,7 @@ function append(step: BatchStep, subject: Subject): Decision {
   if (tooLarge !== null) return refuse(tooLarge);
   if (start !== tail.seq) return refuse(tailMismatch(start, subject));
   const last = producer && view.lastBatch(incarnation.id, producer.id);
-  if (producer && last && !isAfter(producer, last)) {
+  if (producer && last && !isLaterProducerTuple(producer, last)) {
     const expectedSeq = last.seq + 1;
     return refuse({
       reason: "producer-sequence-gap",
@@ -188,45 +198,45 @@ function append(step: BatchStep, subject: Subject): Decision {
   // The records of this batch were trimmed before the backup. It only restores its producer, and leaves a
   // gap.
   if (records.length === 0)
-    return proposed({ ...alteration(then, gap(end, subject)), batch: { count, records }, producer }, end);
+    return proposed({ ...alterEntryFor(then, gap(end, subject)), batch: { count, records }, producer }, end);
   return proposed({ kind: "append", ...entryBase(then), count, records, producer }, end);
 }
 
 /** The state change that records a gap ending at `to`. The batches before a gap count as trimmed. */
-function gap(to: Seq, { incarnation, tail }: Subject): Partial<LogState> {
+function gap(to: Seq, { incarnation, tail }: TargetLog): Partial<LogState> {
   const { restored } = incarnation.state;
   return { trimmedBytes: tail.bytes, restored: restored && { ...restored, denseFrom: to } };
 }
 
 /** The refusal for a step that does not continue where the log ends. */
-function tailMismatch(expectedSeq: Seq, { incarnation, tail }: Subject): Refusal {
+function tailMismatch(expectedSeq: Seq, { incarnation, tail }: TargetLog): Refusal {
   const { fencingToken } = incarnation.state;
   return { reason: "sequence-mismatch", expectedSeq, tail: tail.seq, fencingToken };
 }
 
-export const isAfter = (a: Omit<ProducerTuple, "id">, b: Omit<ProducerTuple, "id">): boolean =>
+export const isLaterProducerTuple = (a: Omit<ProducerTuple, "id">, b: Omit<ProducerTuple, "id">): boolean =>
   a.epoch > b.epoch || (a.epoch === b.epoch && a.seq > b.seq);
 
-function skip({ to }: SkipStep, subject: Subject): Decision {
+function skip({ to }: SkipStep, subject: TargetLog): Decision {
   const { seq: tail } = subject.tail;
   if (to <= tail) return progress(tail);
-  return proposed({ ...alteration(subject, gap(to, subject)), start: to }, to);
+  return proposed({ ...alterEntryFor(subject, gap(to, subject)), start: to }, to);
 }
 
-function restoreConsumer({ consumer, position }: ConsumerStep, subject: Subject): Decision {
+function restoreConsumer({ consumer, position }: ConsumerStep, subject: TargetLog): Decision {
   const { seq: tail } = subject.tail;
   if (position > tail) return refuse({ reason: "beyond-tail", tail });
   const value = encodeConsumer({ position, lease: null });
   return proposed(metadataChange(subject, consumerKey(consumer), value), tail);
 }
 
-function restoreAppSnapshot(step: AppSnapshotStep, subject: Subject): Decision {
+function restoreAppSnapshot(step: AppSnapshotStep, subject: TargetLog): Decision {
   const { seq: tail } = subject.tail;
   if (step.before > tail) return refuse({ reason: "beyond-tail", tail });
   return proposed(metadataChange(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(step)), tail);
 }
 
-function finish({ tail: end, state, producer, deleted }: FinishStep, subject: Subject): Decision {
+function finish({ tail: end, state, producer, deleted }: FinishStep, subject: TargetLog): Decision {
   const { incarnation, tail } = subject;
   if (end !== tail.seq) return refuse(tailMismatch(end, subject));
   const { restored, earliest: first } = incarnation.state;
@@ -236,24 +246,30 @@ function finish({ tail: end, state, producer, deleted }: FinishStep, subject: Su
   if (earliest < denseFrom) return refuse({ reason: "trimmed", earliest: denseFrom, tail: tail.seq });
   const change: Partial<LogState> = {
     ...rest,
-    ...(earliest > first ? trimmed(subject, earliest) : {}),
+    ...(earliest > first ? trimChange(subject, earliest) : {}),
     restored: restored && { ...restored, denseFrom: null },
-    // Keep the times from `begin`. `alteration` would use `subject.now`, which may be a time from the backup.
+    // Keep the times from `begin`. `alterEntryFor` would use `subject.now`, which may be a time from the
+    // backup.
     changedAt: incarnation.state.changedAt,
   };
   if (deleted) {
     const last = { ...incarnation, state: { ...incarnation.state, ...change } };
-    return proposed(deletion({ ...subject, incarnation: last }), tail.seq, true);
+    return proposed(deleteEntryFor({ ...subject, incarnation: last }), tail.seq, true);
   }
-  return proposed({ ...alteration(subject, change), producer }, tail.seq, true);
+  return proposed({ ...alterEntryFor(subject, change), producer }, tail.seq, true);
 }
 
-function restoreForgotten({ value }: ForgottenStep, view: LogView, now: number, { slots }: Scope): Decision {
+function restoreForgotten(
+  { value }: ForgottenStep,
+  view: LogView,
+  now: number,
+  { slots }: ShardScope,
+): Decision {
   const incarnation = view.incarnation(FORGOTTEN_LOG);
   if (incarnation === null) return refuse({ reason: "log-not-found" });
   const tail = view.tail(incarnation.id);
   const own = decodeNames(value).filter(({ digest }) => hasSlot(slots, slotOfDigest(digest)));
-  const [write] = nameWrites(own, view);
+  const [write] = forgottenNameWrites(own, view);
   if (write === undefined) return progress(tail.seq, true);
   return proposed(metadataChange({ incarnation, tail, view, now }, ...write), tail.seq);
 }

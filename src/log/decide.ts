@@ -28,24 +28,38 @@ import {
 } from "./decide-metadata.ts";
 import { decideRestore } from "./decide-restore.ts";
 import {
-  alteration,
-  answer,
+  alterEntryFor,
+  answerWith,
   batchRefusal,
   type Decision,
-  deletion,
-  notBefore,
+  deleteEntryFor,
+  monotonicTimestamp,
   propose,
   refuse,
-  type Subject,
+  type TargetLog,
 } from "./decision.ts";
-import { branchedAt } from "./epochs.ts";
+import { branchEpochsAt } from "./epochs.ts";
 import { endOfName, forgottenEnd, forgottenUpTo } from "./forgotten.ts";
 import { ALIASES_LOG, FORK_DEPTH_MAX, TENANTS_LOG } from "./limits.ts";
 import type { Refusal } from "./outcome.ts";
 import type { Settings } from "./settings.ts";
-import { fixedKeys, isSame, mapSettings } from "./settings.ts";
-import { everywhere, holds, movedTo, type Scope, slotOfLog, slotToStore } from "./slot.ts";
-import { incarnationTag, isExpired, isIncomplete, isOver, mayAutoCreate, plainState } from "./state.ts";
+import { fixedKeys, isShallowEqual, mapSettings } from "./settings.ts";
+import {
+  redirectSlot,
+  type ShardScope,
+  singleShardScope,
+  slotOfLog,
+  slotsHoldLog,
+  slotToStore,
+} from "./slot.ts";
+import {
+  defaultLogState,
+  incarnationTag,
+  isBeingRestored,
+  isDeletedOrExpired,
+  isExpired,
+  mayAutoCreate,
+} from "./state.ts";
 import {
   type Command,
   type CreateCommand,
@@ -56,7 +70,7 @@ import {
   type Seq,
   toSeq,
 } from "./types.ts";
-import { type Incarnation, isHeld, type LogView, lineageOf } from "./view.ts";
+import { type Incarnation, isNeededByFork, type LogView, lineageOf } from "./view.ts";
 
 /**
  * Decides `command` against the leader's whole log, including uncommitted entries. `now` is the leader's wall
@@ -68,7 +82,7 @@ export function decide(
   view: LogView,
   now: number,
   beganAt = now,
-  scope = everywhere,
+  scope = singleShardScope,
 ): Decision {
   const decision = decideIfOnTime(command, view, { now, beganAt }, scope);
   // A command that writes nothing is harmless even if it is late. Its own first attempt may have made the
@@ -135,10 +149,10 @@ interface Times {
   readonly beganAt: number;
 }
 
-function decideIfOnTime(command: Command, view: LogView, times: Times, scope: Scope): Decision {
+function decideIfOnTime(command: Command, view: LogView, times: Times, scope: ShardScope): Decision {
   const { now } = times;
   const incarnation = view.incarnation(command.name);
-  const slot = movedTo(command.name, incarnation, view, scope.slots);
+  const slot = redirectSlot(command.name, incarnation, view, scope.slots);
   if (slot !== null) return refuse({ reason: "moved", slot });
   if (command.kind === "create") return decideCreate(command, incarnation, view, times, scope);
   if (command.kind === "restore") return decideRestore(command, view, now, scope);
@@ -149,14 +163,14 @@ function decideIfOnTime(command: Command, view: LogView, times: Times, scope: Sc
   return command.kind === "renew" ? expire(subject) : refuse(absence(subject));
 }
 
-function decideUnknown(command: Command, view: LogView, now: number, scope: Scope): Decision {
+function decideUnknown(command: Command, view: LogView, now: number, scope: ShardScope): Decision {
   if (forgottenEnd(command.name, view) !== null) return refuse({ reason: "log-not-found", deleted: true });
   if (command.kind === "append" && mayAutoCreate(command)) return decideFirstAppend(command, now, scope);
   return refuse({ reason: "log-not-found" });
 }
 
-function decideOn(command: Exclude<Command, CreateCommand | RestoreCommand>, subject: Subject): Decision {
-  if (isIncomplete(subject.incarnation) && command.kind !== "delete" && command.kind !== "renew")
+function decideOn(command: Exclude<Command, CreateCommand | RestoreCommand>, subject: TargetLog): Decision {
+  if (isBeingRestored(subject.incarnation) && command.kind !== "delete" && command.kind !== "renew")
     return refuse({ reason: "log-incomplete" });
   // A wrong clock can hide from `isOvertaken` that a command is late. This check needs no clock.
   const meant = "incarnation" in command && command.incarnation;
@@ -174,7 +188,7 @@ function decideOn(command: Exclude<Command, CreateCommand | RestoreCommand>, sub
     case "renew":
       return decideRenew(command, subject);
     case "delete":
-      return propose(deletion(subject), () => ({ kind: "deleted" }));
+      return propose(deleteEntryFor(subject), () => ({ kind: "deleted" }));
     case "consumer":
       return decideConsumer(command, subject);
     case "metadata":
@@ -185,14 +199,17 @@ function decideOn(command: Exclude<Command, CreateCommand | RestoreCommand>, sub
 }
 
 /** The refusal for a deleted or expired log, which depends on whether forks still read from it. */
-function absence({ incarnation, view }: Pick<Subject, "incarnation" | "view">): Refusal {
-  return isHeld(incarnation.id, view) ? { reason: "log-gone" } : { reason: "log-not-found", deleted: true };
+function absence({ incarnation, view }: Pick<TargetLog, "incarnation" | "view">): Refusal {
+  return isNeededByFork(incarnation.id, view)
+    ? { reason: "log-gone" }
+    : { reason: "log-not-found", deleted: true };
 }
 
 /** The refusal that an append gets if the name's log was deleted or has expired, and otherwise null. */
 export function refusalIfEnded(name: string, view: LogView, now: number): Refusal | null {
   const incarnation = view.incarnation(name);
-  if (incarnation !== null) return isOver(incarnation, view, now) ? absence({ incarnation, view }) : null;
+  if (incarnation !== null)
+    return isDeletedOrExpired(incarnation, view, now) ? absence({ incarnation, view }) : null;
   return forgottenEnd(name, view) === null ? null : { reason: "log-not-found", deleted: true };
 }
 
@@ -200,9 +217,9 @@ export function refusalIfEnded(name: string, view: LogView, now: number): Refusa
  * Deletes a log that has expired by the leader's clock. The entry makes the expiry final, even for a later
  * leader whose clock is behind.
  */
-function expire(subject: Subject): Decision {
+function expire(subject: TargetLog): Decision {
   const refusal = absence(subject);
-  return propose(deletion(subject), () => ({ kind: "refused", refusal }));
+  return propose(deleteEntryFor(subject), () => ({ kind: "refused", refusal }));
 }
 
 function decideCreate(
@@ -210,13 +227,14 @@ function decideCreate(
   newest: Incarnation | null,
   view: LogView,
   times: Times,
-  scope: Scope,
+  scope: ShardScope,
 ): Decision {
   const { now } = times;
-  if (newest !== null && !isOver(newest, view, now)) return decideExisting(command, newest, view, times);
+  if (newest !== null && !isDeletedOrExpired(newest, view, now))
+    return decideExisting(command, newest, view, times);
   // A new incarnation deletes all keys of the one before, including the records that its forks still
   // read. Durable Streams requires this refusal too.
-  if (newest !== null && isHeld(newest.id, view)) return refuse({ reason: "log-gone" });
+  if (newest !== null && isNeededByFork(newest.id, view)) return refuse({ reason: "log-gone" });
   const tooLarge = batchRefusal(command.batch);
   if (tooLarge !== null) return refuse(tooLarge);
   const beyond = endOfName(command.name, view);
@@ -224,7 +242,7 @@ function decideCreate(
   // A new incarnation continues the old sequence numbers, so that a reader's saved position never points to a
   // different record. Timestamps do start afresh, because an earlier clock may have been wrong.
   return begin(command, {
-    ...plainState(beyond, now),
+    ...defaultLogState(beyond, now),
     ...command.settings,
     ...slotToStore(command.name, scope),
   });
@@ -236,29 +254,29 @@ function decideExisting(
   view: LogView,
   { now, beganAt }: Times,
 ): Decision {
-  if (isIncomplete(incarnation)) return refuse({ reason: "log-incomplete" });
+  if (isBeingRestored(incarnation)) return refuse({ reason: "log-incomplete" });
   const { state } = incarnation;
   const tail = view.tail(incarnation.id);
   const end = { tail: tail.seq, bytes: tail.bytes - state.trimmedBytes, timestamp: tail.timestamp };
   const there = { kind: "created", fresh: false, ...end, state } as const;
-  if (command.existing === "keep") return answer(there);
+  if (command.existing === "keep") return answerWith(there);
   if (command.existing === "match")
-    return matchesRequest(command, state) ? answer(there) : refuse({ reason: "log-exists" });
+    return matchesRequest(command, state) ? answerWith(there) : refuse({ reason: "log-exists" });
   const change = Object.fromEntries(command.sets.map((name) => [name, command.settings[name]]));
   // Even unchanged settings are written, to record the time. Suppose that `public: true` hangs on its way,
   // and the owner then sets `public: false` on the still private log. Without that write, the first request
   // would not count as overtaken, and would make the log public. The write is only skipped if the stored time
   // is already recent enough.
-  const isUnchanged = command.sets.every((name) => isSame(command.settings[name], state[name]));
-  if (isUnchanged && state.changedAt.settings >= Math.min(beganAt, now)) return answer(there);
-  const entry = alteration({ incarnation, tail, view, now }, change);
+  const isUnchanged = command.sets.every((name) => isShallowEqual(command.settings[name], state[name]));
+  if (isUnchanged && state.changedAt.settings >= Math.min(beganAt, now)) return answerWith(there);
+  const entry = alterEntryFor({ incarnation, tail, view, now }, change);
   return propose(entry, () => ({ ...there, timestamp: entry.timestamp, state: entry.state }));
 }
 
 function matchesRequest(command: CreateCommand, state: LogState): boolean {
   // Settings that the request leaves to be inherited are taken from the existing fork, so they always match.
   const wanted = command.fork === null ? command.settings : inheriting(command, state);
-  const isAlike = fixedKeys.every((key) => isSame(wanted[key], state[key]));
+  const isAlike = fixedKeys.every((key) => isShallowEqual(wanted[key], state[key]));
   return isAlike && command.closed === state.closed && isSameFork(command.fork, state);
 }
 
@@ -271,7 +289,7 @@ function isSameFork(asked: ForkRequest | null, { fork }: LogState): boolean {
 /** The settings of a fork. If it sets either `ttlS` or `expiresAt`, it inherits neither of them. */
 function inheriting({ settings, sets }: CreateCommand, source: Settings): Settings {
   const inherited = mapSettings<Partial<Settings>>(({ isInherited, default: unset }, key) =>
-    isInherited && !sets.includes(key) && isSame(settings[key], unset) ? source[key] : undefined,
+    isInherited && !sets.includes(key) && isShallowEqual(settings[key], unset) ? source[key] : undefined,
   );
   const { ttlS, expiresAt } = settings;
   return { ...settings, ...inherited, ...((ttlS ?? expiresAt) !== null && { ttlS, expiresAt }) };
@@ -281,13 +299,13 @@ function decideFork(
   command: CreateCommand,
   asked: ForkRequest,
   view: LogView,
-  { now, beyond, scope }: { readonly now: number; readonly beyond: Seq; readonly scope: Scope },
+  { now, beyond, scope }: { readonly now: number; readonly beyond: Seq; readonly scope: ShardScope },
 ): Decision {
   const source = view.incarnation(asked.sourceName);
-  if (source === null || !holds(scope.slots, source)) return refuse({ reason: "source-not-found" });
-  if (isOver(source, view, now))
-    return refuse({ reason: isHeld(source.id, view) ? "source-gone" : "source-not-found" });
-  if (isIncomplete(source)) return refuse({ reason: "log-incomplete" });
+  if (source === null || !slotsHoldLog(scope.slots, source)) return refuse({ reason: "source-not-found" });
+  if (isDeletedOrExpired(source, view, now))
+    return refuse({ reason: isNeededByFork(source.id, view) ? "source-gone" : "source-not-found" });
+  if (isBeingRestored(source)) return refuse({ reason: "log-incomplete" });
   const tail = view.tail(source.id);
   const anchor = toSeq(asked.anchor ?? tail.seq);
   const at = toSeq(asked.at ?? anchor);
@@ -310,9 +328,9 @@ function decideFork(
   const fork = { source: source.id, sourceName, anchor, subOffset, lineage, slot: slotOfLog(source) };
   // `createdAt` must not precede the inherited records, whose timestamps may be in the future. `changedAt`
   // still uses this leader's clock, because it has to detect late commands.
-  const created = { ...plainState(at, now), createdAt: notBefore(tail, now) };
+  const created = { ...defaultLogState(at, now), createdAt: monotonicTimestamp(tail, now) };
   // A fork that branches off within a record begins with a part of it, where the source's offsets are valid.
-  const epochs = branchedAt(source.state, subOffset > 0 && at === anchor ? toSeq(at + 1) : at, now);
+  const epochs = branchEpochsAt(source.state, subOffset > 0 && at === anchor ? toSeq(at + 1) : at, now);
   return begin(command, { ...created, ...settings, earliest: source.state.earliest, fork, beyond, epochs });
 }
 

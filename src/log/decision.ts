@@ -43,16 +43,16 @@ export function propose(entry: LogEntry, outcome: Proposal["outcome"]): Proposal
   return { kind: "propose", entry, outcome };
 }
 
-export function answer(outcome: Outcome): Decision {
+export function answerWith(outcome: Outcome): Decision {
   return { kind: "answer", outcome };
 }
 
 export function refuse(refusal: Refusal): Decision {
-  return answer({ kind: "refused", refusal });
+  return answerWith({ kind: "refused", refusal });
 }
 
 /** Keeps a log's timestamps from going back when a new leader's clock is behind the old one's. */
-export function notBefore({ timestamp }: Pick<Tail, "timestamp">, now: number): number {
+export function monotonicTimestamp({ timestamp }: Pick<Tail, "timestamp">, now: number): number {
   return Math.max(now, timestamp);
 }
 
@@ -64,7 +64,7 @@ export function sizeRefusal(bytes: number): Refusal | null {
 export const batchRefusal = (batch: Batch | null): Refusal | null => sizeRefusal(batch?.records.length ?? 0);
 
 /** What a decision is about: an existing log and its tail. `now` is the leader's wall clock. */
-export interface Subject {
+export interface TargetLog {
   readonly incarnation: Incarnation;
   readonly tail: Tail;
   readonly view: LogView;
@@ -72,12 +72,17 @@ export interface Subject {
 }
 
 /** The fields that all entries of a log have. */
-export function entryBase({ incarnation, tail, now }: Subject) {
-  return { log: incarnation.id, start: tail.seq, bytes: tail.bytes, timestamp: notBefore(tail, now) };
+export function entryBase({ incarnation, tail, now }: TargetLog) {
+  return {
+    log: incarnation.id,
+    start: tail.seq,
+    bytes: tail.bytes,
+    timestamp: monotonicTimestamp(tail, now),
+  };
 }
 
 /** The entry that applies `change` to a log's state. */
-export function alteration(subject: Subject, change: Partial<LogState>): AlterEntry {
+export function alterEntryFor(subject: TargetLog, change: Partial<LogState>): AlterEntry {
   const { name, state } = subject.incarnation;
   const trims = change.earliest !== undefined;
   const none = { batch: null, producer: null };
@@ -88,7 +93,7 @@ export function alteration(subject: Subject, change: Partial<LogState>): AlterEn
   return { kind: "alter", name, trims, state: changed, ...none, ...entryBase(subject) };
 }
 
-function timesAfter(change: Partial<LogState>, { incarnation, now }: Subject): ChangeTimes {
+function timesAfter(change: Partial<LogState>, { incarnation, now }: TargetLog): ChangeTimes {
   return {
     ...incarnation.state.changedAt,
     ...(change.fencingToken !== undefined && { fencingToken: now }),
@@ -97,8 +102,8 @@ function timesAfter(change: Partial<LogState>, { incarnation, now }: Subject): C
 }
 
 /** The state change that trims the records before `before`. Only fully trimmed batches free their bytes. */
-export function trimmed(
-  { incarnation: { id, state }, view }: Subject,
+export function trimChange(
+  { incarnation: { id, state }, view }: TargetLog,
   before: number,
 ): Pick<LogState, "earliest" | "trimmedBytes"> {
   let whole = view.batchAt(id, before - 1);
@@ -106,7 +111,7 @@ export function trimmed(
   return { earliest: toSeq(before), trimmedBytes: Math.max(state.trimmedBytes, whole?.bytes ?? 0) };
 }
 
-export function deletion(subject: Subject): DeleteEntry {
+export function deleteEntryFor(subject: TargetLog): DeleteEntry {
   const { name, state } = subject.incarnation;
   const changedAt = { ...state.changedAt, incarnation: subject.now };
   return { kind: "delete", name, state: { ...state, changedAt }, ...entryBase(subject) };

@@ -7,7 +7,7 @@ import { deleteRange, type MapChange } from "../base/map-change.ts";
 import {
   type Codec,
   CodecError,
-  listOf,
+  listCodec,
   nullable,
   pack,
   toBoolean,
@@ -21,7 +21,7 @@ import {
 } from "../base/packed.ts";
 import { crc32c } from "../raft/crc32c.ts";
 import type { Entry } from "../raft/types.ts";
-import { formatOf } from "./format-of.ts";
+import { requiredFormat } from "./format-of.ts";
 import { toPosition } from "./position-codec.ts";
 import { producerCodec, logStateCodec as state } from "./state-codec.ts";
 import type { Batch, Block, LogEntry, LoggedBatch, Segment } from "./types.ts";
@@ -55,7 +55,9 @@ export const segmentCodec = tuple<Segment>({
   until: toPosition,
   bytes: toNatural,
   timestamp: toNatural,
-  blocks: listOf(tuple({ until: toPosition, timestamp: toNatural, length: toNatural, checksum: toNatural })),
+  blocks: listCodec(
+    tuple({ until: toPosition, timestamp: toNatural, length: toNatural, checksum: toNatural }),
+  ),
   slot: toNatural,
 });
 
@@ -77,7 +79,7 @@ export const mapChangeCodec: Codec<MapChange> = {
   },
 };
 
-const derivedCodec = listOf(mapChangeCodec);
+const derivedCodec = listCodec(mapChangeCodec);
 
 /** The fields after an entry's tag, time and derived changes. Appends are hot, and are coded by hand. */
 const codecs = {
@@ -99,7 +101,7 @@ const codecs = {
 export function encodeLogEntry(entry: LogEntry): Uint8Array {
   return pack(
     [tags[entry.kind], entry.timestamp, derivedCodec.write(entry.derived ?? []), ...fieldsOf(entry)],
-    formatOf(entry),
+    requiredFormat(entry),
   );
 }
 
@@ -125,13 +127,13 @@ function fieldsOf(entry: LogEntry): readonly unknown[] {
 const tagOf = (data: Uint8Array): number => data[TAG_AT] ?? 0;
 
 /** Whether an encoded entry sets metadata, without decoding it. */
-export const isMetadata = (data: Uint8Array): boolean => (tagOf(data) & ~CONTINUES) === tags.metadata;
+export const isMetadataEntry = (data: Uint8Array): boolean => (tagOf(data) & ~CONTINUES) === tags.metadata;
 
 /** A copy of an encoded entry, marked so that it only commits together with the next one. */
 export const markContinues = (data: Uint8Array): Uint8Array => data.with(TAG_AT, tagOf(data) | CONTINUES);
 
 /** Whether the next entry belongs to the same transaction (decision 42). */
-export const continues = ({ kind, data }: Entry): boolean =>
+export const continuesTransaction = ({ kind, data }: Entry): boolean =>
   kind === "command" && (tagOf(data) & CONTINUES) !== 0;
 
 /** The inverse of `encodeLogEntry`. Records are a view on `data`. Throws `CodecError`. */
@@ -181,7 +183,7 @@ function fromFields(kind: LogEntry["kind"], timestamp: number, fields: readonly 
 }
 
 /** The records that an entry appends, or null if it appends none. */
-export function batchOf(entry: LogEntry): Batch | null {
+export function batchOfEntry(entry: LogEntry): Batch | null {
   switch (entry.kind) {
     case "append":
       return entry;
@@ -196,9 +198,9 @@ export function batchOf(entry: LogEntry): Batch | null {
 }
 
 /** The number and the size of the records in a new entry, including the appends that follow in it. */
-export function appendedBy(entry: LogEntry): { readonly count: number; readonly bytes: number } {
+export function appendedTotals(entry: LogEntry): { readonly count: number; readonly bytes: number } {
   const last = (entry.kind === "append" && entry.following?.at(-1)) || entry;
-  const batch = batchOf(last);
+  const batch = batchOfEntry(last);
   return {
     count: last.start - entry.start + (batch?.count ?? 0),
     bytes: last.bytes - entry.bytes + (batch?.records.length ?? 0),

@@ -8,21 +8,21 @@
  */
 import { type Epoch, type LogState, type Seq, toSeq } from "./types.ts";
 
-export type History = Pick<LogState, "epochs" | "start" | "createdAt">;
+export type EpochHistory = Pick<LogState, "epochs" | "start" | "createdAt">;
 
 /**
  * A log's first epoch is named after its creation time. A constant would not do. Suppose that a log is newer
  * than the backup, and an append creates it again. No restore has touched it, but its history has changed.
  */
-const epochsOf = ({ epochs, start, createdAt }: History): readonly Epoch[] =>
+const epochsOf = ({ epochs, start, createdAt }: EpochHistory): readonly Epoch[] =>
   epochs ?? [{ id: createdAt, start }];
 
 /** The epoch of the record before `position`. Undefined if the log's history begins there, or later. */
-export const epochBefore = (history: History, position: number): number | undefined =>
+export const epochBefore = (history: EpochHistory, position: number): number | undefined =>
   epochsOf(history).findLast(({ start }) => start < position)?.id;
 
 /** The epochs of a log that shares the records before `start` with `history`, and then goes its own way. */
-export function branchedAt(history: History, start: Seq, id: number): readonly Epoch[] {
+export function branchEpochsAt(history: EpochHistory, start: Seq, id: number): readonly Epoch[] {
   return [...epochsOf(history).filter((epoch) => epoch.start < start), { id, start }];
 }
 
@@ -35,12 +35,12 @@ export const importedEpochs = (id: number): readonly Epoch[] => [
 /** No other log has an empty first epoch. Unlike `LogState.restored`, epochs outlast a later restore. */
 export const isImported = ({ epochs, fork }: LogState): boolean => fork === null && epochs?.[1]?.start === 0;
 
-/** Like `branchedAt`, for a restore. An imported log stays one, even if it shares no records. */
+/** Like `branchEpochsAt`, for a restore. An imported log stays one, even if it shares no records. */
 export const restoredEpochs = (state: LogState, shared: Seq, id: number): readonly Epoch[] =>
-  shared === 0 && isImported(state) ? importedEpochs(id) : branchedAt(state, shared, id);
+  shared === 0 && isImported(state) ? importedEpochs(id) : branchEpochsAt(state, shared, id);
 
 /** Whether the record before `position` is not the one from `epoch`. Without an epoch, nobody can tell. */
-export function hasOtherEpoch(history: History, position: number, epoch: number | undefined): boolean {
+export function hasOtherEpoch(history: EpochHistory, position: number, epoch: number | undefined): boolean {
   return epoch !== undefined && (epochBefore(history, position) ?? epoch) !== epoch;
 }
 

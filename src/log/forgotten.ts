@@ -7,7 +7,7 @@
  */
 
 import { sha256 } from "@noble/hashes/sha2.js";
-import { concat, viewOf } from "../base/bytes.ts";
+import { concat, dataViewOf } from "../base/bytes.ts";
 import { CodecError, pack, toBytes, toList, toNatural, unpack } from "../base/packed.ts";
 import { FORGOTTEN_LOG, LAYER_LOG, LAYER_PREFIX, systemLogs } from "./limits.ts";
 import { toPosition } from "./position-codec.ts";
@@ -44,14 +44,14 @@ export const CLEANUP_KEY = "#cleanup";
  * With `from`, the digest stands for the logs that were restored under this name from that file. Its `end` is
  * then the end of those restores: see `nextRestoreAt`.
  */
-export function digestOf(name: string, from?: string): Uint8Array {
+export function nameDigest(name: string, from?: string): Uint8Array {
   const text = from === undefined ? name : `${name} ${from}`;
   const digest = sha256(new TextEncoder().encode(text)).slice(0, DIGEST_BYTES);
-  viewOf(digest).setUint16(HASH_BYTES, slotOf(name));
+  dataViewOf(digest).setUint16(HASH_BYTES, slotOf(name));
   return digest;
 }
 
-export const slotOfDigest = (digest: Uint8Array): number => viewOf(digest).getUint16(HASH_BYTES);
+export const slotOfDigest = (digest: Uint8Array): number => dataViewOf(digest).getUint16(HASH_BYTES);
 
 /** The next bin on a digest's path. A bin has only four children, because each starts almost empty. */
 function childOf(key: string, digest: Uint8Array): string {
@@ -87,10 +87,10 @@ function binAt(key: string, view: LogView): ForgottenName[] {
 const indexIn = (bin: readonly ForgottenName[], wanted: Uint8Array): number =>
   bin.findIndex(({ digest }) => digest.every((byte, at) => byte === wanted[at]));
 
-/** Where a name ended when it was last forgotten, or null if it never was. For `from`, see `digestOf`. */
+/** Where a name ended when it was last forgotten, or null if it never was. For `from`, see `nameDigest`. */
 export function forgottenEnd(name: string, view: LogView, from?: string): Seq | null {
   if (view.incarnation(FORGOTTEN_LOG) === null) return null;
-  const digest = digestOf(name, from);
+  const digest = nameDigest(name, from);
   for (let key = NAMES_PREFIX; ; key = childOf(key, digest)) {
     const bin = binAt(key, view);
     const found = bin[indexIn(bin, digest)];
@@ -100,7 +100,7 @@ export function forgottenEnd(name: string, view: LogView, from?: string): Seq | 
 }
 
 /** Whether a name has or had a log in this shard. */
-export const wasUsed = (name: string, view: LogView): boolean =>
+export const wasNameUsed = (name: string, view: LogView): boolean =>
   view.incarnation(name) !== null || forgottenEnd(name, view) !== null;
 
 /** The first sequence number beyond all records that any incarnation of a name has had. */
@@ -111,7 +111,7 @@ export function endOfName(name: string, view: LogView): Seq {
 }
 
 /** The writes that add names to the trie. A bin comes before its children, so the caller may stop early. */
-export function* nameWrites(
+export function* forgottenNameWrites(
   names: readonly ForgottenName[],
   view: LogView,
   key = NAMES_PREFIX,
@@ -130,7 +130,7 @@ export function* nameWrites(
   }
   if (hasChanged) yield [key, encodeNames(bin)];
   for (const [child, own] of Map.groupBy(further, ({ digest }) => childOf(key, digest)))
-    yield* nameWrites(own, view, child);
+    yield* forgottenNameWrites(own, view, child);
 }
 
 /** Whether a key is the layer's. Only the leader writes those, so no late command needs their tombstones. */
@@ -146,5 +146,5 @@ export function forgottenUpTo(view: LogView): number {
 }
 
 /** The write, if any, that raises `forgottenUpTo` to `time`. */
-export const timeWrites = (time: number, view: LogView): readonly KeyWrite[] =>
+export const forgottenTimeWrites = (time: number, view: LogView): readonly KeyWrite[] =>
   time > forgottenUpTo(view) ? [[TIME_KEY, pack([time])]] : [];

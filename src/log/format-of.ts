@@ -17,7 +17,7 @@ const formats: Readonly<Record<LogEntry["kind"], number>> = {
  * A new field also needs a new format if it would be wrong for an older version to ignore it. The same goes
  * for a new setting, which an older version would preserve but not enforce.
  */
-export const formatOf = (entry: LogEntry): number => formats[entry.kind];
+export const requiredFormat = (entry: LogEntry): number => formats[entry.kind];
 
 /**
  * The format that every transaction needs. The format can't be raised between its entries, and those are not

@@ -23,7 +23,7 @@ const CLOCK_TOLERANCE = 1.1;
  * lease would block everyone else for a day. So a lease that ends much more than `ms` from now counts as
  * expired.
  */
-export const isInForce = ({ until, ms }: Pick<Lease, "until" | "ms">, now: number): boolean =>
+export const isLeaseValid = ({ until, ms }: Pick<Lease, "until" | "ms">, now: number): boolean =>
   now < until && until - now <= ms * CLOCK_TOLERANCE;
 
 /** The prefix of the keys of a log's consumers. */
@@ -39,7 +39,7 @@ const consumerCodec = tuple<StoredConsumer>({
 export const encodeConsumer = (consumer: StoredConsumer): Uint8Array => pack(consumerCodec.write(consumer));
 
 /** The consumer that a metadata entry holds. Throws `CodecError`. */
-export function consumerIn({ value, version }: MetadataEntry): ConsumerOffset {
+export function toConsumerOffset({ value, version }: MetadataEntry): ConsumerOffset {
   return { ...decodeConsumer(value), version };
 }
 

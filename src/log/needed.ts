@@ -4,7 +4,7 @@
  */
 
 import type { LogId } from "./types.ts";
-import { firstNeeded, firstReadable, type LogView, presentIncarnation } from "./view.ts";
+import { firstNeededSeq, firstReadableSeq, type LogView, liveIncarnation } from "./view.ts";
 
 /** A range of records in a log. `until` is exclusive, and may be infinite. */
 export interface RecordRange {
@@ -12,26 +12,28 @@ export interface RecordRange {
   readonly until: number;
 }
 
-/** What a log and its forks need, in order. A fork needs all from `firstNeeded` to where it branched off. */
+/**
+ * What a log and its forks need, in order. A fork needs all from `firstNeededSeq` to where it branched off.
+ */
 export function neededRanges(log: LogId, view: LogView): readonly RecordRange[] {
-  const state = presentIncarnation(log, view)?.state;
-  const own = { from: state ? firstReadable(state) : Infinity, until: Infinity };
+  const state = liveIncarnation(log, view)?.state;
+  const own = { from: state ? firstReadableSeq(state) : Infinity, until: Infinity };
   if (state && own.from <= state.start) return [own];
   const shared = Array.from(view.forksOf(log), (fork) => ({
-    from: firstNeeded(fork, view),
+    from: firstNeededSeq(fork, view),
     until: view.incarnationOf(fork)?.state.start ?? 0,
   }));
-  return unionOf([own, ...shared]);
+  return unionOfRanges([own, ...shared]);
 }
 
 /** The first needed range that is left from `seq` on. If there is none, it begins at infinity. */
-export function nextNeeded(log: LogId, seq: number, view: LogView): RecordRange {
+export function nextNeededRange(log: LogId, seq: number, view: LogView): RecordRange {
   const { from = Infinity, until = Infinity } = neededRanges(log, view).find((one) => one.until > seq) ?? {};
   return { from: Math.max(seq, from), until };
 }
 
 /** The same records in ranges that are in order, are not empty, and don't touch. */
-export function unionOf(ranges: readonly RecordRange[]): readonly RecordRange[] {
+export function unionOfRanges(ranges: readonly RecordRange[]): readonly RecordRange[] {
   const union: { readonly from: number; until: number }[] = [];
   for (const range of ranges.filter(({ from, until }) => from < until).sort((a, b) => a.from - b.from)) {
     const last = union.at(-1);

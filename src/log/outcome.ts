@@ -8,9 +8,9 @@ import type { Command, LogState, Seq } from "./types.ts";
 
 /** The outcome of a command. Positions are record sequence numbers. `end` and `tail` are exclusive. */
 export type Outcome =
-  | Created
+  | CreatedOutcome
   | AppendOutcome
-  | Altered
+  | AlteredOutcome
   | { readonly kind: "deleted" }
   /** `consumer` is null if it doesn't exist and the command didn't create it. */
   | { readonly kind: "consumer"; readonly consumer: ConsumerOffset | null }
@@ -20,7 +20,7 @@ export type Outcome =
   | { readonly kind: "snapshot"; readonly before: Seq; readonly stored: boolean }
   /** `tail` is the position of the log's next record. `whole` says that its restore is complete. */
   | { readonly kind: "restored"; readonly tail: Seq; readonly whole: boolean }
-  | Refused;
+  | RefusedOutcome;
 
 /** The kind of outcome that each command has when it isn't refused. */
 export const outcomeKinds = {
@@ -38,7 +38,7 @@ export const outcomeKinds = {
 } as const satisfies Readonly<Record<Command["kind"], Outcome["kind"]>>;
 
 /** All outcomes that a command of this kind can have. */
-export type OutcomeOf<C extends Command> = DoneOutcome<C> | Refused;
+export type OutcomeOf<C extends Command> = DoneOutcome<C> | RefusedOutcome;
 
 /** The outcome of a command that is not refused. */
 export type DoneOutcome<C extends Command> = Extract<
@@ -46,9 +46,9 @@ export type DoneOutcome<C extends Command> = Extract<
   { readonly kind: (typeof outcomeKinds)[C["kind"]] }
 >;
 
-export const isRefused = (outcome: Outcome): outcome is Refused => outcome.kind === "refused";
+export const isRefused = (outcome: Outcome): outcome is RefusedOutcome => outcome.kind === "refused";
 
-export interface Created {
+export interface CreatedOutcome {
   readonly kind: "created";
   /** Whether this command created the log; false if it existed already. */
   readonly fresh: boolean;
@@ -86,7 +86,7 @@ export interface AppendOutcome extends TailEpoch {
 }
 
 /** The log was trimmed, closed, fenced or renewed, or nothing had to change. */
-export interface Altered {
+export interface AlteredOutcome {
   readonly kind: "altered";
   readonly tail: Seq;
   readonly state: LogState;
@@ -113,7 +113,7 @@ export interface Lease {
 }
 
 /** The committed state of the log forbids the command. Nothing was written. */
-export interface Refused {
+export interface RefusedOutcome {
   readonly kind: "refused";
   readonly refusal: Refusal;
 }

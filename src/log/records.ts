@@ -6,7 +6,7 @@
  * several objects for every record.
  */
 
-import { ByteWriter, concat, keepShape, viewOf } from "../base/bytes.ts";
+import { ByteWriter, concat, dataViewOf, pinHiddenClass } from "../base/bytes.ts";
 import { CodecError, packText } from "../base/packed.ts";
 import { FIRST_FORMAT, NEWEST_FORMAT } from "../raft/format.ts";
 import { type Batch, type StoredBatch, toSeq } from "./types.ts";
@@ -118,7 +118,7 @@ function overwriteRecord(record: Uint8Array): void {
   const head = [0x92, recordFormats.indexOf("binary")];
   const isShort = record.length < 256;
   record.fill(0).set(isShort ? [...head, 0xc4, record.length - 4] : [...head, 0xc6]);
-  if (!isShort) viewOf(record).setUint32(3, record.length - FRAMING_BYTES);
+  if (!isShort) dataViewOf(record).setUint32(3, record.length - FRAMING_BYTES);
 }
 
 /** The size that `RECORD_BYTES_MAX` bounds: the value, and the names and values of headers in UTF-8. */
@@ -234,7 +234,7 @@ export class BatchReader {
 
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
-    this.view = viewOf(bytes);
+    this.view = dataViewOf(bytes);
     this.#left = this.#array() - 1;
     const version = this.#byte();
     if (version > NEWEST_FORMAT) throw new CodecError(`format ${version} is not known`);
@@ -342,5 +342,5 @@ export class BatchReader {
   }
 }
 
-keepShape(new BatchWriter(0, 0));
-keepShape(new BatchReader(headOf(0)));
+pinHiddenClass(new BatchWriter(0, 0));
+pinHiddenClass(new BatchReader(headOf(0)));

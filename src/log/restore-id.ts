@@ -5,7 +5,7 @@
  * restore arrives. The tombstone only knows the second, so a random id would look new.
  */
 
-import type { Restored } from "./types.ts";
+import type { RestoreOrigin } from "./types.ts";
 
 export interface RestoreId {
   /** Identifies the file, and the original name of a log that gets another one. */
@@ -31,7 +31,7 @@ export function parseRestoreId(from: string): RestoreId {
  * The least `beganAt` with which the same source can bring a deleted log back. The restore of a cluster
  * starts an incomplete log over, because it could not restore that log's forks otherwise.
  */
-export function nextRestoreAt({ from, denseFrom }: Restored): number {
+export function nextRestoreAt({ from, denseFrom }: RestoreOrigin): number {
   const { extent, beganAt } = parseRestoreId(from);
   return extent === "cluster" && denseFrom !== null ? beganAt : beganAt + 1;
 }

@@ -126,7 +126,7 @@ export function mapSettings<T = Settings>(memberOf: (setting: Setting, key: keyo
 }
 
 /** Whether two plain values, or two flat objects of one type, are the same. */
-export function isSame(a: unknown, b: unknown): boolean {
+export function isShallowEqual(a: unknown, b: unknown): boolean {
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return a === b;
   return Object.entries(a).every(([name, bound]) => bound === Reflect.get(b, name));
 }

@@ -58,12 +58,12 @@ export interface Slots {
 /** The slots of a cluster's only shard. */
 export const allSlots: Slots = { from: 0, until: SLOTS };
 
-export const isWhole = ({ from, until }: Slots): boolean => until - from === SLOTS;
+export const coversAllSlots = ({ from, until }: Slots): boolean => until - from === SLOTS;
 
 export const hasSlot = ({ from, until }: Slots, slot: number): boolean => from <= slot && slot < until;
 
 /** The split point of these slots. */
-export const middleOf = ({ from, until }: Slots): number => from + Math.floor((until - from) / 2);
+export const middleSlot = ({ from, until }: Slots): number => from + Math.floor((until - from) / 2);
 
 /**
  * Whether a range is large enough to split in a cluster of at most `shards` shards. Limiting the size of
@@ -74,11 +74,11 @@ export const maySplit = ({ from, until }: Slots, shards: number): boolean =>
   until - from >= (1.5 * SLOTS) / shards;
 
 /** Whether a log belongs to the shard with these slots. Each shard has its own system logs. */
-export const holds = (slots: Slots, log: Pick<Incarnation, "name" | "state">): boolean =>
-  isWhole(slots) || systemLogs.includes(log.name) || hasSlot(slots, slotOfLog(log));
+export const slotsHoldLog = (slots: Slots, log: Pick<Incarnation, "name" | "state">): boolean =>
+  coversAllSlots(slots) || systemLogs.includes(log.name) || hasSlot(slots, slotOfLog(log));
 
 /** Where a command is decided. */
-export interface Scope {
+export interface ShardScope {
   /** The slots of the shard. */
   readonly slots: Slots;
   /** The slot that the request was routed by, if it differs from the slot of the log's name. */
@@ -86,13 +86,13 @@ export interface Scope {
 }
 
 /** The scope of every command in a cluster with one shard. */
-export const everywhere: Scope = { slots: allSlots };
+export const singleShardScope: ShardScope = { slots: allSlots };
 
 /**
  * The slot to store in the state of a new log that isn't a fork. It is only needed if the name hashes to
  * another shard, which happens when the log reuses the name of a deleted fork.
  */
-export function slotToStore(name: string, { slots, slot }: Scope): Pick<Incarnation["state"], "slot"> {
+export function slotToStore(name: string, { slots, slot }: ShardScope): Pick<Incarnation["state"], "slot"> {
   return slot === undefined || systemLogs.includes(name) || hasSlot(slots, slotOf(name)) ? {} : { slot };
 }
 
@@ -139,7 +139,7 @@ export function aliasCommand(name: string, slot: number): MetadataCommand {
 }
 
 /** The slot that a name's alias points to, or null if it has no alias. Throws `CodecError`. */
-export function aliasOf(name: string, view: LogView): number | null {
+export function aliasedSlot(name: string, view: LogView): number | null {
   const aliases = view.incarnation(ALIASES_LOG);
   const alias = aliases && view.metadata(aliases.id, name);
   return alias && toNatural(unpack(alias.value)[0]);
@@ -151,13 +151,13 @@ export function aliasOf(name: string, view: LogView): number | null {
  * `newest` is the name's newest incarnation in this shard. After a split it may belong to the other half, and
  * then only that shard knows what has happened to the name since.
  */
-export function movedTo(
+export function redirectSlot(
   name: string,
   newest: Incarnation | null,
   view: LogView,
   slots: Slots,
 ): number | null {
-  if (newest !== null) return holds(slots, newest) ? null : slotOfLog(newest);
-  const alias = aliasOf(name, view);
+  if (newest !== null) return slotsHoldLog(slots, newest) ? null : slotOfLog(newest);
+  const alias = aliasedSlot(name, view);
   return alias === null || hasSlot(slots, alias) ? null : alias;
 }

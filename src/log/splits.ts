@@ -7,7 +7,7 @@
 
 import { pack, toList, toNatural, toText, unpack } from "../base/packed.ts";
 import { type Index, type NodeId, toIndex } from "../raft/types.ts";
-import { decodeLogEntry, isMetadata } from "./entry-codec.ts";
+import { decodeLogEntry, isMetadataEntry } from "./entry-codec.ts";
 import type { MetadataEntry } from "./view.ts";
 
 /**
@@ -51,20 +51,20 @@ export const NEVER = toIndex(Number.POSITIVE_INFINITY);
 export const STEP_PREFIX = "g#";
 
 /** The key of a step's metadata entry. */
-export const stepKey = (at: number, step: SplitStep): string => `${STEP_PREFIX}${at}:${step}`;
+export const splitStepKey = (at: number, step: SplitStep): string => `${STEP_PREFIX}${at}:${step}`;
 
 /** The value of the step `planned`. */
-export const encodePlan = ({ regions, voters }: Pick<Split, "regions" | "voters">): Uint8Array =>
+export const encodeSplitPlan = ({ regions, voters }: Pick<Split, "regions" | "voters">): Uint8Array =>
   pack([regions, voters]);
 
 /** The value of a later step. Only `split` names a leader. */
-export const encodeStep = (leader?: NodeId): Uint8Array => pack(leader === undefined ? [] : [leader]);
+export const encodeSplitStep = (leader?: NodeId): Uint8Array => pack(leader === undefined ? [] : [leader]);
 
 /**
  * The splits that the metadata entries of `SHARDS_LOG` describe, in the order of their plans. Throws
  * `CodecError`.
  */
-export function splitsIn(entries: readonly MetadataEntry[]): readonly Split[] {
+export function decodeSplits(entries: readonly MetadataEntry[]): readonly Split[] {
   const splits = new Map<number, Split>();
   for (const { key, value, version, timestamp } of entries.toSorted((a, b) => a.version - b.version)) {
     const [slot, step = ""] = key.slice(STEP_PREFIX.length).split(":");
@@ -88,7 +88,7 @@ function planOf(at: number, [regions, voters]: readonly unknown[]): Split {
  * Whether an encoded entry is a step of a split. This runs for every entry that is written, so it only
  * decodes metadata entries.
  */
-export function isStep(data: Uint8Array): boolean {
-  const entry = isMetadata(data) ? decodeLogEntry(data) : null;
+export function isSplitStep(data: Uint8Array): boolean {
+  const entry = isMetadataEntry(data) ? decodeLogEntry(data) : null;
   return entry?.kind === "metadata" && entry.key.startsWith(STEP_PREFIX);
 }

@@ -7,7 +7,7 @@ import {
   type Codec,
   CodecError,
   type Layout,
-  listOf,
+  listCodec,
   nullable,
   pack,
   toBoolean,
@@ -20,8 +20,8 @@ import {
   unpack,
 } from "../base/packed.ts";
 import { toPosition } from "./position-codec.ts";
-import { isSame, type Settings } from "./settings.ts";
-import { plainSettings } from "./state.ts";
+import { isShallowEqual, type Settings } from "./settings.ts";
+import { defaultSettings } from "./state.ts";
 import type { ChangeTimes, Epoch, FencedAt, Fork, LogState, ProducerTuple } from "./types.ts";
 
 /** Most appends have a producer, so this is coded by hand, and leaves out the fields that are not set. */
@@ -47,7 +47,7 @@ const forkCodec = tuple<Fork>({
   sourceName: toText,
   anchor: toPosition,
   subOffset: toNatural,
-  lineage: listOf(tuple({ log: toRaftIndex, until: toPosition })),
+  lineage: listCodec(tuple({ log: toRaftIndex, until: toPosition })),
   slot: toNatural,
 });
 
@@ -79,7 +79,7 @@ const layout: Layout<StoredState> = {
 };
 
 const stateCodec = tuple<StoredState>(layout);
-const epochsCodec = listOf(tuple<Epoch>({ id: toNatural, start: toPosition }));
+const epochsCodec = listCodec(tuple<Epoch>({ id: toNatural, start: toPosition }));
 const fencedAtCodec = tuple<FencedAt>({ tail: toPosition, earliest: toPosition, closed: toBoolean });
 
 /**
@@ -88,9 +88,17 @@ const fencedAtCodec = tuple<FencedAt>({ tail: toPosition, earliest: toPosition, 
  * Every unknown key counts as a setting. Suppose that a newer version adds one, and after a rollback this
  * version trims the log. The trim rewrites the whole state, and must not drop that setting.
  */
-export function settingsOf({ slot, fencedAt, isAutoCreated, epochs, ...state }: LogState): Partial<Settings> {
+export function nonDefaultSettings({
+  slot,
+  fencedAt,
+  isAutoCreated,
+  epochs,
+  ...state
+}: LogState): Partial<Settings> {
   const settings = Object.entries(state).filter(([key]) => !(key in layout));
-  return Object.fromEntries(settings.filter(([key, set]) => !isSame(set, Reflect.get(plainSettings, key))));
+  return Object.fromEntries(
+    settings.filter(([key, set]) => !isShallowEqual(set, Reflect.get(defaultSettings, key))),
+  );
 }
 
 /** A log's state, as it is stored. */
@@ -105,14 +113,14 @@ export function encodeLogState(state: LogState): Uint8Array {
     epochs && epochsCodec.write(epochs),
   ];
   const lastUsed = rare.findLastIndex((field) => field !== null);
-  return pack([fields, settingsOf(state), ...rare.slice(0, lastUsed + 1)]);
+  return pack([fields, nonDefaultSettings(state), ...rare.slice(0, lastUsed + 1)]);
 }
 
 /** The inverse of `encodeLogState`. Throws `CodecError`. */
 function decodeLogState(bytes: Uint8Array): LogState {
   const [fields, settings, slot = null, fencedAt = null, isAutoCreated = null, epochs = null] = unpack(bytes);
   if (settings?.constructor !== Object) throw new CodecError("the settings are missing");
-  const state = Object.assign(stateCodec.read(fields), plainSettings, settings);
+  const state = Object.assign(stateCodec.read(fields), defaultSettings, settings);
   if (slot !== null) Object.assign(state, { slot: toNatural(slot) });
   if (isAutoCreated !== null) Object.assign(state, { isAutoCreated: toBoolean(isAutoCreated) });
   if (fencedAt !== null) Object.assign(state, { fencedAt: fencedAtCodec.read(fencedAt) });

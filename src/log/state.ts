@@ -2,23 +2,23 @@
  * Defaults for log states and commands, and the rules for when a log expires or is created by an append.
  * "Plain" means that every option has its default.
  */
-import { wasUsed } from "./forgotten.ts";
+import { wasNameUsed } from "./forgotten.ts";
 import type { ArchiveRule, Settings } from "./settings.ts";
 import { mapSettings } from "./settings.ts";
 import type { AppendCommand, Batch, Command, CreateCommand, LogState, Seq } from "./types.ts";
 import type { Incarnation, LogView, Tail } from "./view.ts";
 
-export const plainSettings: Settings = mapSettings((setting) => setting.default);
-export const { retention: keepAll, archive: archiveByDefault } = plainSettings;
+export const defaultSettings: Settings = mapSettings((setting) => setting.default);
+export const { retention: keepAll, archive: archiveByDefault } = defaultSettings;
 
 /** Whether a log has an archive rule of its own. Otherwise it follows the cluster's rule. */
-export const isRule = ({ afterBytes, afterAgeMs }: ArchiveRule): boolean =>
+export const hasOwnArchiveRule = ({ afterBytes, afterAgeMs }: ArchiveRule): boolean =>
   afterBytes !== null || afterAgeMs !== null;
 
 /** The state of a log that was just created with default settings. */
-export function plainState(start: Seq, createdAt: number): LogState {
+export function defaultLogState(start: Seq, createdAt: number): LogState {
   return {
-    ...plainSettings,
+    ...defaultSettings,
     start,
     beyond: start,
     createdAt,
@@ -60,12 +60,12 @@ export function expiryTime({ ttlS, expiresAt }: Settings, { timestamp }: Tail): 
 }
 
 /** Whether an incarnation has been deleted or has expired. */
-export function isOver(incarnation: Incarnation, view: LogView, now: number): boolean {
+export function isDeletedOrExpired(incarnation: Incarnation, view: LogView, now: number): boolean {
   return incarnation.deleted || isExpired(incarnation.state, view.tail(incarnation.id), now);
 }
 
 /** Whether an incarnation is still being restored. */
-export function isIncomplete({ state: { restored } }: Pick<Incarnation, "state">): boolean {
+export function isBeingRestored({ state: { restored } }: Pick<Incarnation, "state">): boolean {
   return restored !== null && restored.denseFrom !== null;
 }
 
@@ -77,7 +77,7 @@ type AppendOptions = Partial<
 /** A command that creates a log unless it exists. Omitted options get their defaults. */
 export function createCommand(name: string, options: CreateOptions = {}): CreateCommand {
   const defaults = {
-    settings: plainSettings,
+    settings: defaultSettings,
     closed: false,
     batch: null,
     fork: null,
@@ -88,7 +88,7 @@ export function createCommand(name: string, options: CreateOptions = {}): Create
 }
 
 /** The options of an append that asks for nothing but to store its records. */
-export const plainAppend: Required<Omit<AppendOptions, "creates" | "schemas">> = {
+export const defaultAppendOptions: Required<Omit<AppendOptions, "creates" | "schemas">> = {
   expectedSeq: null,
   producer: null,
   fencingToken: null,
@@ -103,7 +103,7 @@ export function appendCommand(
   { count, records }: Batch,
   options: AppendOptions = {},
 ): AppendCommand {
-  return { kind: "append", name, count, records, ...plainAppend, ...options };
+  return { kind: "append", name, count, records, ...defaultAppendOptions, ...options };
 }
 
 /** Whether a command is an append that may create its log, and expects no earlier records. */
@@ -121,10 +121,10 @@ export function mayAutoCreate(command: Command): boolean {
  * records back.
  */
 export const autoCreates = (command: Command, view: LogView): boolean =>
-  mayAutoCreate(command) && !wasUsed(command.name, view);
+  mayAutoCreate(command) && !wasNameUsed(command.name, view);
 
 /** The name of the source, if the command begins a fork. */
-export function sourceOf(command: Command): string | undefined {
+export function forkSourceOf(command: Command): string | undefined {
   if (command.kind === "create") return command.fork?.sourceName;
   return command.kind === "restore" && command.step.kind === "begin"
     ? command.step.fork?.sourceName

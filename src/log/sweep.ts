@@ -4,7 +4,7 @@
  * gone.
  */
 
-import { alteration, deletion, type Subject, trimmed } from "./decision.ts";
+import { alterEntryFor, deleteEntryFor, type TargetLog, trimChange } from "./decision.ts";
 import { expiryTime, isExpired } from "./state.ts";
 import { type LogEntry, type LogId, type Seq, toSeq } from "./types.ts";
 import type { BatchPosition, Incarnation, LogView } from "./view.ts";
@@ -13,21 +13,21 @@ import type { BatchPosition, Incarnation, LogView } from "./view.ts";
  * The entry that deletes an expired log or applies its retention, or null if there is nothing to do now.
  * `permitted` gets the position up to which retention would trim, and returns how far the layer allows it.
  */
-export function sweep(subject: Subject, permitted: (before: number) => number): LogEntry | null {
+export function sweepEntryFor(subject: TargetLog, permitted: (before: number) => number): LogEntry | null {
   const { incarnation, tail, now } = subject;
-  if (isExpired(incarnation.state, tail, now)) return deletion(subject);
-  const wanted = firstRetained(subject);
+  if (isExpired(incarnation.state, tail, now)) return deleteEntryFor(subject);
+  const wanted = firstRetainedSeq(subject);
   const earliest = wanted > incarnation.state.earliest ? permitted(wanted) : wanted;
   if (earliest <= incarnation.state.earliest) return null;
   // Retention does not count as a use of the log, so its time to live keeps running.
-  return { ...alteration(subject, trimmed(subject, earliest)), timestamp: tail.timestamp };
+  return { ...alterEntryFor(subject, trimChange(subject, earliest)), timestamp: tail.timestamp };
 }
 
 /**
  * The first record that retention keeps. The strictest limit wins. The limits on age and size only trim whole
  * batches, and round towards keeping more.
  */
-export function firstRetained(subject: Subject): Seq {
+export function firstRetainedSeq(subject: TargetLog): Seq {
   const { incarnation, tail, now } = subject;
   const { ageMs, bytes, records } = incarnation.state.retention;
   const bounds: number[] = [incarnation.state.earliest];
@@ -41,7 +41,7 @@ export function firstRetained(subject: Subject): Seq {
  * The first record of the first batch for which `isBefore` is false. A fork's inherited records are trimmed
  * together with its own first batch.
  */
-function firstNot({ incarnation, tail, view }: Subject, isBefore: (batch: BatchPosition) => boolean): Seq {
+function firstNot({ incarnation, tail, view }: TargetLog, isBefore: (batch: BatchPosition) => boolean): Seq {
   const { start, earliest } = incarnation.state;
   const from = Math.max(start, earliest);
   // Usually even the oldest batch stays. Checking that first reads only one key.
@@ -54,12 +54,12 @@ function firstNot({ incarnation, tail, view }: Subject, isBefore: (batch: BatchP
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** A log, without a clock. */
-interface SweptLog extends Pick<Subject, "tail" | "view"> {
+interface SweptLog extends Pick<TargetLog, "tail" | "view"> {
   readonly incarnation: Pick<Incarnation, "id" | "state">;
 }
 
-/** When `sweep` will first have work if the log does not change, in ms since the epoch, if ever. */
-export function sweepTime(log: SweptLog): number | null {
+/** When `sweepEntryFor` will first have work if the log does not change, in ms since the epoch, if ever. */
+export function sweepDueAt(log: SweptLog): number | null {
   const at = Math.min(expiryTime(log.incarnation.state, log.tail), retentionTime(log));
   return at > Number.MAX_SAFE_INTEGER ? null : Math.max(0, Math.ceil(at));
 }

@@ -65,7 +65,7 @@ export interface LogState extends Settings {
   readonly writerSeq: string | null;
   readonly fork: Fork | null;
   /** Null for a log that was not restored. */
-  readonly restored: Restored | null;
+  readonly restored: RestoreOrigin | null;
   readonly changedAt: ChangeTimes;
   /** Only set for a log that isn't a fork but lives outside its name's shard: see `slotToStore`. */
   readonly slot?: number;
@@ -102,7 +102,7 @@ export interface ChangeTimes {
 }
 
 /** Where a restored log came from. */
-export interface Restored {
+export interface RestoreOrigin {
   /** See `RestoreId`. Only the same restore can continue an incomplete log. */
   readonly from: string;
   /** The position after the last gap in the records restored so far. Null once the restore is complete. */
@@ -190,7 +190,7 @@ export interface Batch {
 /**
  * Adds a batch to a log. A new option goes here, and then into these places:
  *
- * 1. its default in `plainAppend` (`state.ts`), and its rule in `decide-append.ts`;
+ * 1. its default in `defaultAppendOptions` (`state.ts`), and its rule in `decide-append.ts`;
  * 2. HTTP in `worker/api/logs/append.ts`, and sessions in `protocol/sessions/input.ts` and
  *    `node/sessions/appends.ts`;
  * 3. the client in `client/appending.ts`, and the command line in `tools/cli/commands/append.ts`;

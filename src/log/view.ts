@@ -72,7 +72,9 @@ export interface MetadataEntry {
 
 /** The state of all logs after a prefix of the Raft log. */
 export interface LogView {
-  /** The newest incarnation of `name`, deleted or not. Null for a new or forgotten name: see `wasUsed`. */
+  /**
+   * The newest incarnation of `name`, deleted or not. Null for a new or forgotten name: see `wasNameUsed`.
+   */
   incarnation(name: string): Incarnation | null;
   /** The incarnation with this id, or null if no keys of it are left. */
   incarnationOf(log: LogId): Incarnation | null;
@@ -99,9 +101,9 @@ export interface LogView {
 }
 
 /** Whether a live fork, direct or indirect, still depends on this log. `known` caches the results. */
-export function isHeld(log: LogId, view: LogView, known = new Map<LogId, boolean>()): boolean {
+export function isNeededByFork(log: LogId, view: LogView, known = new Map<LogId, boolean>()): boolean {
   const holds = (fork: LogId): boolean =>
-    presentIncarnation(fork, view) !== null || isHeld(fork, view, known);
+    liveIncarnation(fork, view) !== null || isNeededByFork(fork, view, known);
   const held = known.get(log) ?? hasFork(log, view, holds);
   known.set(log, held);
   return held;
@@ -114,13 +116,13 @@ export function hasFork(log: LogId, view: LogView, matches: (fork: LogId) => boo
 }
 
 /** The incarnation with this id, or null if it has been deleted or replaced by a newer one. */
-export function presentIncarnation(log: LogId, view: LogView): Incarnation | null {
+export function liveIncarnation(log: LogId, view: LogView): Incarnation | null {
   const found = view.incarnationOf(log);
   return found !== null && !found.deleted && view.incarnation(found.name)?.id === log ? found : null;
 }
 
 /** The first record that a log's own readers get. During a restore, the log begins after its last gap. */
-export const firstReadable = ({ earliest, restored }: LogState): Seq =>
+export const firstReadableSeq = ({ earliest, restored }: LogState): Seq =>
   toSeq(Math.max(earliest, restored?.denseFrom ?? 0));
 
 /**
@@ -129,18 +131,18 @@ export const firstReadable = ({ earliest, restored }: LogState): Seq =>
  * `known` caches the results for one view. Share it between calls, or the same forks are examined again for
  * each source in a chain.
  */
-export function firstNeeded(log: LogId, view: LogView, known = new Map<LogId, number>()): number {
+export function firstNeededSeq(log: LogId, view: LogView, known = new Map<LogId, number>()): number {
   const first = known.get(log) ?? findNeeded(log, view, known);
   known.set(log, first);
   return first;
 }
 
 function findNeeded(log: LogId, view: LogView, known: Map<LogId, number>): number {
-  const incarnation = presentIncarnation(log, view);
-  const own = incarnation === null ? Number.POSITIVE_INFINITY : firstReadable(incarnation.state);
+  const incarnation = liveIncarnation(log, view);
+  const own = incarnation === null ? Number.POSITIVE_INFINITY : firstReadableSeq(incarnation.state);
   if (own === 0) return own;
   const forks = Array.from(view.forksOf(log), (fork) => {
-    const first = firstNeeded(fork, view, known);
+    const first = firstNeededSeq(fork, view, known);
     // A fork does not read its own records from its source.
     return first < (view.incarnationOf(fork)?.state.start ?? 0) ? first : Number.POSITIVE_INFINITY;
   });

@@ -2,9 +2,9 @@
 // The reader names its position in each call. So any member can continue, and a lost answer costs nothing.
 
 import { type CopyPosition, copyStart, encodeChanges, isCopyStart } from "../backup/changes.ts";
-import type { Loss } from "../backup/sections.ts";
+import type { SalvageLoss } from "../backup/sections.ts";
 import { deleteRange, type KeyRange, type MapChange } from "../base/map-change.ts";
-import { allSlots, isWhole, type Slots } from "../log/slot.ts";
+import { allSlots, coversAllSlots, type Slots } from "../log/slot.ts";
 import { applyEntry } from "../log/state-machine/apply.ts";
 import { keyRanges, ownerOfKey, schema } from "../log/state-machine/schema.ts";
 import { isInheritedBy } from "../log/state-machine/split.ts";
@@ -49,7 +49,7 @@ export function backupPart(
     entries: (from, to) => log.entries(from, to),
     scan: (start) => map.scan(start, AFTER_KEYS),
     // A log that a split has moved stays here for a while. Its new shard may have erased it by now.
-    ...(!isWhole(slots) && { isWanted: isInheritedBy(slots, map) }),
+    ...(!coversAllSlots(slots) && { isWanted: isInheritedBy(slots, map) }),
     apply,
   });
   store.pins.addBackup(part.changes.to.index, now);
@@ -68,7 +68,7 @@ class PartReader {
   readonly #source: CopySource;
   readonly #from: CopyPosition;
   readonly #changes: MapChange[] = [];
-  readonly #losses: Loss[] = [];
+  readonly #losses: SalvageLoss[] = [];
   #archived: BackupPart["archived"] = null;
   #index: Index;
   #key: string | null;

@@ -7,8 +7,8 @@ import type { Status } from "../protocol/transport/status.ts";
 import { decodeConfiguration, type Identity, votersOf } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";
 import { type Fault, toIndex } from "../raft/types.ts";
-import { ifIntact, type StorageError } from "../store/errors.ts";
-import type { Boot, NodeTables } from "./database/node-tables.ts";
+import { nullIfDamaged, type StorageError } from "../store/errors.ts";
+import type { BootState, NodeTables } from "./database/node-tables.ts";
 import type { Host } from "./host.ts";
 
 /** The timeout of the call that wakes another member. */
@@ -16,24 +16,24 @@ const WAKE_MS = 5_000;
 
 type Known = Pick<Identity, "configuration" | "configurationIndex">;
 
-export class Damaged {
+export class DamagedNode {
   readonly #host: Host;
   /** Null if even the node's identity is unreadable. */
-  readonly boot: Boot | null;
+  readonly boot: BootState | null;
   /** The newest configuration that the node can read and knows to be committed. */
   readonly known: Known | null;
 
-  constructor(host: Host, boot: Boot | null) {
+  constructor(host: Host, boot: BootState | null) {
     this.#host = host;
     this.boot = boot;
-    this.known = boot && (ifIntact(() => committedIn(host.storage, boot)) ?? boot.identity);
+    this.known = boot && (nullIfDamaged(() => committedIn(host.storage, boot)) ?? boot.identity);
   }
 
   /** Records in storage that the node is damaged, and sets the alarm that wakes its peers. */
-  static after(host: Host, { message, suspect }: StorageError): Damaged {
+  static after(host: Host, { message, suspect }: StorageError): DamagedNode {
     // All reads come first. Once SQLite finds its file corrupt in a transaction, it refuses to commit that.
-    const boot = ifIntact(() => host.storage.load(message));
-    const damaged = new Damaged(host, boot);
+    const boot = nullIfDamaged(() => host.storage.load(message));
+    const damaged = new DamagedNode(host, boot);
     // The row with the identity needs no mark, because each start reads it.
     if (boot !== null) host.storage.markDamaged(message, suspect);
     host.wakeAt(host.now());
@@ -51,7 +51,7 @@ export class Damaged {
   }
 
   /** No salvage reads a split's unfinished copy. If that split is cancelled, nobody would ever delete it. */
-  #deleteCopy({ identity, damage = "" }: Boot): void {
+  #deleteCopy({ identity, damage = "" }: BootState): void {
     const { storage } = this.#host;
     const isDone = storage.transaction(() => {
       const isEmpty = storage.reset(identity);
@@ -77,7 +77,7 @@ export class Damaged {
  * Finds the newest configuration that is certainly committed. The commit index is not stored, but compacted
  * entries are committed, and a leader appends a configuration only after the previous one has committed.
  */
-function committedIn(storage: NodeTables, { identity, lastIndex, snapshot }: Boot): Known | null {
+function committedIn(storage: NodeTables, { identity, lastIndex, snapshot }: BootState): Known | null {
   const newest = storage.store.logReader.configuration(lastIndex)?.index ?? 0;
   const entry = storage.store.logReader.configuration(toIndex(Math.max(snapshot.index, newest - 1)));
   if (entry === null || entry.index <= identity.configurationIndex) return null;

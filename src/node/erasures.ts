@@ -5,18 +5,18 @@
 
 import { decide } from "../log/decide.ts";
 import { metadataChange } from "../log/decide-metadata.ts";
-import { deletion } from "../log/decision.ts";
+import { deleteEntryFor } from "../log/decision.ts";
 import { LAYER_LOG } from "../log/limits.ts";
-import { holds } from "../log/slot.ts";
+import { slotsHoldLog } from "../log/slot.ts";
 import { createCommand } from "../log/state.ts";
 import { take } from "../log/state-machine/typed-keys.ts";
 import type { LogId } from "../log/types.ts";
-import { presentIncarnation } from "../log/view.ts";
+import { liveIncarnation } from "../log/view.ts";
 import {
   type EraseAnswer,
   type EraseRequest,
   type ErasureStep,
-  erases,
+  erasureCovers,
 } from "../protocol/transport/erasure.ts";
 import { VACUUM_REQUEST } from "../store/deletions.ts";
 import type { NodeDeps } from "./host.ts";
@@ -93,7 +93,7 @@ function nextLogs(deps: Deps, { name: prefix, isPrefix, position }: EraseRequest
   const range = { prefix, after: position.after, limit: LOGS_MAX };
   const page = logs.heads(isPrefix ? logs.knownNames(range) : [prefix]);
 
-  const own = page.filter(({ incarnation }) => holds(slotsOf(deps), incarnation));
+  const own = page.filter(({ incarnation }) => slotsHoldLog(slotsOf(deps), incarnation));
   const living = own.filter(({ incarnation }) => !incarnation.deleted);
   const after = page[LOGS_MAX - 1]?.incarnation.name;
   return { own, living, next: after === undefined ? null : { ...position, after } };
@@ -108,7 +108,7 @@ function deleteLogs(deps: Deps, request: EraseRequest): ErasureStep | null {
   const view = deps.storage.latest;
   const { own, living, next } = nextLogs(deps, request);
   for (const { incarnation, tail } of living) {
-    const entry = deletion({ incarnation, tail, view, now: deps.host.now() });
+    const entry = deleteEntryFor({ incarnation, tail, view, now: deps.host.now() });
     if (typeof deps.propose({ by: "request", name: entry.name, entry }) === "string") return null;
   }
 
@@ -120,8 +120,8 @@ function deleteLogs(deps: Deps, request: EraseRequest): ErasureStep | null {
 function* otherForks(deps: Deps, request: EraseRequest, log: LogId): Generator<string> {
   const logs = deps.storage.latest;
   for (const id of logs.forksOf(log)) {
-    const fork = presentIncarnation(id, logs);
-    if (fork !== null && !erases(request, fork.name)) yield fork.name;
+    const fork = liveIncarnation(id, logs);
+    if (fork !== null && !erasureCovers(request, fork.name)) yield fork.name;
     else yield* otherForks(deps, request, id);
   }
 }

@@ -6,8 +6,8 @@
 // shard that was split off also has the earlier splits of the shard that it came from in its log.
 
 import { ALIASES_LOG, systemLogs } from "../log/limits.ts";
-import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf } from "../log/slot.ts";
-import { isStep, NEVER, type Split, type SplitPoint, splitsIn } from "../log/splits.ts";
+import { coversAllSlots, firstSlotsOf, hasSlot, type Slots, slotOf } from "../log/slot.ts";
+import { decodeSplits, isSplitStep, NEVER, type Split, type SplitPoint } from "../log/splits.ts";
 import type { Request } from "../protocol/transport/requests.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { Raft } from "../raft/raft.ts";
@@ -36,13 +36,13 @@ export class Splits {
    */
   get all(): readonly Split[] {
     if (!this.#storage.isComplete) return [];
-    this.#known ??= splitsIn(this.#storage.latest.steps());
+    this.#known ??= decodeSplits(this.#storage.latest.steps());
     return this.#known;
   }
 
   /** Invalidates the cache if a write adds a step, or may have truncated one. */
   written({ truncateFrom, snapshot, append }: Persist): void {
-    const hasStep = ({ kind, data }: Entry): boolean => kind === "command" && isStep(data);
+    const hasStep = ({ kind, data }: Entry): boolean => kind === "command" && isSplitStep(data);
     const mayBeLost = truncateFrom !== null && this.#known?.length !== 0;
     if (mayBeLost || append.some(hasStep) || snapshot) this.#known = null;
   }
@@ -108,12 +108,12 @@ export class Splits {
   /** Whether a request names a slot that the shard does not have as of `index`. */
   hasMoved(request: Request, index: Index): boolean {
     const slots = this.slotsAt(index);
-    return !isWhole(slots) && isForeign(request, slots);
+    return !coversAllSlots(slots) && isForOtherShard(request, slots);
   }
 }
 
 /** Whether a request names a slot outside of `slots`. */
-export function isForeign(request: Request, slots: Slots): boolean {
+export function isForOtherShard(request: Request, slots: Slots): boolean {
   return slotsIn(request).some((slot) => !hasSlot(slots, slot));
 }
 

@@ -2,11 +2,11 @@
 // cost billed writes, so they live in memory and start from zero whenever the object restarts.
 // The counters of writes are the exception: the store keeps them in the rows that it writes anyway.
 
-import { lowered } from "../base/soft-invariant.ts";
+import { checkedSubtract } from "../base/soft-invariant.ts";
 import type { Command } from "../log/types.ts";
 import { failureReasons } from "../protocol/transport/failures.ts";
 import type { Answer, Failure, OutcomeAnswer, Request } from "../protocol/transport/requests.ts";
-import type { Durations, MemberMeasures, ObjectMeasures } from "../protocol/transport/status.ts";
+import type { DurationHistogram, MemberMeasures, ObjectMeasures } from "../protocol/transport/status.ts";
 import { membersOf } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";
 import type { State } from "../raft/state.ts";
@@ -152,7 +152,7 @@ const msSince = (since: number | null, now: number): number =>
  */
 const boundsMs: readonly number[] = [5, 10, 25, 50, 75, 100, 150, 200, 300, 500, 1_000, 2_500, 5_000, 10_000];
 
-class Histogram implements Durations {
+class Histogram implements DurationHistogram {
   readonly boundsMs = boundsMs;
   readonly counts: number[] = Array(boundsMs.length + 1).fill(0);
   sumMs = 0;
@@ -220,7 +220,7 @@ export class ObjectCounters {
     try {
       return await work;
     } finally {
-      this.#inFlight = lowered(this.#inFlight, 1, "the billed calls in flight");
+      this.#inFlight = checkedSubtract(this.#inFlight, 1, "the billed calls in flight");
       if (this.#inFlight === 0) {
         this.#activeMs += msSince(this.#activeSince, this.#now());
         this.#activeSince = null;
@@ -230,7 +230,7 @@ export class ObjectCounters {
 }
 
 /** Formats a traced request and its result at this node as a log line. Returns null if it is not traced. */
-export function servedLine(
+export function servedRequestLogLine(
   request: Request,
   answer: Answer,
   { node, durationMs }: { readonly node: string | undefined; readonly durationMs: number },

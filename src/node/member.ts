@@ -11,14 +11,14 @@
 //   sent first so that all disks work in parallel (thesis §10.2.1).
 // - A node counts its own vote, or its own copy of an entry, only once it is durable.
 
-import { lowered } from "../base/soft-invariant.ts";
+import { checkedSubtract } from "../base/soft-invariant.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import type { Message } from "../raft/messages.ts";
-import { mayTrail, type Persist } from "../raft/ready.ts";
+import { mayWriteAfterSend, type Persist } from "../raft/ready.ts";
 import type { Write } from "../store/raft-store.ts";
 import { CycleOutput, type MessageReply } from "./cycle-output.ts";
 import { onlyAppends } from "./database/buffered-store.ts";
-import type { Boot } from "./database/node-tables.ts";
+import type { BootState } from "./database/node-tables.ts";
 import type { HostWithLayer } from "./layer/layer.ts";
 import { serveCoalesced } from "./serving/serve-command.ts";
 import { type MemberDeps, wire } from "./wiring.ts";
@@ -45,7 +45,7 @@ export class Member {
   /** When `#withinBacklog` last took a message without its entries. */
   #emptiedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(host: HostWithLayer, options: NodeOptions, boot: Boot) {
+  constructor(host: HostWithLayer, options: NodeOptions, boot: BootState) {
     const enter = (input: Input): void => {
       this.#inputs.push(input);
       this.#drain();
@@ -168,7 +168,7 @@ export class Member {
       const waits = raft.state.role.name === "leader" && onlyAppends(persist);
       if (waits) storage.append(persist);
       else storage.write(this.#withHints(persist));
-      if (waits && mayTrail(persist)) this.#wrote ??= "behind";
+      if (waits && mayWriteAfterSend(persist)) this.#wrote ??= "behind";
       else this.#wrote = "before";
       splits.written(persist);
       storageLimit.gauge.written(persist);
@@ -213,7 +213,7 @@ export class Member {
     const position = raft.writePosition();
     this.#syncs += 1;
     host.sync(() => {
-      this.#syncs = lowered(this.#syncs, 1, "the writes in flight");
+      this.#syncs = checkedSubtract(this.#syncs, 1, "the writes in flight");
       // Go ahead of the inputs that arrived during the write, so that they see what it commits. One of them
       // may also begin a new term, and Raft would then ignore this position.
       this.#inputs.unshift(() => {

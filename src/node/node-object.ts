@@ -11,31 +11,36 @@
 import { DurableObject } from "cloudflare:workers";
 import { LRUCache } from "lru-cache";
 import { CodecError } from "../base/packed.ts";
-import { Rebuildable } from "../base/rebuildable.ts";
+import { RebuildableCache } from "../base/rebuildable.ts";
 import { softInvariants } from "../base/soft-invariant.ts";
 import { isolateLocal } from "../isolate/isolate-local.ts";
-import { Alarm, byTimer } from "../isolate/timers.ts";
+import { Alarm, startPlainTimer } from "../isolate/timers.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
-import { type NodeVars, optionsFrom } from "../protocol/platform/node-options.ts";
+import { type NodeVars, nodeOptionsFrom } from "../protocol/platform/node-options.ts";
 import { accountLimitIn } from "../protocol/transport/account-limit.ts";
-import { originOf, ownPath, refuseOutsider } from "../protocol/transport/boundary.ts";
+import { internalOriginOf, internalPathOf, refuseOutsider } from "../protocol/transport/boundary.ts";
 import { assertSqlite, BAD_BUILD, CLASS_PATH, NODE_CLASS } from "../protocol/transport/classes.ts";
 import { decodeMessages, encodeMessages } from "../protocol/transport/message-codec.ts";
 import { decodeRequest, encodeReply } from "../protocol/transport/request-codec.ts";
 import type { Answer } from "../protocol/transport/requests.ts";
-import { type BootstrapRecord, bodyInHeaders, inHeaders, paths } from "../protocol/transport/rpcs.ts";
+import {
+  type BootstrapRecord,
+  decodeBodyFromHeaders,
+  encodeBodyAsHeaders,
+  nodePaths,
+} from "../protocol/transport/rpcs.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";
 import type { Database } from "../store/database.ts";
-import { corruptFile, isCorruptFile } from "../store/errors.ts";
+import { corruptFileError, isCorruptFile } from "../store/errors.ts";
 import { StoreMemory } from "../store/memory.ts";
 import { Ballast, isFullError } from "./database/ballast.ts";
 import { misreadRows } from "./database/golden-rows.ts";
 import { NodeTables, UndeletableRows } from "./database/node-tables.ts";
 import { NodeHistory } from "./history.ts";
 import type { Layer, LayerObject } from "./layer/layer.ts";
-import { ObjectCounters, servedLine } from "./measures.ts";
+import { ObjectCounters, servedRequestLogLine } from "./measures.ts";
 import { Node } from "./node.ts";
 import { ObjectHost } from "./object-host.ts";
 import type { FanOutOptions } from "./reading/fan-out.ts";
@@ -75,7 +80,7 @@ const stoppedByLimit = isolateLocal(() => new Set<string>());
 /** The history of each object, by id. It has a limit, because an outsider may start objects of any name. */
 const histories = isolateLocal(
   () =>
-    new Rebuildable(
+    new RebuildableCache(
       () => new LRUCache<string, NodeHistory>({ max: 1_000, memoMethod: () => new NodeHistory() }),
     ),
 );
@@ -100,7 +105,7 @@ export interface NodeEnv extends NodeVars {
 
 /** The package exports it with its layer, as `TimberlineNode`. */
 export class NodeObject extends DurableObject<NodeEnv> {
-  readonly #origin = originOf(this.ctx.id);
+  readonly #origin = internalOriginOf(this.ctx.id);
   readonly #alarm: Alarm;
   readonly #node: Node;
   #sockets: Sockets | null = null;
@@ -130,7 +135,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
     // wrong value, the node still sends no data outside its jurisdiction.
     const own = ctx.id.jurisdiction as DurableObjectJurisdiction | undefined;
     const nodes = own ? env.TIMBERLINE_NODES.jurisdiction(own) : env.TIMBERLINE_NODES;
-    const options = optionsFrom(env);
+    const options = nodeOptionsFrom(env);
     const host = new ObjectHost({
       counters: this.#counters,
       storage: this.openStorage(options),
@@ -156,7 +161,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
           : null,
       guard: (run) => this.#guard(run),
     });
-    const damage = endedCorrupt().delete(ctx.id.toString()) ? corruptFile() : null;
+    const damage = endedCorrupt().delete(ctx.id.toString()) ? corruptFileError() : null;
     this.#node = this.openNode(host, options, damage);
     this.#host = host;
     // The object is waking from hibernation with open sockets. Restore their sessions before any event runs.
@@ -208,9 +213,9 @@ export class NodeObject extends DurableObject<NodeEnv> {
   }
 
   override async fetch(request: Request): Promise<Response> {
-    const path = ownPath(request, this.#origin);
+    const path = internalPathOf(request, this.#origin);
     if (path === null) return refuseOutsider();
-    if (this.#isHalted && path !== paths.abort) return new Response(null, { status: 503 });
+    if (this.#isHalted && path !== nodePaths.abort) return new Response(null, { status: 503 });
     this.#counters.requests += 1;
     this.#host.beginEvent();
     try {
@@ -248,30 +253,30 @@ export class NodeObject extends DurableObject<NodeEnv> {
   }
 
   #route(path: string, request: Request): Promise<Response> {
-    if (path === paths.messages) return exchange(request, (body) => this.#messages(body));
-    if (path === paths.request) return exchange(request, (body) => this.#serveRequest(body, request));
+    if (path === nodePaths.messages) return exchange(request, (body) => this.#messages(body));
+    if (path === nodePaths.request) return exchange(request, (body) => this.#serveRequest(body, request));
     return this.#control(path, request);
   }
 
   async #control(path: string, request: Request): Promise<Response> {
     switch (path) {
-      case paths.status:
+      case nodePaths.status:
         return Response.json(this.#status());
-      case paths.prepare:
+      case nodePaths.prepare:
         return this.#prepare(await request.json<Identity>());
-      case paths.start:
+      case nodePaths.start:
         return Response.json(this.#run(() => this.#start()));
-      case paths.bootstrapRecord:
+      case nodePaths.bootstrapRecord:
         return Response.json(
           this.#bootstrapRecord((await request.json<{ update: BootstrapRecord | null }>()).update),
         );
-      case paths.jurisdiction:
+      case nodePaths.jurisdiction:
         return Response.json(this.#jurisdiction((await request.json<{ pin: string | null }>()).pin));
-      case paths.socket:
+      case nodePaths.socket:
         return this.#run(() => this.#openSockets().open(request));
-      case paths.erase:
+      case nodePaths.erase:
         return this.#erase();
-      case paths.abort:
+      case nodePaths.abort:
         return this.#abort(new URL(request.url).searchParams);
       case CLASS_PATH:
         return new Response(NODE_CLASS);
@@ -347,7 +352,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
         caller.signal.addEventListener("abort", () => this.#run(cancel));
     });
     const service = { node: this.ctx.id.name, durationMs: Date.now() - arrivedAt };
-    const line = servedLine(request, answer, service);
+    const line = servedRequestLogLine(request, answer, service);
     if (line !== null) console.log(line);
     const members = knownIndex === null ? null : this.#run(() => this.#node.membersAfter(knownIndex));
     return encodeReply({ answer, members, arrivedAt, shards: this.#node.identity?.shards });
@@ -379,7 +384,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
     return update;
   }
 
-  /** Serves `jurisdictionAt`. Once a jurisdiction is pinned, later calls can't change it. */
+  /** Serves `askJurisdiction`. Once a jurisdiction is pinned, later calls can't change it. */
   #jurisdiction(pin: string | null): string | null {
     // This object is outside all jurisdictions. If a cluster uses it, that cluster has none, written as "".
     if (this.#node.identity !== null || this.#bootstrapRecord(null) !== null) return "";
@@ -408,7 +413,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
     if (query.has("halt")) {
       this.#isEnding = true;
       this.#isHalted = true;
-      byTimer(HALT_MS_MAX, restart);
+      startPlainTimer(HALT_MS_MAX, restart);
     } else restart();
     return new Response(null);
   }
@@ -485,13 +490,13 @@ export class NodeObject extends DurableObject<NodeEnv> {
   }
 }
 
-/** Answers a request. In both directions, a short body travels in the headers (see `inHeaders`). */
+/** Answers a request. In both directions, a short body travels in the headers (see `encodeBodyAsHeaders`). */
 async function exchange(
   request: Request,
   answer: (body: Uint8Array) => Promise<Uint8Array>,
 ): Promise<Response> {
-  const body = await answer(bodyInHeaders(request) ?? new Uint8Array(await request.arrayBuffer()));
-  const headers = inHeaders(body);
+  const body = await answer(decodeBodyFromHeaders(request) ?? new Uint8Array(await request.arrayBuffer()));
+  const headers = encodeBodyAsHeaders(body);
   // With status 200, the caller's runtime would create a stream even for an empty body.
   return headers === null ? new Response(body) : new Response(null, { status: 204, headers });
 }

@@ -29,23 +29,23 @@ import {
   type Members,
   membersOf,
   NewerFormatError,
-  votersIn,
+  votersWithRegions,
 } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";
 import { committedConfiguration, lowestConfigurationIndex } from "../raft/state.ts";
 import type { Index, NodeId } from "../raft/types.ts";
-import { damageIn, isFault, type StorageError } from "../store/errors.ts";
-import { Damaged, faultyAnswers } from "./damaged.ts";
-import type { Boot } from "./database/node-tables.ts";
+import { asDamageError, isFault, type StorageError } from "../store/errors.ts";
+import { DamagedNode, faultyAnswers } from "./damaged.ts";
+import type { BootState } from "./database/node-tables.ts";
 import type { HostWithLayer } from "./layer/layer.ts";
 import { Member } from "./member.ts";
 import type { Replica } from "./reading/replica.ts";
-import { asRemoved, becomeRedirector, isRedirector } from "./redirector.ts";
+import { becomeRedirector, bootStateAsRemoved, isRedirector } from "./redirector.ts";
 import { isSalvage, salvage } from "./salvage.ts";
 import { admit } from "./serving/admission.ts";
-import { Bootstrapping } from "./splits/bootstrapping.ts";
-import { measuresOf, statusOf } from "./status.ts";
-import { rankIn } from "./tasks/placement.ts";
+import { BootstrappingNode } from "./splits/bootstrapping.ts";
+import { buildNodeStatus, memberMeasuresOf } from "./status.ts";
+import { leaderRankOf } from "./tasks/placement.ts";
 import type { MemberDeps } from "./wiring.ts";
 
 /**
@@ -57,11 +57,11 @@ import type { MemberDeps } from "./wiring.ts";
 export class Node {
   readonly #host: HostWithLayer;
   readonly #options: NodeOptions;
-  #boot: Boot | null = null;
+  #boot: BootState | null = null;
   #member: Member | null = null;
   /** Set while this node is pulling a snapshot for a new shard. */
-  #bootstrapping: Bootstrapping | null = null;
-  #damaged: Damaged | null = null;
+  #bootstrapping: BootstrappingNode | null = null;
+  #damaged: DamagedNode | null = null;
   /** Identifies this instance, so that a delayed `JoinRequest` can't set up a node that was wiped since. */
   #nonce: string | undefined;
 
@@ -85,12 +85,12 @@ export class Node {
    * If so, the host should wait for the mark to become durable before it discards this `Node`.
    */
   noteDamage(error: unknown): boolean {
-    const damage = damageIn(error);
+    const damage = asDamageError(error);
     if (damage === null) return false;
     console.error(`this node is damaged and will be replaced: ${damage.message}`);
     this.#member = null;
     this.#bootstrapping = null;
-    this.#damaged = Damaged.after(this.#host, damage);
+    this.#damaged = DamagedNode.after(this.#host, damage);
     this.#boot = this.#damaged.boot;
     return true;
   }
@@ -99,14 +99,16 @@ export class Node {
     const { storage } = this.#host;
     const marked = storage.load();
     const stored = marked?.damage !== undefined && storage.recheck() ? storage.load() : marked;
-    const boot = stored && isRedirector(stored.identity) ? asRemoved(stored) : stored;
+    const boot = stored && isRedirector(stored.identity) ? bootStateAsRemoved(stored) : stored;
     const origin = boot?.identity.origin;
     this.#boot = boot;
     this.#bootstrapping = null;
-    if (boot?.damage !== undefined) this.#damaged = new Damaged(this.#host, boot);
+    if (boot?.damage !== undefined) this.#damaged = new DamagedNode(this.#host, boot);
     else if (boot?.phase === "started") this.#member = new Member(this.#host, this.#options, boot);
     else if (boot && origin)
-      this.#bootstrapping = new Bootstrapping(this.#host, this.#options, boot, origin, () => this.#load());
+      this.#bootstrapping = new BootstrappingNode(this.#host, this.#options, boot, origin, () =>
+        this.#load(),
+      );
   }
 
   /** The identity of a redirector that still has rows to delete. Null for other nodes. */
@@ -142,7 +144,7 @@ export class Node {
     if (!known) return null;
     const configurationIndex = state ? lowestConfigurationIndex(state) : known.configurationIndex;
     if (configurationIndex <= knownIndex) return null;
-    return { members: votersIn(known.configuration), configurationIndex };
+    return { members: votersWithRegions(known.configuration), configurationIndex };
   }
 
   /**
@@ -182,8 +184,10 @@ export class Node {
     enter(() => {
       const { id, currentTerm, configuration, configurationIndex } = raft.state;
       if (currentTerm > 0 || configurationIndex > 0) return;
-      const rankOf = (region: string): number => rankIn(this.#options.leaderRegions, region).rank;
-      const [first] = votersIn(configuration).toSorted((a, b) => rankOf(a.region) - rankOf(b.region));
+      const rankOf = (region: string): number => leaderRankOf(this.#options.leaderRegions, region).rank;
+      const [first] = votersWithRegions(configuration).toSorted(
+        (a, b) => rankOf(a.region) - rankOf(b.region),
+      );
       if (first?.id !== id) return;
       raft.suspectLeader(now());
       write();
@@ -246,7 +250,8 @@ export class Node {
     // Every answer to a pull lists the voters, even a damaged node's failure. This may be the last member
     // that the bootstrapping node knows, and so its only way to find the others.
     const known = request.kind === "query" && request.query.kind === "pull" ? this.configuration : null;
-    const answer = known === null ? give : (given: Answer) => give({ ...given, voters: votersIn(known) });
+    const answer =
+      known === null ? give : (given: Answer) => give({ ...given, voters: votersWithRegions(known) });
     if (isSalvage(request)) {
       if (this.#boot?.phase === "started") salvage(this.#host, request, answer);
       else answer(notLeader);
@@ -381,7 +386,7 @@ export class Node {
 
   /** The node's metrics. Null unless it is a member. */
   get measures(): MemberMeasures | null {
-    return this.#member && measuresOf(this.#member.deps);
+    return this.#member && memberMeasuresOf(this.#member.deps);
   }
 
   /** The status as a Worker gets it, with the parts that cost more to collect. */
@@ -394,7 +399,7 @@ export class Node {
 
   /** Null for a node that belongs to no shard. */
   status(): Status | null {
-    const status = this.#boot && statusOf(this.#boot, this.#member?.deps ?? null, this.#host.now());
+    const status = this.#boot && buildNodeStatus(this.#boot, this.#member?.deps ?? null, this.#host.now());
     if (status !== null && this.#damaged !== null) return { ...status, ...this.#damaged.status };
     return status && this.#bootstrapping?.state === "abandoned" ? { ...status, isRemoved: true } : status;
   }

@@ -3,7 +3,7 @@
 // Nothing here waits for the disk before sending, because the output gate already does.
 
 import { Clock } from "../isolate/time.ts";
-import { type After, type Alarm, Deadlines } from "../isolate/timers.ts";
+import { type Alarm, Deadlines, type StartTimer } from "../isolate/timers.ts";
 import type { RequestEnvelope } from "../protocol/transport/request-codec.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
 import {
@@ -249,10 +249,10 @@ export class ObjectHost implements HostWithLayer {
 /** Aborts a call by running its timeout early, so that it needs no second abort signal. */
 class MessageRpc implements PeerRpc {
   isOpen = true;
-  readonly after: After;
+  readonly after: StartTimer;
   #expire: (() => void) | null = null;
 
-  constructor(after: After) {
+  constructor(after: StartTimer) {
     this.after = (ms, expire) => {
       const cancel = after(ms, expire);
       this.#expire = expire;

@@ -1,12 +1,12 @@
 // The only place where a node proposes a change to a log. Requests, the layer and background tasks all come
 // through here, so the state that a leader derives from its entries (quotas, load) misses none.
 
-import { appendedBy, encodeLogEntry } from "../log/entry-codec.ts";
-import { formatOf } from "../log/format-of.ts";
+import { appendedTotals, encodeLogEntry } from "../log/entry-codec.ts";
+import { requiredFormat } from "../log/format-of.ts";
 import { ENCODED_ENTRY_BYTES_MAX } from "../log/limits.ts";
-import { holds } from "../log/slot.ts";
+import { slotsHoldLog } from "../log/slot.ts";
 import { withBookkeeping } from "../log/state-machine/bookkeeping.ts";
-import { withDerived } from "../log/state-machine/derived.ts";
+import { withDerivedChanges } from "../log/state-machine/derived.ts";
 import type { LayerKeys } from "../log/state-machine/layer-keys.ts";
 import type { MapReads } from "../log/state-machine/reads.ts";
 import { schema } from "../log/state-machine/schema.ts";
@@ -66,7 +66,8 @@ export function proposeEntry(deps: Deps, proposal: NewEntry): ProposeResult {
   const { raft, transactions, splits, logs, store, quotas, sweeper, growth, write } = deps;
   // After a split, the keys of the logs that moved stay here until the splitter deletes them. A task that
   // scans the map still finds such a log, and might expire it although it is in use in the other shard.
-  const isMoved = by === "task" && "state" in entry && !holds(splits.slotsAt(raft.state.lastIndex), entry);
+  const isMoved =
+    by === "task" && "state" in entry && !slotsHoldLog(splits.slotsAt(raft.state.lastIndex), entry);
   if (isMoved) return "moved";
 
   const { role, lastIndex, currentTerm: term } = raft.state;
@@ -77,24 +78,24 @@ export function proposeEntry(deps: Deps, proposal: NewEntry): ProposeResult {
   if (transactions.mustWait) return "waits-for-checkpoint";
   const id = { index: toIndex(lastIndex + 1), term };
   const redactedBytesMax = redactedBytesMaxOf(deps, proposal);
-  const freeing = withDerived(entry, id, logs.map, redactedBytesMax);
+  const freeing = withDerivedChanges(entry, id, logs.map, redactedBytesMax);
   const whole = withBookkeeping(freeing, id, logs.map, deps.layerKeys);
   const [data, ...overflow] = transactions.isOpen ? encodeInParts(whole) : [encodeLogEntry(whole)];
   // Each node that tried to store such an entry would crash.
   if (data.length > ENCODED_ENTRY_BYTES_MAX) return "entry-too-large";
-  const result = transactions.propose(data, formatOf(entry), continues || overflow.length > 0);
+  const result = transactions.propose(data, requiredFormat(entry), continues || overflow.length > 0);
   const isAppended = typeof result !== "string";
   if (isAppended) {
     // The quotas compare the entry with the logs as they were before it, so this precedes the write.
     quotas.proposed(name, whole);
     sweeper.proposed(whole);
-    const { count, bytes } = appendedBy(entry);
+    const { count, bytes } = appendedTotals(entry);
     if (by === "request") store.countRecords(count, bytes);
     if (writes > 0) growth.wrote(writes, () => ("state" in entry ? entry : logs.incarnation(name)));
   }
   write();
   for (const part of overflow) {
-    transactions.propose(part, formatOf(entry), continues || part !== overflow.at(-1));
+    transactions.propose(part, requiredFormat(entry), continues || part !== overflow.at(-1));
     write();
   }
   return result;

@@ -6,14 +6,14 @@
 // the removal still counts it as a voter, and together they could form a second majority.
 
 import { type Identity, isMember } from "../raft/configuration.ts";
-import type { Boot } from "./database/node-tables.ts";
+import type { BootState } from "./database/node-tables.ts";
 import type { Host } from "./host.ts";
 
 export const isRedirector = ({ id, configuration }: Identity): boolean =>
   id < configuration.nextId && !isMember(configuration, id);
 
 /** A removed node takes no part in consensus. It only tells other removed nodes to stop. */
-export const asRemoved = (boot: Boot): Boot => ({
+export const bootStateAsRemoved = (boot: BootState): BootState => ({
   ...boot,
   hardState: { ...boot.hardState, isRemoved: true },
 });

@@ -2,15 +2,15 @@
 // (decision 30). It reads straight from storage and writes nothing, so it works without a leader, and even on
 // a damaged node.
 
-import type { Loss } from "../backup/sections.ts";
+import type { SalvageLoss } from "../backup/sections.ts";
 import { decodeBlock, isIntactBlock } from "../log/entry-codec.ts";
-import { NEVER, splitsIn } from "../log/splits.ts";
+import { decodeSplits, NEVER } from "../log/splits.ts";
 import { MapReads } from "../log/state-machine/reads.ts";
 import type { LoggedBatch } from "../log/types.ts";
 import type { SalvageRequest, SalvageSummary } from "../protocol/transport/backup.ts";
 import type { Answer, Failure, Request } from "../protocol/transport/requests.ts";
 import { toIndex } from "../raft/types.ts";
-import { ifIntact } from "../store/errors.ts";
+import { nullIfDamaged } from "../store/errors.ts";
 import { Memtable } from "../store/map/memtable.ts";
 import type { SalvagedStore } from "../store/salvaged-store.ts";
 import { readPart } from "./backup.ts";
@@ -35,10 +35,10 @@ export function salvage(host: Host, request: SalvageRequest, answer: (answer: An
 
 function summaryOf(store: SalvagedStore, storedBytes: number): SalvageSummary {
   const { lastIndex, lastTerm } = store;
-  const losses: Loss[] = [];
+  const losses: SalvageLoss[] = [];
   if (store.hasDamagedEnd) losses.push({ kind: "loss", cause: "damaged-log", at: lastIndex + 1, keys: null });
   if (store.isPartial) losses.push({ kind: "loss", cause: "partial-snapshot", at: 0, keys: null });
-  const splits = ifIntact(() => splitsOf(store));
+  const splits = nullIfDamaged(() => splitsOf(store));
   return { kind: "salvage-summary", lastIndex, lastTerm, losses, storedBytes, splits };
 }
 
@@ -46,7 +46,7 @@ function splitsOf(store: SalvagedStore): SalvageSummary["splits"] {
   const map = new Memtable(store.pages);
   for (const entry of store.entries(toIndex(store.mapIndex + 1), store.lastIndex))
     for (const change of store.apply(entry)) map.apply(change);
-  return splitsIn(new MapReads(map).steps()).map(({ at, regions, steps }) => ({
+  return decodeSplits(new MapReads(map).steps()).map(({ at, regions, steps }) => ({
     at,
     regions,
     isSplit: steps.split !== NEVER,

@@ -14,7 +14,7 @@ import type { Archiver } from "./archive/archiver.ts";
 import type { Reclaimer } from "./archive/reclaimer.ts";
 import type { CallRates } from "./requests/call-rates.ts";
 import type { Quotas } from "./requests/quotas.ts";
-import type { Growth } from "./splits/growth.ts";
+import type { AutoSplitter } from "./splits/growth.ts";
 import type { Cleaner } from "./tasks/cleaner.ts";
 import type { Decommissioner } from "./tasks/decommissioner.ts";
 import type { StorageLimit } from "./tasks/storage-limit.ts";
@@ -26,7 +26,7 @@ export type SleepHints = HintsOf<Archiver> &
   HintsOf<CallRates> &
   HintsOf<Cleaner> &
   HintsOf<Decommissioner> &
-  HintsOf<Growth> &
+  HintsOf<AutoSplitter> &
   HintsOf<Quotas> &
   HintsOf<Reclaimer> &
   HintsOf<StorageLimit> &

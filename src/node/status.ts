@@ -13,8 +13,8 @@ import { NEWEST_FORMAT } from "../raft/format.ts";
 import type { Progress } from "../raft/progress.ts";
 import { SCAN_START } from "../raft/snapshot.ts";
 import { toIndex } from "../raft/types.ts";
-import { rivalsOf } from "./comparison/divergence.ts";
-import type { Boot } from "./database/node-tables.ts";
+import { nodesDifferingFrom } from "./comparison/divergence.ts";
+import type { BootState } from "./database/node-tables.ts";
 import type { MemberDeps } from "./wiring.ts";
 
 type Deps = Pick<
@@ -45,7 +45,7 @@ const TENANTS_MAX = 20;
 const CUT_OFF_TIMEOUTS = 3;
 
 /** Builds a node's status. If the node is not a member, `member` is null and the stored state is reported. */
-export function statusOf(boot: Boot, member: Deps | null, clock: number): Status {
+export function buildNodeStatus(boot: BootState, member: Deps | null, clock: number): Status {
   const { identity, phase } = boot;
   const state = member?.raft.state;
   const { configuration, configurationIndex } = state ?? identity;
@@ -92,7 +92,11 @@ export function statusOf(boot: Boot, member: Deps | null, clock: number): Status
 
 function differingOf({ raft, divergence: { differences, divergedNodes } }: Deps): readonly DifferingMember[] {
   return membersOf(raft.state.configuration)
-    .map((id) => ({ id, differsFrom: rivalsOf(id, differences), hasDiverged: divergedNodes.includes(id) }))
+    .map((id) => ({
+      id,
+      differsFrom: nodesDifferingFrom(id, differences),
+      hasDiverged: divergedNodes.includes(id),
+    }))
     .filter(({ differsFrom }) => differsFrom.length > 0);
 }
 
@@ -165,7 +169,7 @@ function loadOf({ raft, load, waiting }: Deps): LoadStatus {
 }
 
 /** What a member has counted. */
-export function measuresOf(
+export function memberMeasuresOf(
   member: Pick<MemberDeps, "raft" | "counters" | "limiter" | "load" | "storage" | "storageLimit">,
 ): MemberMeasures {
   const { raft, counters, limiter, load, storage, storageLimit } = member;

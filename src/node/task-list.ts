@@ -5,7 +5,7 @@ import type { NodeDeps } from "./host.ts";
 import type { Quotas } from "./requests/quotas.ts";
 import type { SicknessMonitor } from "./sickness/monitor.ts";
 import type { SleepHints } from "./sleep-hints.ts";
-import { Growth } from "./splits/growth.ts";
+import { AutoSplitter } from "./splits/growth.ts";
 import type { Splitter } from "./splits/splitter.ts";
 import { Cleaner } from "./tasks/cleaner.ts";
 import { Compaction } from "./tasks/compaction.ts";
@@ -34,7 +34,7 @@ export function createTasks(
   const { archive } = deps.host;
   const placement = new Placement(deps);
   const storageLimit = new StorageLimit(deps, hints);
-  const growth = new Growth(deps, storageLimit, splitter, hints);
+  const growth = new AutoSplitter(deps, storageLimit, splitter, hints);
   const sweeper = new Sweeper(deps, hints);
   const compaction = new Compaction(deps, storageLimit);
   const archiving = archive ? [new Archiver(deps, archive, hints), new Reclaimer(deps, archive, hints)] : [];

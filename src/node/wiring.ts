@@ -1,13 +1,13 @@
 import { RateLimiter } from "../isolate/rate-limiter.ts";
 import { Clock } from "../isolate/time.ts";
-import { continues } from "../log/entry-codec.ts";
+import { continuesTransaction } from "../log/entry-codec.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import { AlarmScheduler } from "./alarm-scheduler.ts";
 import { BlockCache } from "./archive/block-cache.ts";
 import { Comparison } from "./comparison/comparison.ts";
 import { Divergence } from "./comparison/divergence.ts";
 import { BufferedStore } from "./database/buffered-store.ts";
-import type { Boot } from "./database/node-tables.ts";
+import type { BootState } from "./database/node-tables.ts";
 import { Erasures } from "./erasures.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import type { NodeDeps } from "./host.ts";
@@ -25,14 +25,14 @@ import { RequestQueue } from "./requests/overload.ts";
 import { Quotas } from "./requests/quotas.ts";
 import { RecentRequests } from "./requests/recent-requests.ts";
 import { RoundTrips } from "./requests/round-trips.ts";
-import { type CoalescingAppend, Waiting, WaitingReaders } from "./requests/waiting.ts";
+import { type CoalescingAppend, WaitingReaders, WaitingRequests } from "./requests/waiting.ts";
 import { WriteThrottle } from "./requests/write-throttle.ts";
 import { SharedCycles } from "./shared-cycles.ts";
 import { SicknessMonitor } from "./sickness/monitor.ts";
 import { readSleepHints } from "./sleep-hints.ts";
 import { Splitter } from "./splits/splitter.ts";
 import { createTasks } from "./task-list.ts";
-import { rankIn } from "./tasks/placement.ts";
+import { leaderRankOf } from "./tasks/placement.ts";
 import type { TrimPermit } from "./tasks/sweeper.ts";
 import type { BackgroundTask } from "./tasks/task.ts";
 import { Transactions } from "./transactions.ts";
@@ -46,14 +46,21 @@ interface DriveLoop extends Pick<NodeDeps, "enter" | "write"> {
 }
 
 /** Creates a member's components from its stored state, and connects them. */
-export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop: DriveLoop) {
+export function wire(host: HostWithLayer, options: NodeOptions, boot: BootState, loop: DriveLoop) {
   const { identity, hardState } = boot;
   const storage = new BufferedStore(host.storage);
   const clock = new Clock(() => host.now());
   const now = (): number => clock.now();
-  const ranked = { ...options, ...rankIn(options.leaderRegions, identity.region) };
+  const ranked = { ...options, ...leaderRankOf(options.leaderRegions, identity.region) };
   const base = { configuration: identity.configuration, index: identity.configurationIndex };
-  const settings = { id: identity.id, hardState, base, options: ranked, continues, trace: host.trace };
+  const settings = {
+    id: identity.id,
+    hardState,
+    base,
+    options: ranked,
+    continues: continuesTransaction,
+    trace: host.trace,
+  };
   const mayCampaignEarly = host.history.mayCampaignEarly(host.now());
   const raft = storage.store.boot(
     { ...settings, mayCampaignEarly, random: () => host.random() },
@@ -142,7 +149,7 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: Boot, loop
   const tasks: readonly BackgroundTask[] = [comparison, layer, ...background.tasks, roundTrips, callRates];
   const contact = new LeaderContact(node);
   const load = new Load(options, (user) => host.history.refusedUser(user, host.now()));
-  const serving = { ...node, contact, load, waiting: new Waiting(node) };
+  const serving = { ...node, contact, load, waiting: new WaitingRequests(node) };
   const readers = new WaitingReaders(serving);
   return {
     ...serving,

@@ -7,7 +7,7 @@
 
 import { advanceMembership, noteCatchUp } from "./membership.ts";
 import type { AppendEntriesAccepted, AppendEntriesRejected, Faulty, SnapshotProgress } from "./messages.ts";
-import { acceptedUpTo, type Progress, probeFrom, reachedByMajority } from "./progress.ts";
+import { advanceMatchIndex, type Progress, probeFrom, reachedByMajority } from "./progress.ts";
 import { advanceSnapshot, beginSnapshot, resendIfLost } from "./snapshot-sender.ts";
 import { type Leader, lastIndexWithTermAtMost, releaseCommitted, type State } from "./state.ts";
 import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
@@ -47,7 +47,8 @@ export function onSnapshotProgress(
  */
 function holdsUpTo(state: State, progress: Progress, peer: NodeId, matchIndex: Index): void {
   invariant(matchIndex <= state.lastIndex, `node ${peer} holds more than its leader`);
-  if (progress.mode !== "snapshot" || matchIndex >= state.snapshot.index) acceptedUpTo(progress, matchIndex);
+  if (progress.mode !== "snapshot" || matchIndex >= state.snapshot.index)
+    advanceMatchIndex(progress, matchIndex);
   else progress.matchIndex = toIndex(Math.max(progress.matchIndex, matchIndex));
 }
 

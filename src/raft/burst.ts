@@ -15,4 +15,5 @@ import type { Options } from "./types.ts";
 export const BURST_BYTES = 3_145_728;
 
 /** The most messages in the burst after one with `sent` messages. */
-export const burstAfter = (sent: number, { inflightMax }: Options): number => Math.min(2 * sent, inflightMax);
+export const nextBurstSize = (sent: number, { inflightMax }: Options): number =>
+  Math.min(2 * sent, inflightMax);

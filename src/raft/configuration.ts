@@ -71,7 +71,7 @@ export function votersOf({ voters, outgoing }: Configuration): readonly NodeId[]
 }
 
 /** The nodes of `votersOf`, each with its region. */
-export const votersIn = (configuration: Configuration): Origin["members"] =>
+export const votersWithRegions = (configuration: Configuration): SplitOrigin["members"] =>
   votersOf(configuration).map((id) => ({ id, region: configuration.regions[id] ?? "" }));
 
 /** Whether a node is a voter or a learner. */
@@ -128,7 +128,7 @@ export interface Identity {
   /** How many shards the cluster was bootstrapped with, one by default. Consensus does not use it. */
   readonly shards?: number;
   /** Set for the first nodes of a shard that is split off. Consensus does not use it. */
-  readonly origin?: Origin;
+  readonly origin?: SplitOrigin;
   readonly id: NodeId;
   /** The location hint of the node's region. */
   readonly region: string;
@@ -141,7 +141,7 @@ export interface Identity {
 }
 
 /** The planned split from which a node of a new shard is initialized (decision 25). */
-export interface Origin {
+export interface SplitOrigin {
   /** The name of the old shard. */
   readonly shard: string;
   /** The index of the plan in that shard's log. */
@@ -175,7 +175,7 @@ export function bootstrapIdentity(shard: string, id: NodeId, regions: readonly s
  * and a `started` node takes part in consensus. A node is only prepared once. Otherwise it could vote, lose
  * its storage, be set up again, and vote a second time in the same term.
  */
-export type Phase = "prepared" | "started";
+export type BootstrapPhase = "prepared" | "started";
 
 /**
  * Whether two identities name the same node. A node that joins later may be prepared again with a newer

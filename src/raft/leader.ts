@@ -8,10 +8,10 @@ import { membersOf } from "./configuration.ts";
 import { createEntry } from "./messages.ts";
 import {
   absentProgress,
+  caughtUpProgress,
   createProgress,
   type Progress,
   reachedByMajority,
-  settledProgress,
 } from "./progress.ts";
 import { noReads } from "./reads.ts";
 import { inheritPin } from "./snapshot-sender.ts";
@@ -68,7 +68,7 @@ export function resumeLeader(state: State, { index, round, absent }: SleepState,
   const progress = (id: NodeId): Progress =>
     absent?.includes(id)
       ? absentProgress(index, now - state.options.electionTimeoutMs, now)
-      : settledProgress(index, round, now);
+      : caughtUpProgress(index, round, now);
   const role = {
     ...leaderFrom(state, index, now, progress),
     durableIndex: index,
@@ -88,7 +88,7 @@ function leaderFrom(state: State, termStart: Index, now: number, progress: (id: 
     durableIndex: toIndex(0),
     delegatedIndex: toIndex(0),
     peers: new Map(others.map((id) => [id, progress(id)])),
-    catchUps: catchUpsOf(learners, termStart, now),
+    catchUps: beginCatchUps(learners, termStart, now),
     reads: noReads(),
     proposals: noProposals(),
     transfer: null,
@@ -99,7 +99,7 @@ function leaderFrom(state: State, termStart: Index, now: number, progress: (id: 
 }
 
 /** Begins the first catch-up round of each learner, up to `roundEnd`. */
-export function catchUpsOf(
+export function beginCatchUps(
   learners: readonly NodeId[],
   roundEnd: Index,
   roundBeganAt: number,

@@ -21,7 +21,7 @@ import {
   membersOf,
   type Replacement,
 } from "./configuration.ts";
-import { appendEntry, catchUpsOf } from "./leader.ts";
+import { appendEntry, beginCatchUps } from "./leader.ts";
 import { createProgress, reachedByMajority } from "./progress.ts";
 import { becomeFollower, type Leader, type State } from "./state.ts";
 import type { Index, NodeId } from "./types.ts";
@@ -176,7 +176,7 @@ export function appendConfiguration(
   for (const id of membersOf(configuration)) {
     if (id !== state.id && !leader.peers.has(id)) leader.peers.set(id, createProgress(index, now));
   }
-  leader.catchUps = catchUpsOf(configuration.learners, index, now);
+  leader.catchUps = beginCatchUps(configuration.learners, index, now);
   return index;
 }
 

@@ -39,7 +39,7 @@ interface Envelope {
 interface RequestEnvelope extends Envelope {
   /**
    * The index of the sender's configuration. It lets a receiver that doesn't know the sender see that its own
-   * configuration is out of date: see `isHeard`.
+   * configuration is out of date: see `acceptsSender`.
    */
   readonly configurationIndex: Index;
 }

@@ -115,7 +115,7 @@ export function createProgress(nextIndex: Index, now: number): Progress {
 }
 
 /** A peer that holds the whole log and knows that all of it is committed. */
-export function settledProgress(lastIndex: Index, round: number, now: number): Progress {
+export function caughtUpProgress(lastIndex: Index, round: number, now: number): Progress {
   return {
     ...createProgress(toIndex(lastIndex + 1), now),
     mode: "replicate",
@@ -143,7 +143,7 @@ export function lacksCommit(progress: Progress, commitIndex: Index): boolean {
 }
 
 /** The peer holds everything up to `matchIndex`. From now on entries are sent without waiting for answers. */
-export function acceptedUpTo(progress: Progress, matchIndex: Index): void {
+export function advanceMatchIndex(progress: Progress, matchIndex: Index): void {
   if (matchIndex > progress.matchIndex) progress.matchIndex = matchIndex;
   const afterMatch = toIndex(progress.matchIndex + 1);
   if (progress.mode !== "replicate") {

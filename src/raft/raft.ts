@@ -3,8 +3,8 @@
  *
  * The host (`node/member.ts`) feeds in messages, proposals and the time. After each input it calls `ready`,
  * writes what that returns, and sends the messages once the write is durable. (A leader's new entries may
- * leave earlier: see `mayTrail`.) It then reports back with `durable`. Times are in milliseconds, on any
- * clock that never goes back.
+ * leave earlier: see `mayWriteAfterSend`.) It then reports back with `durable`. Times are in milliseconds, on
+ * any clock that never goes back.
  *
  * Comments in this folder cite three sources:
  * - "paper": Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm (Extended Version)".
@@ -27,11 +27,11 @@ import {
 } from "./membership.ts";
 import type { LeaderDurable, Message } from "./messages.ts";
 import { beginRead, readsWantEntry, settleReads } from "./reads.ts";
-import type { NotTaken, Ready, WritePosition } from "./ready.ts";
-import { dismissNonMember, isHeard, receive, soundnessOf } from "./receive.ts";
+import type { ProposalRefusal, Ready, WritePosition } from "./ready.ts";
+import { acceptsSender, dismissNonMember, receive, soundnessOf } from "./receive.ts";
 import { beginTransfer, endLateTransfer, probeAbsent, replicate } from "./replicate.ts";
-import { keepAwake, maySleep, probesAt, sleepsAt, wake } from "./sleep.ts";
-import { type Asker, becomeFollower, hasRoom, type Leader, type State, termAt } from "./state.ts";
+import { keepAwake, maySleep, nextProbeAt, nextSleepCheckAt, wake } from "./sleep.ts";
+import { becomeFollower, hasRoom, type Leader, type ReadRequester, type State, termAt } from "./state.ts";
 import { type Entry, type Index, invariant, type NodeId, type Term } from "./types.ts";
 
 /**
@@ -58,7 +58,7 @@ export class Raft {
     const state = this.#state;
     this.#expectTaken();
     if (message.to !== state.id || message.from === state.id) return;
-    if (!isHeard(state, message)) {
+    if (!acceptsSender(state, message)) {
       dismissNonMember(state, message);
       return;
     }
@@ -81,7 +81,7 @@ export class Raft {
   /**
    * Appends `data` to the leader's log. The entry may never be committed. A refused proposal has no effect.
    */
-  propose(data: Uint8Array, format = FIRST_FORMAT): Proposed | NotTaken {
+  propose(data: Uint8Array, format = FIRST_FORMAT): Proposed | ProposalRefusal {
     const state = this.#state;
     this.#expectTaken();
     this.#expectAwake();
@@ -142,7 +142,7 @@ export class Raft {
    *
    * `asker` is the peer that forwarded the read. `mayWrite` allows `writeForReads` to speed it up.
    */
-  read(atLeast: Index, asker: Asker | null = null, mayWrite = false): number | "not-leader" {
+  read(atLeast: Index, asker: ReadRequester | null = null, mayWrite = false): number | "not-leader" {
     const state = this.#state;
     this.#expectAwake();
     return state.role.name === "leader"
@@ -376,9 +376,9 @@ function quorumDeadline(state: State, leader: Leader, now: number): number {
 /** When the next timer runs out, including heartbeats. Null if there is none. */
 function dueAt(state: State): number | null {
   const { sleepState, role, options, electionDeadline } = state;
-  if (sleepState !== null) return role.name === "leader" ? probesAt(state, role) : null;
+  if (sleepState !== null) return role.name === "leader" ? nextProbeAt(state, role) : null;
   if (role.name !== "leader") return canLead(state) ? electionDeadline : null;
-  if (role.peers.size === 0) return sleepsAt(state, role);
+  if (role.peers.size === 0) return nextSleepCheckAt(state, role);
   const heartbeats = [...role.peers.values()].map(({ sentAt }) => sentAt + options.heartbeatMs);
   return Math.min(...heartbeats);
 }

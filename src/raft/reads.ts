@@ -14,7 +14,7 @@
  * write.
  */
 import { reachedByMajority, reachedByReadQuorum } from "./progress.ts";
-import type { Asker, Leader, PendingRead, PendingReads, State } from "./state.ts";
+import type { Leader, PendingRead, PendingReads, ReadRequester, State } from "./state.ts";
 import { type Index, type NodeId, toIndex } from "./types.ts";
 
 export const noReads = (): PendingReads => ({ round: 0, confirmedRound: 0, waiting: [], contexts: 0 });
@@ -29,7 +29,7 @@ export function beginRead(
   state: State,
   leader: Leader,
   atLeast: Index,
-  asker: Asker | null,
+  asker: ReadRequester | null,
   mayWrite: boolean,
 ): number {
   const { reads } = leader;

@@ -36,13 +36,13 @@ export interface ConfirmedRead {
  * its disk still says that it is asleep. It would resume its term, and could write a different entry with the
  * same index and term.
  */
-export function mayTrail({ hardState, sleep, truncateFrom, snapshot }: Persist): boolean {
+export function mayWriteAfterSend({ hardState, sleep, truncateFrom, snapshot }: Persist): boolean {
   return hardState === null && sleep === null && truncateFrom === null && !snapshot;
 }
 
 /**
  * All effects of the last input. `persist` is written first. `afterPersist` may leave the node only once that
- * write, and every earlier one, is durable; for a leader's messages see `mayTrail`.
+ * write, and every earlier one, is durable; for a leader's messages see `mayWriteAfterSend`.
  */
 export interface Ready {
   readonly persist: Persist | null;
@@ -63,7 +63,7 @@ export interface WritePosition {
 }
 
 /** Why a proposal was refused. A refused proposal has no effect. */
-export type NotTaken =
+export type ProposalRefusal =
   | "not-leader"
   /** Too many proposed bytes are waiting to be committed. */
   | "busy"

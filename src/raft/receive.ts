@@ -1,7 +1,7 @@
 /**
  * Handles incoming messages, and implements the follower's side of AppendEntries (paper §5.3).
  *
- * A message passes three checks before it reaches its handler: its sender (`isHeard`), its integrity
+ * A message passes three checks before it reaches its handler: its sender (`acceptsSender`), its integrity
  * (`soundnessOf`), and its term (`receive`, paper §5.1).
  *
  * A follower only accepts entries if its log matches the leader's just before them (Log Matching, paper
@@ -31,7 +31,7 @@ import {
   snapshotChecksum,
 } from "./messages.ts";
 import { probeAbsent } from "./replicate.ts";
-import { disturbs, fallAsleep, markPresent, wake } from "./sleep.ts";
+import { fallAsleep, interruptsSleep, markPresent, wake } from "./sleep.ts";
 import { onInstallSnapshot, reportSnapshot } from "./snapshot-receiver.ts";
 import {
   adoptConfiguration,
@@ -49,8 +49,8 @@ import { type Entry, type Index, invariant, type NodeId, type SleepState, toInde
 type MessageWithTerm = Exclude<Message, Removed>;
 
 /**
- * Handles a message that passed `isHeard` and `soundnessOf`. The node first enters the message's term if that
- * is newer. A message of an older term is refused.
+ * Handles a message that passed `acceptsSender` and `soundnessOf`. The node first enters the message's term
+ * if that is newer. A message of an older term is refused.
  */
 export function receive(state: State, message: Message, now: number): void {
   if (message.type === "Removed") {
@@ -69,7 +69,7 @@ function receiveAsleep(state: State, sleep: SleepState, message: Message, now: n
   if (isLaggingPreVote(state, message)) {
     // The sender may be well again. If so, it answers the probe, and that wakes the leader.
     if (state.role.name === "leader") probeAbsent(state, state.role, now);
-  } else if (disturbs(sleep, message)) wake(state, now);
+  } else if (interruptsSleep(sleep, message)) wake(state, now);
 }
 
 /**
@@ -183,7 +183,7 @@ function followSender(state: State, { from }: Message, now: number): void {
  * - The sender is a leader that is removing itself. It has to keep replicating until that is committed,
  *   although it is no longer in the configuration (thesis §4.2.2).
  */
-export function isHeard(state: State, message: Message): boolean {
+export function acceptsSender(state: State, message: Message): boolean {
   const { configuration, configurationIndex, base, role } = state;
   if (isMember(configuration, message.from)) return true;
   // A member that is being removed has left the configuration, but stays a peer until that is committed.

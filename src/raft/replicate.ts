@@ -5,12 +5,12 @@
  * many proposals share one message. Messages are pipelined, up to `inflightMax` per peer (thesis §10.2.2).
  * A peer that is far behind gets bursts instead (`burst.ts`).
  */
-import { BURST_BYTES, burstAfter } from "./burst.ts";
+import { BURST_BYTES, nextBurstSize } from "./burst.ts";
 import { appendNoop } from "./leader.ts";
 import { lacksCommit, type Progress, probeFrom } from "./progress.ts";
 import { openRound, readsNeedEntry, settleReads } from "./reads.ts";
 import { advanceSleep, markAbsent } from "./sleep.ts";
-import { oldestBase, releasePin, sendChunks } from "./snapshot-sender.ts";
+import { oldestSnapshotBase, releasePin, sendChunks } from "./snapshot-sender.ts";
 import { committedConfiguration, type Leader, type State, termAt } from "./state.ts";
 import { type Entry, type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
@@ -30,7 +30,7 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
   );
   openRound(leader.reads, heartbeatDue);
   for (const progress of leader.peers.values()) releasePin(state, progress, now);
-  state.pinnedIndex = oldestBase(leader);
+  state.pinnedIndex = oldestSnapshotBase(leader);
   for (const [peer, progress] of leader.peers) {
     if (progress.matchIndex >= state.commitIndex) progress.backlog = null;
     probeIfCompacted(state, progress);
@@ -69,7 +69,7 @@ function completeBurst(
     recordSent(progress, more.length);
     bytes += bytesOf(more);
   }
-  const next = burstAfter(progress.inflight.length, state.options);
+  const next = nextBurstSize(progress.inflight.length, state.options);
   progress.backlog = isBehind() ? { burst: next, sentAt: now, sentBytes: sentBytes + bytes } : null;
 }
 

@@ -128,7 +128,7 @@ export function markPresent(state: State, leader: Leader, { type, from }: Messag
  * When a sleeping leader next probes its absent peers, or null if there are none. A peer that was partitioned
  * while asleep doesn't know that it missed anything, so it would never get in touch by itself.
  */
-export function probesAt({ options }: State, { peers }: Leader): number | null {
+export function nextProbeAt({ options }: State, { peers }: Leader): number | null {
   const absent = Array.from(peers.values()).find(({ isAbsent }) => isAbsent);
   return absent === undefined ? null : absent.sentAt + PROBE_EVERY_TIMEOUTS * options.electionTimeoutMs;
 }
@@ -137,7 +137,7 @@ export function probesAt({ options }: State, { peers }: Leader): number | null {
  * When a leader without peers must check whether it may sleep, or null if there is no need. Other leaders
  * check with each heartbeat.
  */
-export function sleepsAt(state: State, leader: Leader): number | null {
+export function nextSleepCheckAt(state: State, leader: Leader): number | null {
   return state.options.sleepAfterMs > 0 && isSettled(state, leader) ? staysAwakeUntil(state, leader) : null;
 }
 
@@ -204,7 +204,7 @@ export function wake(state: State, now: number): void {
  * Whether a message shows that another node is awake, so that this node must wake too. Late messages and
  * answers don't show that.
  */
-export function disturbs(sleep: SleepState, message: Message): boolean {
+export function interruptsSleep(sleep: SleepState, message: Message): boolean {
   // A granted pre-vote carries a later term, but nobody has entered that term yet.
   if (message.type === "PreVoteResponse" && message.granted) return false;
   if (message.term !== sleep.term) return message.term > sleep.term;

@@ -11,7 +11,7 @@
 
 import type { InstallSnapshot } from "./messages.ts";
 import { type IncomingSnapshot, SCAN_START, type SnapshotBase } from "./snapshot.ts";
-import { adoptFrom, type State, termAt } from "./state.ts";
+import { adoptIfConfiguration, type State, termAt } from "./state.ts";
 import { type Index, type NodeId, toIndex } from "./types.ts";
 
 /**
@@ -69,7 +69,7 @@ function endScan(state: State, base: SnapshotBase, consistentIndex: Index, data:
   state.commitIndex = index;
   state.configuration = state.base.configuration;
   state.configurationIndex = state.base.index;
-  if (configuration !== null) adoptFrom(state, configuration);
+  if (configuration !== null) adoptIfConfiguration(state, configuration);
 }
 
 /**

@@ -4,7 +4,7 @@
  * One burst of chunks is in flight at a time, and the receiver says where the next one starts. The leader
  * keeps no chunk. If one is lost, it scans that place again.
  */
-import { BURST_BYTES, burstAfter } from "./burst.ts";
+import { BURST_BYTES, nextBurstSize } from "./burst.ts";
 import { type SnapshotProgress, snapshotChecksum } from "./messages.ts";
 import { type Progress, probeFrom } from "./progress.ts";
 import { type OutgoingSnapshot, SCAN_START } from "./snapshot.ts";
@@ -45,7 +45,7 @@ export function inheritPin({ pinnedIndex, snapshot }: State, { peers }: Leader, 
 }
 
 /** The base of the leader's oldest snapshot, or null if it has none. */
-export function oldestBase({ peers }: Leader): Index | null {
+export function oldestSnapshotBase({ peers }: Leader): Index | null {
   let oldest: Index | null = null;
   for (const { snapshot } of peers.values())
     if (snapshot !== null && snapshot.baseIndex < (oldest ?? Infinity)) oldest = snapshot.baseIndex;
@@ -127,7 +127,7 @@ export function sendChunks(state: State, to: NodeId, { snapshot: outgoing }: Pro
     until = chunk.next;
   }
   outgoing.sent = { at: now, until };
-  outgoing.burst = burstAfter(count, state.options);
+  outgoing.burst = nextBurstSize(count, state.options);
 }
 
 /**

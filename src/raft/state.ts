@@ -193,7 +193,7 @@ export interface PendingRead {
 }
 
 /** A peer that asks for a read, and its term at that moment. */
-export interface Asker {
+export interface ReadRequester {
   readonly id: NodeId;
   readonly term: Term;
 }
@@ -286,12 +286,12 @@ export function appendToLog(state: State, entries: readonly Entry[]): void {
     state.effects.append.push(entry);
     state.lastIndex = entry.index;
     state.lastTerm = entry.term;
-    adoptFrom(state, entry);
+    adoptIfConfiguration(state, entry);
   }
 }
 
 /** Switches to the configuration in a new entry, if it holds one. */
-export function adoptFrom(state: State, { kind, index, data }: Entry): void {
+export function adoptIfConfiguration(state: State, { kind, index, data }: Entry): void {
   if (kind !== "configuration" || index <= state.base.index) return;
   state.configuration = decodeConfiguration(data);
   state.configurationIndex = index;

@@ -23,17 +23,17 @@ const ATTEMPT_MS_MIN = 500;
  * The problem for a shard whose members have all lost their storage. Its `cause` distinguishes it from a
  * shard that is only without a leader for the moment.
  */
-export function shardLost(shard: string): ProblemError {
+export function shardLostProblem(shard: string): ProblemError {
   const detail = `All nodes of ${shard} have lost their storage. \`timberline status\` says what to do.`;
   return new ProblemError("no-leader", detail, { cause: new ProblemError("node-lost", detail) });
 }
 
-/** Whether an error is from `shardLost`. */
+/** Whether an error is from `shardLostProblem`. */
 export const isShardLost = (error: unknown): boolean =>
   error instanceof ProblemError && error.cause instanceof ProblemError && error.cause.kind === "node-lost";
 
 /** Adds the Cloudflare account limit that caused a problem, if any, to its message and its JSON fields. */
-export function withLimit(problem: ProblemError, limit: AccountLimitName | undefined): ProblemError {
+export function withAccountLimit(problem: ProblemError, limit: AccountLimitName | undefined): ProblemError {
   if (limit === undefined) return problem;
   const { kind, message, options } = problem;
   const described = describeLimit(limit, Date.now());
@@ -42,7 +42,7 @@ export function withLimit(problem: ProblemError, limit: AccountLimitName | undef
 }
 
 /** The problem for a request that a limit of the Cloudflare account has blocked. */
-export const limitReached = (limit: AccountLimitName | undefined): ProblemError =>
+export const accountLimitProblem = (limit: AccountLimitName | undefined): ProblemError =>
   failureProblem("account-limit", "", limit);
 
 /** What a node adds to some of its failures. */
@@ -58,7 +58,7 @@ export function failureProblem(
   const text = typeof detail === "string" ? detail : detail(cluster);
   const advice = reason === "storage-full" ? ` ${howToMakeRoom(holder)}` : "";
   const options = retryAfterMs ? { headers: { "Retry-After": `${Math.ceil(retryAfterMs / 1_000)}` } } : {};
-  return withLimit(new ProblemError(problem, text + advice, options), limit);
+  return withAccountLimit(new ProblemError(problem, text + advice, options), limit);
 }
 
 /** It names no log, because that may belong to another tenant. */
@@ -199,7 +199,7 @@ export class Attempts {
   /** The problem that sums up all attempts. If given, `known` is used in place of the last failure. */
   problem(known?: ProblemError): ProblemError {
     if (this.#mayHaveHappened) return failureProblem("outcome-unknown", this.#cluster, this.#limit);
-    if (this.#limit !== undefined) return limitReached(this.#limit);
+    if (this.#limit !== undefined) return accountLimitProblem(this.#limit);
     return known ?? failureProblem(this.#last, this.#cluster, undefined, this.#details);
   }
 
@@ -247,6 +247,6 @@ export function canRepeat(command: Command): boolean {
 }
 
 /** Whether a retry is pointless, because the node is full or at a limit. */
-export function isFinal({ reason, limit }: Failure): boolean {
+export function isFinalFailure({ reason, limit }: Failure): boolean {
   return limit !== undefined || failureRules[reason].retry === "no";
 }

@@ -10,7 +10,7 @@
 // Once the record exists or any node has started, an empty member must have lost its storage, and it is never
 // prepared again.
 
-import { within } from "../isolate/time.ts";
+import { awaitWithTimeout } from "../isolate/time.ts";
 import { clusterNameOf } from "../log/slot.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
@@ -18,11 +18,11 @@ import type { Status } from "../protocol/transport/status.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { bootstrapIdentity, type Identity, isMember } from "../raft/configuration.ts";
 import type { NodeId } from "../raft/types.ts";
-import { withLimit } from "./attempts.ts";
-import { inIdentity, recordAddressOf, type Shard, shardsOf } from "./shard.ts";
+import { withAccountLimit } from "./attempts.ts";
+import { bootstrapRecordAddress, identityShardsField, initialShards, type Shard } from "./shard.ts";
 import {
   fetchNodeStatus,
-  membersFound,
+  reportedMembers,
   type ShardStatus,
   shardStatus,
   tryBootstrapRecord,
@@ -46,27 +46,31 @@ export async function bootstrap(
   onNew?: () => void,
 ): Promise<void> {
   const incomplete = `Not all nodes of the shard ${shard.name} could be reached.`;
-  await reachingAll(timeoutMs, setUpAll(nodes, shard, timeoutMs, onNew), incomplete);
+  await requireAllNodes(timeoutMs, setUpAll(nodes, shard, timeoutMs, onNew), incomplete);
 }
 
 async function setUpAll(nodes: Nodes, shard: Shard, timeoutMs: number, onNew?: () => void): Promise<void> {
   // Only its split may initialize a shard that was split off. If we bootstrapped it here, it would own its
   // slots without having their logs.
-  if (!shardsOf(shard).some(({ name }) => name === shard.name)) return;
+  if (!initialShards(shard).some(({ name }) => name === shard.name)) return;
   const shards = await setUp(nodes, shard, timeoutMs, onNew);
   // We are called for another shard than the first only if an earlier bootstrap did not get that far.
-  const others = clusterNameOf(shard.name) === shard.name ? shardsOf(shard, shards).slice(1) : [];
+  const others = clusterNameOf(shard.name) === shard.name ? initialShards(shard, shards).slice(1) : [];
   await Promise.all(others.map((other) => setUp(nodes, other, timeoutMs)));
 }
 
 /** Awaits `work`. Throws the problem `cluster-incomplete` if it times out or can't reach a node. */
-export async function reachingAll<T>(timeoutMs: number, work: Promise<T>, incomplete: string): Promise<T> {
+export async function requireAllNodes<T>(
+  timeoutMs: number,
+  work: Promise<T>,
+  incomplete: string,
+): Promise<T> {
   const late = (): TransportError => new TransportError("the nodes took too long");
   try {
-    return await within(timeoutMs, work, late);
+    return await awaitWithTimeout(timeoutMs, work, late);
   } catch (cause) {
     if (!(cause instanceof TransportError)) throw cause;
-    throw withLimit(new ProblemError("cluster-incomplete", incomplete, { cause }), cause.limit);
+    throw withAccountLimit(new ProblemError("cluster-incomplete", incomplete, { cause }), cause.limit);
   }
 }
 
@@ -75,7 +79,7 @@ async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number, onNew?: () 
   const seen = await shardStatus(nodes, wanted.members, timeoutMs);
   const shards = shardsSeen(seen) ?? wanted.shards;
   const shard = { ...wanted, shards };
-  const present = membersFound(seen, shard);
+  const present = reportedMembers(seen, shard);
   const [error] = present.flatMap(({ id }) => seen.errors.get(id) ?? []);
   if (error !== undefined) throw error;
   const isOther = seen.statuses.some(({ identity }) => String(identity.regions) !== String(shard.regions));
@@ -83,7 +87,8 @@ async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number, onNew?: () 
   const empty = present.filter(({ id }) => seen.found.get(id) === "absent");
   const hasStarted = seen.statuses.some(({ phase }) => phase === "started");
   const wasPrepared =
-    empty.length > 0 && (hasStarted || (await nodes.bootstrapRecord(recordAddressOf(shard), null)) !== null);
+    empty.length > 0 &&
+    (hasStarted || (await nodes.bootstrapRecord(bootstrapRecordAddress(shard), null)) !== null);
   if (wasPrepared) {
     // The surviving nodes may not have been started yet, and they can serve without the lost ones.
     await Promise.all(
@@ -100,7 +105,7 @@ async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number, onNew?: () 
   const [first, ...others] = wasPrepared ? [] : empty;
   if (first !== undefined) await prepare(nodes, shard, first);
   await Promise.all(others.map((member) => prepare(nodes, shard, member)));
-  await nodes.bootstrapRecord(recordAddressOf(shard), { shards, lastId: shard.members.length });
+  await nodes.bootstrapRecord(bootstrapRecordAddress(shard), { shards, lastId: shard.members.length });
   await Promise.all(shard.members.map((member) => startPrepared(nodes, member)));
   return shards;
 }
@@ -130,7 +135,7 @@ async function assertNoneLost(nodes: Nodes, { name }: Shard, empty: readonly Nod
 
 async function prepare(nodes: Nodes, shard: Shard, member: NodeAddress): Promise<void> {
   const identity = bootstrapIdentity(shard.name, member.id, shard.regions);
-  if (await nodes.prepare(member, { ...identity, ...inIdentity(shard.shards) })) return;
+  if (await nodes.prepare(member, { ...identity, ...identityShardsField(shard.shards) })) return;
   throw settingsChanged(shard);
 }
 
@@ -148,7 +153,7 @@ const LOST_NODE_MS = 1_000;
  * Keeps a shard easy to find after a membership change.
  *
  * A new isolate knows only the shard's original nodes. If all of them had been removed and had lost their
- * storage, it would need a slow `search`. So each such node is set up again as a redirector, which points to
+ * storage, it would need a slow search. So each such node is set up again as a redirector, which points to
  * the current members. A redirector takes no part in consensus (`isRedirector`), so this is also safe in a
  * shard that was split off.
  *
@@ -165,7 +170,13 @@ export async function leaveRedirectors(
   const leave = async (node: NodeAddress): Promise<void> => {
     if ((await fetchNodeStatus(nodes, node, LOST_NODE_MS)) !== "absent") return;
     const { configuration, configurationIndex } = indexed;
-    await nodes.prepare(node, { ...node, ...inIdentity(shards), regions, configuration, configurationIndex });
+    await nodes.prepare(node, {
+      ...node,
+      ...identityShardsField(shards),
+      regions,
+      configuration,
+      configurationIndex,
+    });
     await nodes.start(node);
   };
   const lastId = Math.max(indexed.configuration.nextId - 1, ...added.map(({ id }) => id));

@@ -1,15 +1,15 @@
-// The entry to routing for the Worker's HTTP handlers. `ask` runs a query and `execute` runs a command, in
-// whichever shard and at whichever node can serve it. This file also renews the time to live of logs that are
-// being read.
+// The entry to routing for the Worker's HTTP handlers. `queryLog` runs a query and `executeCommand` runs a
+// command, in whichever shard and at whichever node can serve it. This file also renews the time to live of
+// logs that are being read.
 
-import { type DoneOutcome, isRefused, type Refusal, type Refused } from "../log/outcome.ts";
+import { type DoneOutcome, isRefused, type Refusal, type RefusedOutcome } from "../log/outcome.ts";
 import type { Settings } from "../log/settings.ts";
 import type { Command } from "../log/types.ts";
 import type { ProblemError } from "../protocol/http/problem.ts";
 import type { ResultOf } from "../protocol/transport/answers.ts";
 import type {
   Description,
-  Moved,
+  MovedResult,
   NoLog,
   Query,
   QueryAnswer,
@@ -17,12 +17,12 @@ import type {
   QueryResult,
 } from "../protocol/transport/requests.ts";
 import { type Index, type NodeId, toIndex } from "../raft/types.ts";
-import { reachingAll } from "./bootstrap.ts";
+import { requireAllNodes } from "./bootstrap.ts";
 import { MembershipCache } from "./membership-cache.ts";
 import { refusalProblem } from "./refusal.ts";
 import { Router } from "./router.ts";
 import { firstShard, type Shard } from "./shard.ts";
-import { type Found, type LogQuery, Shards } from "./shards.ts";
+import { type LocatedAnswer, type LogQuery, Shards } from "./shards.ts";
 import type { RequestScope, World } from "./world.ts";
 
 /** A request together with its shard. All of its calls to the cluster share one deadline. */
@@ -50,14 +50,14 @@ export async function firstShardFor(api: Api, { env, nodes }: RequestScope): Pro
   const { TIMBERLINE_JURISDICTION: jurisdiction = "" } = env;
   if (jurisdiction !== (jurisdictions.get(api) ?? jurisdiction)) {
     const asked = Promise.all(shard.members.map((member) => nodes.status(member)));
-    await reachingAll(CHECK_MS, asked, "TIMBERLINE_JURISDICTION has changed, and can't be checked now.");
+    await requireAllNodes(CHECK_MS, asked, "TIMBERLINE_JURISDICTION has changed, and can't be checked now.");
   }
   jurisdictions.set(api, jurisdiction);
   return shard;
 }
 
 /** The time that remains until a call's deadline. */
-export const leftMs = ({ api, scope }: Pick<RequestContext, "api" | "scope">): number =>
+export const remainingMs = ({ api, scope }: Pick<RequestContext, "api" | "scope">): number =>
   scope.deadline - api.world.now();
 
 /**
@@ -87,18 +87,18 @@ export interface Consistency {
 export type Freshness = Omit<Consistency, "timeout_ms">;
 
 /** A read with this consistency sees every write that was acknowledged before the read began. */
-export const newest = { consistency: "linearizable", min_index: 0 } as const;
+export const linearizableRead = { consistency: "linearizable", min_index: 0 } as const;
 
 /** Lets any node that has committed `index` serve a read without asking the leader. */
 export const notOlderThan = (index: number): Freshness => ({ consistency: "local", min_index: index });
 
 /** Runs a query about one log, without waiting for records. Throws the problems of `Router.query`. */
-export function ask<Q extends LogQuery>(
+export function queryLog<Q extends LogQuery>(
   { api, scope, shard }: RequestContext,
   query: Q,
   fresh: Freshness,
-): Promise<Found<Q>> {
-  const request = requestOf(query, fresh);
+): Promise<LocatedAnswer<Q>> {
+  const request = toQueryRequest(query, fresh);
   return api.shards.query(scope, shard, query.name, () => request);
 }
 
@@ -106,16 +106,16 @@ export function ask<Q extends LogQuery>(
  * Runs a query about all logs of the context's shard. Use `inEachShard` to cover the whole cluster. Throws
  * the problems of `Router.query`.
  */
-export function askShard<Q extends Exclude<Query, LogQuery>>(
+export function queryShard<Q extends Exclude<Query, LogQuery>>(
   { api, scope, shard }: RequestContext,
   query: Q,
   fresh: Freshness,
 ): Promise<QueryAnswer<ResultOf<Q>> & { readonly node: NodeId }> {
-  const request = requestOf(query, fresh);
+  const request = toQueryRequest(query, fresh);
   return api.router.query(scope, shard, () => request);
 }
 
-export const requestOf = <Q extends Query>(
+export const toQueryRequest = <Q extends Query>(
   query: Q,
   { consistency, min_index }: Freshness,
 ): QueryRequest<Q> => ({
@@ -162,7 +162,10 @@ async function inEach<Key, T>(
  * Unwraps the result of a query. Throws the problem `log-not-found` or `log-gone` if there is no such log.
  * Inside a node, where nothing follows redirects, it can also throw `moved`.
  */
-export function found<R extends QueryResult>({ result }: QueryAnswer<R | NoLog | Moved>, log: string): R {
+export function requireLogFound<R extends QueryResult>(
+  { result }: QueryAnswer<R | NoLog | MovedResult>,
+  log: string,
+): R {
   if (!isNoLog(result)) return result;
   throw refusalProblem(
     result.kind === "moved" ? { reason: "moved", slot: result.slot } : { reason: result.kind },
@@ -170,21 +173,21 @@ export function found<R extends QueryResult>({ result }: QueryAnswer<R | NoLog |
   );
 }
 
-function isNoLog(result: QueryResult): result is NoLog | Moved {
+function isNoLog(result: QueryResult): result is NoLog | MovedResult {
   return result.kind === "log-not-found" || result.kind === "log-gone" || result.kind === "moved";
 }
 
 /**
  * Sends a command to its log's leader. Throws a refusal as a problem, and whatever `Router.command` throws.
  */
-export async function execute<C extends Command>(
+export async function executeCommand<C extends Command>(
   { api, scope, shard }: RequestContext,
   command: C,
   explain: (refusal: Refusal, log: string) => ProblemError = refusalProblem,
 ): Promise<DoneOutcome<C>> {
   const outcome = await api.shards.command(scope, shard, command);
   if (!isRefused(outcome)) return outcome;
-  const { refusal }: Refused = outcome;
+  const { refusal }: RefusedOutcome = outcome;
   throw explain(refusal, command.name);
 }
 
@@ -195,18 +198,18 @@ export async function execute<C extends Command>(
  * @param touch whether the log is being read, which restarts its time to live
  * @throws the problems `log-not-found` and `log-gone`, and those of `Router.command`
  */
-export async function renew(
+export async function renewLog(
   ctx: RequestContext,
   name: string,
   { ttlS, expiresAt }: Settings,
   touch: boolean,
 ): Promise<void> {
   if (ttlS === null && expiresAt === null) return;
-  await execute(ctx, { kind: "renew", name, touch });
+  await executeCommand(ctx, { kind: "renew", name, touch });
 }
 
 /** Caps a long poll at half the log's time to live, so that a reader who keeps polling keeps it alive. */
-export function waitWithin({ ttlS }: Settings, waitMs: number): number {
+export function capLongPollMs({ ttlS }: Settings, waitMs: number): number {
   return ttlS === null ? waitMs : Math.min(waitMs, ttlS * 500);
 }
 
@@ -220,14 +223,14 @@ export const RENEWALS_MAX = 8;
  * Caps the duration of a live read, in milliseconds, so that it needs at most `RENEWALS_MAX` renewals. The
  * read ends soon after its last renewal, which leaves the reader most of the time to live to reconnect.
  */
-export const lastsWithin = (settings: Settings, ms: number): number =>
-  Math.min(ms, Math.round((RENEWALS_MAX - 0.8) * waitWithin(settings, ms)));
+export const capLiveReadMs = (settings: Settings, ms: number): number =>
+  Math.min(ms, Math.round((RENEWALS_MAX - 0.8) * capLongPollMs(settings, ms)));
 
 /**
  * Returns the description of a log, and the committed index that it reflects.
  *
  * @param touch whether this counts as a read, which restarts the log's time to live
- * @throws the problems of `ask`, `found` and `renew`
+ * @throws the problems of `queryLog`, `requireLogFound` and `renewLog`
  */
 export async function fetchDescription(
   ctx: RequestContext,
@@ -235,8 +238,8 @@ export async function fetchDescription(
   options: Freshness,
   touch: boolean,
 ): Promise<{ readonly log: Description; readonly index: Index }> {
-  const answer = await ask(ctx, { kind: "describe", name }, options);
-  const log = found(answer, name);
-  await renew(ctx, name, log.state, touch);
+  const answer = await queryLog(ctx, { kind: "describe", name }, options);
+  const log = requireLogFound(answer, name);
+  await renewLog(ctx, name, log.state, touch);
   return { log, index: answer.index };
 }

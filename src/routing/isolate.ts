@@ -1,7 +1,7 @@
 // The production implementation of `World`: real Durable Objects, the real clock and real timers.
 
-import { reportingSlow } from "../isolate/time.ts";
-import { byTimer } from "../isolate/timers.ts";
+import { timerReportingSlow } from "../isolate/time.ts";
+import { startPlainTimer } from "../isolate/timers.ts";
 import type { Outcome } from "../log/outcome.ts";
 import type { AppendCommand } from "../log/types.ts";
 import type { Env } from "../protocol/platform/env.ts";
@@ -24,9 +24,9 @@ import { createApi } from "./context.ts";
 import {
   assertSameJurisdiction,
   type NodesEnv,
-  nodesOf,
+  nodeNamespace,
   pinJurisdiction,
-  runnersOf,
+  runnerNamespace,
 } from "./jurisdiction.ts";
 import { firstShard } from "./shard.ts";
 import type { Nodes, World } from "./world.ts";
@@ -36,15 +36,15 @@ import type { Nodes, World } from "./world.ts";
  * `misconfigured`, which stops a bootstrap from creating the cluster again in another jurisdiction.
  */
 export function objectNodes(env: NodesEnv): Nodes {
-  const namespace = nodesOf(env);
+  const namespace = nodeNamespace(env);
   return {
     ask(address, request, { mayForward, slow, timeoutMs, knownIndex, endsWithRequest }) {
-      const link = linkTo(namespace, address, { after: slow && reportingSlow(slow), endsWithRequest });
+      const link = linkTo(namespace, address, { after: slow && timerReportingSlow(slow), endsWithRequest });
       return askNode(link, request, { timeoutMs, knownIndex, forwarded: !mayForward });
     },
     prestart(address, handler) {
       if (handler === undefined) return prestartObject(linkTo(namespace, address));
-      const runners = runnersOf(env);
+      const runners = runnerNamespace(env);
       if (runners !== undefined) prestartObject(linkToRunner(runners, address, runnerName(handler, 0)));
     },
     async status(address) {
@@ -59,13 +59,13 @@ export function objectNodes(env: NodesEnv): Nodes {
     start: (address) => startNode(namespace, address),
     bootstrapRecord: (address, update) => askBootstrapRecord(namespace, address, update),
     socket: (address, opening, timeoutMs, slow) =>
-      openSocket(namespace, address, opening, timeoutMs, reportingSlow(slow)),
+      openSocket(namespace, address, opening, timeoutMs, timerReportingSlow(slow)),
     abort: (address, kind) => requestAbort(namespace, address, kind),
   };
 }
 
 /** The world around an isolate of the Worker or of an object. */
-export const isolate: World = {
+export const isolateWorld: World = {
   nodes: objectNodes,
   now: () => Date.now(),
   random: () => Math.random(),
@@ -76,7 +76,7 @@ export const isolate: World = {
         signal?.removeEventListener("abort", end);
         resolve();
       };
-      const cancelTimer = byTimer(ms, end);
+      const cancelTimer = startPlainTimer(ms, end);
       signal?.addEventListener("abort", end);
     }),
 };
@@ -86,12 +86,12 @@ export const isolate: World = {
  * producer, because it may be sent twice. The calls stay in the object's own jurisdiction, whatever
  * `TIMBERLINE_JURISDICTION` says now.
  */
-export function appendsOfObject({ jurisdiction }: DurableObjectId, bindings: Env, timeoutMs: number) {
+export function appenderForObject({ jurisdiction }: DurableObjectId, bindings: Env, timeoutMs: number) {
   const env = { ...bindings, TIMBERLINE_JURISDICTION: jurisdiction ?? "" };
-  const nodes = { ...objectNodes(env), ask: overKeptLinks(nodesOf(env)) };
-  const { shards } = createApi(isolate);
+  const nodes = { ...objectNodes(env), ask: overKeptLinks(nodeNamespace(env)) };
+  const { shards } = createApi(isolateWorld);
   return (command: AppendCommand, version: number): Promise<Outcome> => {
-    const beganAt = isolate.now();
+    const beganAt = isolateWorld.now();
     const scope = { env, nodes, deadline: beganAt + timeoutMs, beganAt, location: null, header: { version } };
     return shards.command(scope, firstShard(env), command);
   };
@@ -107,7 +107,7 @@ function overKeptLinks(namespace: DurableObjectNamespace): Nodes["ask"] {
   return async (address, request, { mayForward, slow, timeoutMs, knownIndex }) => {
     const name = `${address.shard}/${address.id}`;
     const link = links.get(name) ?? linkTo(namespace, address);
-    const timed = { ...link, ...(slow && { after: reportingSlow(slow) }) };
+    const timed = { ...link, ...(slow && { after: timerReportingSlow(slow) }) };
     links.set(name, link);
     let isReusable = false;
     try {

@@ -11,7 +11,7 @@ import type { Env } from "../protocol/platform/env.ts";
 import { jurisdictionOf } from "../protocol/platform/placement.ts";
 import { isLocal } from "../protocol/platform/vars.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
-import { eraseNode, jurisdictionAt } from "../protocol/transport/rpcs.ts";
+import { askJurisdiction, eraseNode } from "../protocol/transport/rpcs.ts";
 
 type Vars = Pick<Env, "TIMBERLINE_JURISDICTION" | "TIMBERLINE_LOCAL">;
 
@@ -19,10 +19,11 @@ type Vars = Pick<Env, "TIMBERLINE_JURISDICTION" | "TIMBERLINE_LOCAL">;
 export type NodesEnv = Vars & Pick<Env, "TIMBERLINE_NODES" | "TIMBERLINE_RUNNERS">;
 
 /** The nodes' namespace in the configured jurisdiction. Throws the problem `misconfigured`. */
-export const nodesOf = (env: NodesEnv): DurableObjectNamespace => inJurisdiction(env, env.TIMBERLINE_NODES);
+export const nodeNamespace = (env: NodesEnv): DurableObjectNamespace =>
+  inJurisdiction(env, env.TIMBERLINE_NODES);
 
 /** The same for the runners. Undefined if the Worker has no binding for them. */
-export const runnersOf = (env: NodesEnv): DurableObjectNamespace | undefined =>
+export const runnerNamespace = (env: NodesEnv): DurableObjectNamespace | undefined =>
   env.TIMBERLINE_RUNNERS && inJurisdiction(env, env.TIMBERLINE_RUNNERS);
 
 /** Restricts a namespace to the configured jurisdiction. Throws the problem `misconfigured`. */
@@ -76,12 +77,12 @@ export async function eraseJurisdictionRecords(env: NodesEnv, cluster: string): 
 
 /** The jurisdiction that the objects are really in, or the empty string if there is none. */
 const inForce = (env: NodesEnv): string =>
-  nodesOf(env) === env.TIMBERLINE_NODES ? "" : (env.TIMBERLINE_JURISDICTION ?? "");
+  nodeNamespace(env) === env.TIMBERLINE_NODES ? "" : (env.TIMBERLINE_JURISDICTION ?? "");
 
 /** Throws if `holder` knows of another jurisdiction. With `pins`, an empty holder stores ours. */
 async function checkPin(env: NodesEnv, holder: NodeAddress, pins: boolean): Promise<void> {
   const own = inForce(env);
-  const found = await jurisdictionAt(env.TIMBERLINE_NODES, holder, pins ? own : null);
+  const found = await askJurisdiction(env.TIMBERLINE_NODES, holder, pins ? own : null);
   if (found === null || found === own) return;
   const origin = found === "" ? "without a jurisdiction" : `in the jurisdiction ${found}`;
   const fix =

@@ -1,9 +1,9 @@
 import { clusterNameOf, firstSlotOf, shardNameAt } from "../log/slot.ts";
 import type { SplitPoint } from "../log/splits.ts";
 import type { Status } from "../protocol/transport/status.ts";
-import { type Members, votersIn } from "../raft/configuration.ts";
+import { type Members, votersWithRegions } from "../raft/configuration.ts";
 import { type Index, toIndex } from "../raft/types.ts";
-import { type Shard, shardsOf, splitOff } from "./shard.ts";
+import { initialShards, type Shard, shardFromSplit } from "./shard.ts";
 
 /**
  * Caches which shards a cluster has, and the members of each.
@@ -46,8 +46,8 @@ export class MembershipCache {
     const known = this.#shards.get(first);
     const fresh = splitPoints.filter(({ at }) => !this.#shards.has(shardNameAt(first, at)));
     if (known !== undefined && fresh.length === 0) return;
-    const added = fresh.map((point) => splitOff({ ...shard, shards: count }, point));
-    const shards = [...(known ?? shardsOf(shard, count)), ...added];
+    const added = fresh.map((point) => shardFromSplit({ ...shard, shards: count }, point));
+    const shards = [...(known ?? initialShards(shard, count)), ...added];
     shards.sort((a, b) => firstSlotOf(a.name) - firstSlotOf(b.name));
     this.#shards = new Map([...this.#shards, ...shards.map(({ name }) => [name, shards] as const)]);
   }
@@ -85,7 +85,7 @@ export class MembershipCache {
     // commits another at 90. If we remembered 100, we would ignore the real members as outdated. So we cap
     // the index just above the commit index (see also `lowestConfigurationIndex`).
     const configurationIndex = toIndex(Math.min(status.configurationIndex, status.commitIndex + 1));
-    this.learn(shard, { members: votersIn(status.configuration), configurationIndex });
+    this.learn(shard, { members: votersWithRegions(status.configuration), configurationIndex });
   }
 
   /** Records the members that a node has reported, unless we already know newer ones. */

@@ -15,7 +15,7 @@ import { LeaderSearch } from "./leader-search.ts";
 import type { MembershipCache } from "./membership-cache.ts";
 import type { NearestMember } from "./nearest-member.ts";
 import type { Shard } from "./shard.ts";
-import { fetchNodeStatus, nodesSeenBy, tryBootstrapRecord } from "./shard-status.ts";
+import { fetchNodeStatus, nodesInBootstrapRecord, tryBootstrapRecord } from "./shard-status.ts";
 import type { Traffic, TrafficClass } from "./throttle.ts";
 import type { RequestScope, World } from "./world.ts";
 
@@ -171,7 +171,7 @@ export class NodeRpcs {
       if (this.present.members.some(isOther)) onFound();
     };
     const record = await tryBootstrapRecord(scope.nodes, shard, null, timeoutMs);
-    await Promise.all(nodesSeenBy(record, shard).filter(isOther).map(ask));
+    await Promise.all(nodesInBootstrapRecord(record, shard).filter(isOther).map(ask));
   }
 
   /**

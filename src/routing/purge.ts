@@ -8,8 +8,8 @@ import { NODES_MAX } from "../protocol/platform/placement.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import { archivePrefix, eraseNode } from "../protocol/transport/rpcs.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
-import { eraseJurisdictionRecords, nodesOf } from "./jurisdiction.ts";
-import { recordAddressOf, type Shard, shardOf } from "./shard.ts";
+import { eraseJurisdictionRecords, nodeNamespace } from "./jurisdiction.ts";
+import { bootstrapRecordAddress, type Shard, shardInRegions } from "./shard.ts";
 import type { RequestScope } from "./world.ts";
 
 /** What one purge has erased. */
@@ -29,7 +29,7 @@ export async function eraseCluster(scope: RequestScope, cluster: Shard): Promise
   const erased = await new Eraser(scope, cluster).eraseAll();
   // The archive comes after the nodes, because a surviving leader could still write new segments.
   const segments = env.TIMBERLINE_ARCHIVE
-    ? await deleteByPrefix(env.TIMBERLINE_ARCHIVE, archivePrefix(nodesOf(env), cluster.name))
+    ? await deleteByPrefix(env.TIMBERLINE_ARCHIVE, archivePrefix(nodeNamespace(env), cluster.name))
     : 0;
   await eraseJurisdictionRecords(env, cluster.name);
   return { ...erased, segments };
@@ -80,10 +80,10 @@ class Eraser {
   /** Erases the shards that have split off from a shard, then its nodes, then its bootstrap record. */
   async #eraseShard(slot: number): Promise<void> {
     const { env, nodes } = this.#scope;
-    const shard = shardOf(shardNameAt(this.#cluster.name, slot), this.#cluster.regions);
-    const recordAddress = recordAddressOf(shard);
+    const shard = shardInRegions(shardNameAt(this.#cluster.name, slot), this.#cluster.regions);
+    const recordAddress = bootstrapRecordAddress(shard);
     const erase = (addresses: readonly NodeAddress[]) =>
-      Promise.all(addresses.map((address) => eraseNode(nodesOf(env), address)));
+      Promise.all(addresses.map((address) => eraseNode(nodeNamespace(env), address)));
     const record = await nodes.bootstrapRecord(recordAddress, null);
     for (;;) {
       const { found, lastId, plannedSlots } = await this.#find(shard, record?.lastId ?? 0);

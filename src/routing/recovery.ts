@@ -6,17 +6,17 @@ import { firstSlotOf } from "../log/slot.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
-import { type Attempts, shardLost } from "./attempts.ts";
+import { type Attempts, shardLostProblem } from "./attempts.ts";
 import { bootstrap } from "./bootstrap.ts";
 import { hedgeMsOf } from "./hedging.ts";
 import type { NodeRpcs } from "./node-rpcs.ts";
 import {
-  isLed,
+  awaitOrFallback,
+  hasLeaderWithQuorum,
   type NodeDiscovery,
-  nodesSeenBy,
-  orElse,
+  nodesInBootstrapRecord,
   type ShardStatus,
-  search,
+  searchForMembers,
   shardStatus,
   tryBootstrapRecord,
 } from "./shard-status.ts";
@@ -32,7 +32,7 @@ export async function beforeRetry(rpcs: NodeRpcs, attempts: Attempts, isRedirect
   const { emptiness } = await checkStatus(rpcs, attempts.leftMs() / 2);
   if (emptiness !== "lost") return;
   if (shard.isSplitOff) await noticeWipe(rpcs, attempts.leftMs() / 2);
-  throw attempts.problem(shardLost(shard.name));
+  throw attempts.problem(shardLostProblem(shard.name));
 }
 
 /**
@@ -42,8 +42,8 @@ export async function beforeRetry(rpcs: NodeRpcs, attempts: Attempts, isRedirect
 async function noticeWipe({ state, scope, shard }: NodeRpcs, timeoutMs: number): Promise<void> {
   const [first] = state.membership.shards(shard) ?? [];
   if (first === undefined) return;
-  const searching = search(scope.nodes, first, state.membership.present(first).members, () => {});
-  const found = await orElse(timeoutMs, searching, null);
+  const searching = searchForMembers(scope.nodes, first, state.membership.present(first).members, () => {});
+  const found = await awaitOrFallback(timeoutMs, searching, null);
   if (found?.seen.emptiness === "new") state.membership.forgetChanges(first);
 }
 
@@ -72,7 +72,7 @@ async function tryBootstrap({ state, scope, shard }: NodeRpcs, attempts: Attempt
  * 1. Ask the known members.
  * 2. If they show no leader with a majority, also ask the original nodes and all nodes in the bootstrap
  *    record.
- * 3. If there is still no leader, and some node is empty, `search` the shard.
+ * 3. If there is still no leader, and some node is empty, search for the members.
  */
 export async function checkStatus(
   rpcs: NodeRpcs,
@@ -93,17 +93,17 @@ export async function checkStatus(
   // The known nodes may be lost or uninitialized, or may have missed their own removal. In each case the data
   // is on nodes that we don't know yet.
   const discover: NodeDiscovery = async (ask, asked, found) => {
-    await orElse(silenceMaxMs, asked, null);
-    if (isLed(found)) return;
+    await awaitOrFallback(silenceMaxMs, asked, null);
+    if (hasLeaderWithQuorum(found)) return;
     const record = await tryBootstrapRecord(scope.nodes, shard, null, (until - world.now()) / 2);
-    await ask([...shard.members, ...nodesSeenBy(record, shard)], until - world.now());
+    await ask([...shard.members, ...nodesInBootstrapRecord(record, shard)], until - world.now());
   };
   const seen = await shardStatus(scope.nodes, members, timeoutMs, learn, discover, scope.graceMs);
   if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;
   // A shard whose split is only planned is expected to have empty nodes, so there is nothing to search for.
   if (shard.isSplitOff && !membership.shards(shard)?.some(({ name }) => name === shard.name)) return seen;
-  const searching = search(scope.nodes, shard, rpcs.present.members, learn);
-  const found = await orElse(until - world.now(), searching, null);
+  const searching = searchForMembers(scope.nodes, shard, rpcs.present.members, learn);
+  const found = await awaitOrFallback(until - world.now(), searching, null);
   if (found?.shards) membership.learnShards(shard, found.shards);
   return found?.seen ?? seen;
 }

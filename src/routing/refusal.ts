@@ -1,10 +1,10 @@
 // Turns a leader's refusals into the problems (RFC 9457) that clients see.
 
-import { type History, hasOtherEpoch } from "../log/epochs.ts";
+import { type EpochHistory, hasOtherEpoch } from "../log/epochs.ts";
 import type { Refusal } from "../log/outcome.ts";
-import { isIncomplete } from "../log/state.ts";
+import { isBeingRestored } from "../log/state.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
-import { isMissing } from "../protocol/transport/answers.ts";
+import { isMissingLogPage } from "../protocol/transport/answers.ts";
 import type { PageResult, PageStart } from "../protocol/transport/requests.ts";
 import type { NodeId } from "../raft/types.ts";
 
@@ -85,7 +85,7 @@ export function nodeNotFound(shard: string, id: NodeId): ProblemError {
 }
 
 /** Throws the problem `history-changed` if a reader's last record is no longer part of the log. */
-export function assertInHistory(from: PageStart, history: History, log: string): void {
+export function assertInHistory(from: PageStart, history: EpochHistory, log: string): void {
   if (from.at !== "seq") return;
   const end = from.isWithin ? from.seq + 1 : from.seq;
   if (!hasOtherEpoch(history, end, from.epoch)) return;
@@ -101,9 +101,10 @@ export function assertInHistory(from: PageStart, history: History, log: string):
 export function assertContinues(from: PageStart, page: PageResult, log: string): void {
   const resumes = from.at === "seq" && from.epoch !== undefined;
   // A missing log has no history to compare with. Its restore may yet bring the reader's records back.
-  if (resumes && from.seq > 0 && isMissing(page)) throw refusalProblem({ reason: "log-not-found" }, log);
+  if (resumes && from.seq > 0 && isMissingLogPage(page))
+    throw refusalProblem({ reason: "log-not-found" }, log);
   assertInHistory(from, page.state, log);
-  if (resumes && isIncomplete(page) && (from.seq > page.tail || from.seq < page.earliest))
+  if (resumes && isBeingRestored(page) && (from.seq > page.tail || from.seq < page.earliest))
     throw new ProblemError("unavailable", `The log ${log} is still being restored.`);
   assertInRange(from, page, log);
 }

@@ -30,7 +30,7 @@ import { prestart } from "./prestart.ts";
 import { checkStatus } from "./recovery.ts";
 import type { Shard } from "./shard.ts";
 import type { ShardStatus } from "./shard-status.ts";
-import { readOrder, socketToAny, toAny } from "./to-any.ts";
+import { askAnyNode, openSocketToAnyNode, readOrder } from "./to-any.ts";
 import { RequestToLeader, type RoutedRequest } from "./to-leader.ts";
 import type { RequestScope, World } from "./world.ts";
 
@@ -77,7 +77,7 @@ export class Router {
 
   /**
    * Asks the nearest node that can answer. `build` creates the request for each attempt. Throws the same
-   * problems as `toAny`.
+   * problems as `askAnyNode`.
    */
   async query<Q extends Query>(
     scope: RequestScope,
@@ -94,7 +94,7 @@ export class Router {
     if (request.consistency !== "local") prestart(rpcs, () => readOrder(rpcs)[0]);
     try {
       await attempts.admit();
-      const { answer, node } = await toAny(rpcs, attempts, build);
+      const { answer, node } = await askAnyNode(rpcs, attempts, build);
       return { ...answer, node: node.id };
     } finally {
       attempts.end();
@@ -106,7 +106,7 @@ export class Router {
    * `too-many-requests`.
    */
   socket(scope: RequestScope, shard: Shard, opening: string, isSession: boolean): Promise<Response> {
-    return socketToAny(new NodeRpcs(this.#state, scope, shard), opening, isSession);
+    return openSocketToAnyNode(new NodeRpcs(this.#state, scope, shard), opening, isSession);
   }
 
   /**

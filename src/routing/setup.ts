@@ -2,16 +2,16 @@
 // binding would look like an outage, and each request would be retried until its deadline.
 
 import { isolateLocal } from "../isolate/isolate-local.ts";
-import { inTime } from "../isolate/time.ts";
+import { runWithTimeout } from "../isolate/time.ts";
 import { areTimersFake } from "../isolate/timers.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { checkVariables } from "../protocol/platform/variables.ts";
-import { originOf } from "../protocol/transport/boundary.ts";
+import { internalOriginOf } from "../protocol/transport/boundary.ts";
 import {
   type BindingName,
   CLASS_PATH,
-  classOf,
+  classByBinding,
   howToBind,
   NO_SQLITE,
 } from "../protocol/transport/classes.ts";
@@ -70,7 +70,7 @@ async function checkBinding(env: Env, binding: BindingName, exports: object): Pr
     throw new ProblemError("misconfigured", detail);
   }
   // Usually the binding is the Worker's own export, which we can see without a call.
-  const ownId = trustsExports ? sampleId(Reflect.get(exports, classOf[binding])) : null;
+  const ownId = trustsExports ? sampleId(Reflect.get(exports, classByBinding[binding])) : null;
   if (id === ownId) return;
   // With `cf`, every binding names a Worker. A Preview or a renamed copy may still name production, and would
   // then write to production's logs.
@@ -83,8 +83,8 @@ async function checkBinding(env: Env, binding: BindingName, exports: object): Pr
 }
 
 const notOwn = (binding: BindingName): string =>
-  `This Worker has its own ${classOf[binding]} objects, but ${binding} leads to others, maybe those of ` +
-  "production. Bind it to this Worker's class. `timberline doctor --files` checks that. " +
+  `This Worker has its own ${classByBinding[binding]} objects, but ${binding} leads to others, ` +
+  "maybe those of production. Bind it to this Worker's class. `timberline doctor --files` checks that. " +
   "If this is a Preview, deploy a Worker with another name instead.";
 
 /** Returns an object id that identifies the namespace, or null if the binding is not a namespace. */
@@ -100,14 +100,14 @@ function sampleId(objects: DurableObjectNamespace | undefined): string | null {
  * uses a new object, which is created nearby and stores nothing.
  */
 async function probe(objects: DurableObjectNamespace, binding: BindingName): Promise<string | null> {
-  const name = classOf[binding];
+  const name = classByBinding[binding];
   const wrongClass = `${binding} is bound to a class other than ${name}. ${howToBind(binding)}`;
   const ask = async (signal: AbortSignal): Promise<string> => {
     const id = objects.newUniqueId();
-    return (await objects.get(id).fetch(originOf(id) + CLASS_PATH, { signal })).text();
+    return (await objects.get(id).fetch(internalOriginOf(id) + CLASS_PATH, { signal })).text();
   };
   try {
-    return (await inTime(PROBE_MS, ask)) === name ? null : wrongClass;
+    return (await runWithTimeout(PROBE_MS, ask)) === name ? null : wrongClass;
   } catch (error) {
     const text = String(error);
     if (text.includes(NO_SQLITE)) return NO_SQLITE;

@@ -3,7 +3,7 @@
 // Nodes can disagree, because some are stale or were removed without knowing it. And a node that does not
 // answer is never treated as empty: only answers can show that a shard is new or has lost its storage.
 
-import { within } from "../isolate/time.ts";
+import { awaitWithTimeout } from "../isolate/time.ts";
 import { NODES_MAX } from "../protocol/platform/placement.ts";
 import type { AccountLimitName } from "../protocol/transport/account-limit.ts";
 import { UnusableStorageError } from "../protocol/transport/classes.ts";
@@ -13,7 +13,7 @@ import type { Status } from "../protocol/transport/status.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { type Configuration, isMember, membersOf } from "../raft/configuration.ts";
 import { type Index, type NodeId, toIndex } from "../raft/types.ts";
-import { recordAddressOf, type Shard } from "./shard.ts";
+import { bootstrapRecordAddress, type Shard } from "./shard.ts";
 import type { Nodes } from "./world.ts";
 
 /** A node's status, or why there is none. An `absent` node answered, but is empty: it has no identity. */
@@ -82,10 +82,11 @@ export async function shardStatus(
   };
   const asked = askAll(members, timeoutMs);
   const all = Promise.all([asked, discover?.(askAll, asked, found)]);
-  const agreed = majority.promise.then(() => orElse(graceMs ?? 0, all, null));
+  const agreed = majority.promise.then(() => awaitOrFallback(graceMs ?? 0, all, null));
   const afterElection = async (): Promise<unknown> => {
     if (graceMs === undefined) return all;
-    if ((await orElse(1.5 * graceMs, Promise.race([all, majority.promise]), null)) !== null) return all;
+    if ((await awaitOrFallback(1.5 * graceMs, Promise.race([all, majority.promise]), null)) !== null)
+      return all;
     // No majority agrees yet, but the nodes may have answered during an election. Ask them again, rather than
     // wait out the time limit for a node that hangs.
     const again = members.filter(({ id }) => typeof found.get(id) === "object");
@@ -141,7 +142,7 @@ function agreesWith({ leader, configuration: { voters } }: Status, found: ShardS
  * Whether a leader and a majority of its voters have answered in the same term. A leader's own claim is not
  * enough, because it may have been replaced and removed while it was asleep.
  */
-export function isLed(found: ShardStatus["found"]): boolean {
+export function hasLeaderWithQuorum(found: ShardStatus["found"]): boolean {
   return [...found.values()].some((one) => {
     if (typeof one === "string" || one.role !== "leader") return false;
     const { voters } = one.configuration;
@@ -166,7 +167,7 @@ export function isUninitialized({ found, configuration }: ShardStatus): boolean 
 }
 
 /** The reported members, including learners. Falls back to the shard's own list if none are reported. */
-export function membersFound(
+export function reportedMembers(
   { configuration }: ShardStatus,
   { name, members }: Shard,
 ): readonly NodeAddress[] {
@@ -189,7 +190,7 @@ export async function fetchNodeStatus(
   const late = (): TransportError =>
     new TransportError(`node ${member.shard}/${member.id} did not answer in time`);
   try {
-    return (await within(timeoutMs, nodes.status(member), late)) ?? "absent";
+    return (await awaitWithTimeout(timeoutMs, nodes.status(member), late)) ?? "absent";
   } catch (error) {
     if (error instanceof UnusableStorageError) failed?.(new TransportError(error.message, { cause: error }));
     else if (error instanceof TransportError) failed?.(error);
@@ -205,18 +206,22 @@ export function tryBootstrapRecord(
   update: BootstrapRecord | null,
   timeoutMs: number,
 ): Promise<BootstrapRecord | null | "unreachable"> {
-  const asking = nodes.bootstrapRecord(recordAddressOf(shard), update).catch((error: unknown) => {
+  const asking = nodes.bootstrapRecord(bootstrapRecordAddress(shard), update).catch((error: unknown) => {
     // A bad build may reach this object while a majority of the members still works.
     if (error instanceof UnusableStorageError) return "unreachable" as const;
     throw error;
   });
-  return orElse(timeoutMs, asking, "unreachable");
+  return awaitOrFallback(timeoutMs, asking, "unreachable");
 }
 
 /** Awaits `work`, and returns `otherwise` if it times out or can't reach a node. */
-export async function orElse<T, O>(timeoutMs: number, work: Promise<T>, otherwise: O): Promise<T | O> {
+export async function awaitOrFallback<T, O>(
+  timeoutMs: number,
+  work: Promise<T>,
+  otherwise: O,
+): Promise<T | O> {
   try {
-    return await within(timeoutMs, work, () => new TransportError("the nodes took too long"));
+    return await awaitWithTimeout(timeoutMs, work, () => new TransportError("the nodes took too long"));
   } catch (error) {
     if (!(error instanceof TransportError)) throw error;
     return otherwise;
@@ -227,7 +232,7 @@ export async function orElse<T, O>(timeoutMs: number, work: Promise<T>, otherwis
  * Every node that a shard has ever had, according to its bootstrap record. These objects already exist, so
  * their addresses need no location hint.
  */
-export function nodesSeenBy(
+export function nodesInBootstrapRecord(
   record: BootstrapRecord | null | "unreachable",
   { name }: Shard,
 ): readonly NodeAddress[] {
@@ -259,14 +264,14 @@ const SILENT_MAX = 3;
  * @param onStatus receives each status as it arrives
  * @returns the status, and the cluster's initial number of shards, which is null if the shard may be new
  */
-export async function search(
+export async function searchForMembers(
   nodes: Nodes,
   shard: Shard,
   known: readonly NodeAddress[],
   onStatus: (status: Status) => void,
 ): Promise<{ readonly seen: ShardStatus; readonly shards: number | null }> {
   const asking = tryBootstrapRecord(nodes, shard, null, SEARCH_STEP_MS);
-  const later = asking.then((record) => nodesSeenBy(record, shard));
+  const later = asking.then((record) => nodesInBootstrapRecord(record, shard));
   const discover: NodeDiscovery = async (ask) => ask(await later, SEARCH_STEP_MS);
   let seen = await shardStatus(nodes, [...known, ...shard.members], SEARCH_STEP_MS, onStatus, discover);
   const record = await asking;

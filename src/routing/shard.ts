@@ -5,8 +5,8 @@ import { clusterNameOf, SLOTS, shardNameAt } from "../log/slot.ts";
 import type { SplitPoint } from "../log/splits.ts";
 import { clusterNameFrom } from "../protocol/http/cluster-name.ts";
 import type { Env } from "../protocol/platform/env.ts";
-import { configuredShards, regionsOf } from "../protocol/platform/placement.ts";
-import { neighbourOf } from "../protocol/platform/regions.ts";
+import { configuredRegions, configuredShards } from "../protocol/platform/placement.ts";
+import { nearestOtherRegion } from "../protocol/platform/regions.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import type { Identity } from "../raft/configuration.ts";
 
@@ -30,32 +30,33 @@ export interface Shard {
 }
 
 /** Returns a shard with its original members, one in each region. */
-export function shardOf(name: string, regions: readonly string[], shards = 1): Shard {
+export function shardInRegions(name: string, regions: readonly string[], shards = 1): Shard {
   const members = regions.map((region, at) => ({ shard: name, id: at + 1, region }));
   return { name, shards, regions, members };
 }
 
 /** Returns the initial shards of a cluster in slot order. They divide the slots evenly. */
-export function shardsOf({ name, regions, shards: wanted }: Shard, shards = wanted): readonly Shard[] {
+export function initialShards({ name, regions, shards: wanted }: Shard, shards = wanted): readonly Shard[] {
   const nameAt = (at: number): string => shardNameAt(clusterNameOf(name), (at * SLOTS) / shards);
-  return Array.from({ length: shards }, (_, at) => shardOf(nameAt(at), regions, shards));
+  return Array.from({ length: shards }, (_, at) => shardInRegions(nameAt(at), regions, shards));
 }
 
 /** Returns the shard that a split at the given point creates. */
-export function splitOff({ name, shards }: Shard, { at, regions }: SplitPoint): Shard {
-  return { ...shardOf(shardNameAt(clusterNameOf(name), at), regions, shards), isSplitOff: true };
+export function shardFromSplit({ name, shards }: Shard, { at, regions }: SplitPoint): Shard {
+  return { ...shardInRegions(shardNameAt(clusterNameOf(name), at), regions, shards), isSplitOff: true };
 }
 
 /**
  * The address of a shard's bootstrap record (decision 3). It lives in a neighbouring region, because the
  * original nodes may all be in one region and lose their storage together.
  */
-export function recordAddressOf({ name, regions: [first = ""] }: Shard): NodeAddress {
-  return { shard: name, id: 0, region: neighbourOf(first) };
+export function bootstrapRecordAddress({ name, regions: [first = ""] }: Shard): NodeAddress {
+  return { shard: name, id: 0, region: nearestOtherRegion(first) };
 }
 
 /** The `shards` field of a node's identity, which is omitted for a single shard. */
-export const inIdentity = (shards: number): Pick<Identity, "shards"> => (shards === 1 ? {} : { shards });
+export const identityShardsField = (shards: number): Pick<Identity, "shards"> =>
+  shards === 1 ? {} : { shards };
 
 /**
  * The cluster's regions, if they are set in code. This is module state because the Durable Objects need the
@@ -69,7 +70,7 @@ export function setOwnRegions(regions: readonly string[]): void {
 }
 
 /** The regions of the cluster. Throws the problem `misconfigured`. */
-export const ownRegions = (env: Env): readonly string[] => regionsOf(env, regionsInCode);
+export const ownRegions = (env: Env): readonly string[] => configuredRegions(env, regionsInCode);
 
 let last: { readonly variables: string; readonly shard: Shard } | null = null;
 
@@ -82,6 +83,6 @@ export function firstShard(env: Env): Shard {
   const regions = regionsInCode ?? env.TIMBERLINE_REGIONS;
   const variables = `${name}|${regions}|${env.TIMBERLINE_SHARDS}|${env.TIMBERLINE_JURISDICTION}`;
   if (last?.variables !== variables)
-    last = { variables, shard: shardOf(name, ownRegions(env), configuredShards(env)) };
+    last = { variables, shard: shardInRegions(name, ownRegions(env), configuredShards(env)) };
   return last.shard;
 }

@@ -8,17 +8,23 @@
 // of other shards, so a stale entry costs a redirect, and nothing more.
 
 import { ALIASES_LOG, systemLogs } from "../log/limits.ts";
-import { isRefused, type Outcome, type OutcomeOf, type Refusal, type Refused } from "../log/outcome.ts";
+import {
+  isRefused,
+  type Outcome,
+  type OutcomeOf,
+  type Refusal,
+  type RefusedOutcome,
+} from "../log/outcome.ts";
 import { aliasCommand, clusterNameOf, firstSlotOf, SHARDS_MAX, slotOf, slotOfLog } from "../log/slot.ts";
-import { createCommand, sourceOf } from "../log/state.ts";
+import { createCommand, forkSourceOf } from "../log/state.ts";
 import type { Command } from "../log/types.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
-import { type DoneAnswer, isMissing, type ResultOf } from "../protocol/transport/answers.ts";
+import { type DoneAnswer, isMissingLogPage, type ResultOf } from "../protocol/transport/answers.ts";
 import { isRepeatable, type LayerRequest } from "../protocol/transport/layer.ts";
 import type {
   Answer,
   CommandRequest,
-  Moved,
+  MovedResult,
   Query,
   QueryAnswer,
   QueryRequest,
@@ -35,7 +41,9 @@ import type { RequestScope } from "./world.ts";
 export type LogQuery = Extract<Query, { readonly name: string }>;
 
 /** The answer of the log's own shard, with that shard and the node that gave it. */
-export interface Found<Q extends LogQuery> extends QueryAnswer<Exclude<ResultOf<Q>, Moved>>, LogLocation {
+export interface LocatedAnswer<Q extends LogQuery>
+  extends QueryAnswer<Exclude<ResultOf<Q>, MovedResult>>,
+    LogLocation {
   readonly node: NodeId;
 }
 
@@ -81,7 +89,7 @@ export class Shards {
    * Throws the problems of `Router.command`, except `moved`.
    */
   async command<C extends Command>(scope: RequestScope, cluster: Shard, command: C): Promise<OutcomeOf<C>> {
-    const source = sourceOf(command);
+    const source = forkSourceOf(command);
     if (source !== undefined) return this.#fork(scope, cluster, command, source);
     return (await this.#send(scope, cluster, command)).answer;
   }
@@ -112,14 +120,14 @@ export class Shards {
     cluster: Shard,
     name: string,
     build: () => QueryRequest<Q>,
-  ): Promise<Found<Q>> {
+  ): Promise<LocatedAnswer<Q>> {
     const send = (at: RequestScope, shard: Shard) => this.#router.query(at, shard, build);
     const { answer, location } = await this.#toShard<QueryAnswer>(scope, cluster, name, send);
     const { kind }: QueryResult = answer.result;
-    if ((kind === "log-not-found" || isMissing(answer.result)) && this.#mayLackAlias(cluster, build()))
+    if ((kind === "log-not-found" || isMissingLogPage(answer.result)) && this.#mayLackAlias(cluster, build()))
       return this.query(scope, cluster, name, () => ({ ...build(), consistency: "linearizable" }));
     scope.workingSet?.add(recordBytesIn(answer.result));
-    return Object.assign(answer, location) as Found<Q>;
+    return Object.assign(answer, location) as LocatedAnswer<Q>;
   }
 
   /**
@@ -272,7 +280,7 @@ export class Shards {
 
 const keyOf = (cluster: Shard, name: string): string => `${clusterNameOf(cluster.name)} ${name}`;
 
-const refused = (reason: "name-taken" | "source-gone" | "source-not-found"): Refused => ({
+const refused = (reason: "name-taken" | "source-gone" | "source-not-found"): RefusedOutcome => ({
   kind: "refused",
   refusal: { reason },
 });

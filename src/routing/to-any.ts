@@ -9,7 +9,7 @@ import { failureRules } from "../protocol/transport/failures.ts";
 import type { NodeAddress, QueryRequest } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import type { NodeId } from "../raft/types.ts";
-import { type Attempts, failureProblem, isFinal, limitReached } from "./attempts.ts";
+import { type Attempts, accountLimitProblem, failureProblem, isFinalFailure } from "./attempts.ts";
 import { HedgedRpcs, hedgeMsOf } from "./hedging.ts";
 import { type NodeRpcs, waitMsOf } from "./node-rpcs.ts";
 import { prestart } from "./prestart.ts";
@@ -28,7 +28,7 @@ const QUIET_HEDGE_DELAYS = 10;
  * Asks the nearest node, and the next one as soon as a call fails or is slow. The first success wins. Throws
  * the problem of the last failure, such as `no-leader`, `moved` or `too-many-requests`.
  */
-export async function toAny<R extends QueryRequest | { readonly kind: "leader" }>(
+export async function askAnyNode<R extends QueryRequest | { readonly kind: "leader" }>(
   rpcs: NodeRpcs,
   attempts: Attempts,
   build: () => R,
@@ -92,7 +92,7 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
     attempts.note(reason === "outcome-unknown" || reason === "timeout" ? ifLost : reason, limit);
     // Another request may have learned of newer members meanwhile.
     const hasNewMembers = rpcs.present !== present;
-    isLastRound = isFinal(answer) || failureRules[reason].retry === "writes";
+    isLastRound = isFinalFailure(answer) || failureRules[reason].retry === "writes";
     const willRetry = !isLastRound || hasNewMembers || at < order.length;
     if (willRetry && !isServed) await beforeRetry(rpcs, attempts, hasNewMembers);
     // Suppose that two of three regions hang. The third node answers at once that it knows no leader, and
@@ -112,10 +112,14 @@ export function readOrder(rpcs: NodeRpcs): readonly NodeAddress[] {
 const OPENING_MS_MAX = 2_000;
 
 /**
- * Opens a WebSocket to the first node that accepts it. This hedges like `toAny`, but asks each node only
+ * Opens a WebSocket to the first node that accepts it. This hedges like `askAnyNode`, but asks each node only
  * once. If a slower node accepts too, its socket is closed.
  */
-export async function socketToAny(rpcs: NodeRpcs, opening: string, isSession: boolean): Promise<Response> {
+export async function openSocketToAnyNode(
+  rpcs: NodeRpcs,
+  opening: string,
+  isSession: boolean,
+): Promise<Response> {
   const { scope, shard } = rpcs;
   const { silent, world } = rpcs.state;
   const hedged = new HedgedRpcs<Response | null>();
@@ -163,7 +167,7 @@ export async function socketToAny(rpcs: NodeRpcs, opening: string, isSession: bo
 function nullIfLost(rpcs: NodeRpcs, node: NodeAddress, error: unknown): null {
   if (error instanceof UnusableStorageError) rpcs.noteUnusable(node, error);
   else if (!(error instanceof TransportError)) throw error;
-  else if (error.limit !== undefined) throw limitReached(error.limit);
+  else if (error.limit !== undefined) throw accountLimitProblem(error.limit);
   return null;
 }
 

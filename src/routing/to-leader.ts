@@ -31,14 +31,14 @@ import type {
 } from "../protocol/transport/requests.ts";
 import { settlesEarlierAttempts } from "../protocol/transport/settling.ts";
 import type { NodeId } from "../raft/types.ts";
-import { Attempts, canRepeat, isFinal } from "./attempts.ts";
+import { Attempts, canRepeat, isFinalFailure } from "./attempts.ts";
 import { hedgeMsOf } from "./hedging.ts";
 import type { Target } from "./leader-hints.ts";
 import { lostAnswer, type NodeRpcs, trafficClassOf, waitMsOf } from "./node-rpcs.ts";
 import { prestart } from "./prestart.ts";
 import { beforeRetry, checkStatus } from "./recovery.ts";
 import { nodeNotFound } from "./refusal.ts";
-import { readOrder, toAny } from "./to-any.ts";
+import { askAnyNode, readOrder } from "./to-any.ts";
 
 export type RoutedRequest =
   | CommandRequest
@@ -162,9 +162,9 @@ export class RequestToLeader<R extends RoutedRequest> {
       return target;
     }
     // Only the way through the follower has failed, so keep the hint and go straight to the leader.
-    if (wasShortcut && !isFinal(failure)) return target;
+    if (wasShortcut && !isFinalFailure(failure)) return target;
     const next = hints.failed(rpcs.present, rpcs.nearestFirst(), target, failure);
-    if (isFinal(failure)) throw attempts.problem();
+    if (isFinalFailure(failure)) throw attempts.problem();
     if (reason === "outcome-unknown" && !this.#isRepeatable) {
       // This request is over, but if the leader died in its sleep, the next one needs an election.
       const mayHaveLostLeader = !target.mayForward && next.mayForward && next.node !== target.node;
@@ -200,7 +200,7 @@ export class RequestToLeader<R extends RoutedRequest> {
     const rpcs = this.#rpcs;
     const { hints, silent } = rpcs.state;
     prestart(rpcs, () => readOrder(rpcs)[0]);
-    const { answer, node } = await toAny(rpcs, this.#attempts, whoLeads);
+    const { answer, node } = await askAnyNode(rpcs, this.#attempts, whoLeads);
     hints.named(rpcs.present, answer.leader);
     const leader = hints.leader(rpcs.present);
     const isReached = leader !== null && !silent.hasFailed(leader);
@@ -305,11 +305,11 @@ export class RequestToLeader<R extends RoutedRequest> {
       if (isOver()) throw attempts.problem();
       return whoLeads();
     };
-    // A majority must find the leader gone before an election succeeds. `toAny` begins with the nearest node
-    // only, so make the others start their pings now too.
+    // A majority must find the leader gone before an election succeeds. `askAnyNode` begins with the nearest
+    // node only, so make the others start their pings now too.
     const others = rpcs.nearestFirst().filter(({ id }) => id !== slow.id);
     for (const node of others.slice(1)) if (!rpcs.state.silent.hasFailed(node)) void rpcs.probe(node);
-    const found = await toAny(rpcs, attempts, build).catch(nullIfProblem);
+    const found = await askAnyNode(rpcs, attempts, build).catch(nullIfProblem);
     if (found === null || found.answer.leader === slow.id) return null;
     const leftMs = sentAt + HEDGE_DELAYS_MIN * hedgeMsOf(scope.env) - world.now();
     if (!this.#isRepeatable && leftMs > 0) await world.sleep(leftMs);

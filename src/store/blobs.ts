@@ -11,7 +11,7 @@
  */
 
 import { crc32c } from "../raft/crc32c.ts";
-import { damage } from "./checksums.ts";
+import { damageError } from "./checksums.ts";
 import type { Sql } from "./database.ts";
 import type { BlobReference, MapView } from "./map/keys.ts";
 import type { StoreMemory } from "./memory.ts";
@@ -85,11 +85,11 @@ export class Blobs {
   /** Reads a blob from the disk, and verifies it. */
   read(id: number): Uint8Array {
     const [row] = this.#sql.exec("SELECT checksum, data FROM blobs WHERE id = ?", id).toArray();
-    if (typeof row?.data !== "object" || row.data === null) throw damage(`blob ${id} is missing`);
+    if (typeof row?.data !== "object" || row.data === null) throw damageError(`blob ${id} is missing`);
 
     const value = new Uint8Array(row.data);
     if (blobChecksum(id, value) !== row.checksum)
-      throw damage(`blob ${id} is damaged`, { table: "blobs", rowid: id });
+      throw damageError(`blob ${id} is damaged`, { table: "blobs", rowid: id });
     return value;
   }
 

@@ -6,30 +6,30 @@
  * ```
  */
 
-import { viewOf } from "../base/bytes.ts";
+import { dataViewOf } from "../base/bytes.ts";
 import { type Codec, packShared, unpack } from "../base/packed.ts";
 import { crc32c } from "../raft/crc32c.ts";
-import { firstValue, type Sql, type SqlValue } from "./database.ts";
+import { queryFirstValue, type Sql, type SqlValue } from "./database.ts";
 import { StorageError, type SuspectRow } from "./errors.ts";
 
 const CHECKSUM_BYTES = 4;
 
-/** The buffer of `withChecksum`. A new one for each page would keep the garbage collector busy. */
+/** The buffer of `encodeWithChecksum`. A new one for each page would keep the garbage collector busy. */
 let shared = new Uint8Array(0);
 
 /** Encodes a value, after its CRC-32C. The next call overwrites the result, so pass it straight to SQLite. */
-export function withChecksum<T>(codec: Codec<T, unknown[]>, value: T): Uint8Array {
+export function encodeWithChecksum<T>(codec: Codec<T, unknown[]>, value: T): Uint8Array {
   const body = packShared(codec.write(value));
   const length = CHECKSUM_BYTES + body.length;
   if (shared.length < length) shared = new Uint8Array(length);
 
   shared.set(body, CHECKSUM_BYTES);
-  viewOf(shared).setUint32(0, crc32c(body));
+  dataViewOf(shared).setUint32(0, crc32c(body));
   return shared.subarray(0, length);
 }
 
 /**
- * The inverse of `withChecksum`. Throws `StorageError` if the column is missing or damaged.
+ * The inverse of `encodeWithChecksum`. Throws `StorageError` if the column is missing or damaged.
  *
  * A `CodecError` is no damage. The checksum has just shown that the bytes are those that were written, so the
  * mistake is a build's, and every node would report it.
@@ -45,12 +45,12 @@ export function readChecked<T>(
 
 /** Verifies a column, and returns its body. `what` names it in the `StorageError` that this may throw. */
 export function checkedBody(column: SqlValue | undefined, what: string, row?: SuspectRow): Uint8Array {
-  if (typeof column !== "object" || column === null) throw damage(`${what} is missing`);
+  if (typeof column !== "object" || column === null) throw damageError(`${what} is missing`);
 
   const bytes = new Uint8Array(column);
   const body = bytes.subarray(CHECKSUM_BYTES);
-  if (body.length === 0 || viewOf(bytes).getUint32(0) !== crc32c(body))
-    throw damage(`${what} is damaged`, row);
+  if (body.length === 0 || dataViewOf(bytes).getUint32(0) !== crc32c(body))
+    throw damageError(`${what} is damaged`, row);
   return body;
 }
 
@@ -61,9 +61,9 @@ export function readSingleRow<T>(
   codec: Codec<T, unknown[]>,
   what: string,
 ): T {
-  return readChecked(codec, firstValue(sql, `SELECT data FROM ${table}`), what, { table, rowid: 1 });
+  return readChecked(codec, queryFirstValue(sql, `SELECT data FROM ${table}`), what, { table, rowid: 1 });
 }
 
 /** The error for a damaged row. `message` must not quote a key, because no erasure would reach it there. */
-export const damage = (message: string, row?: SuspectRow): StorageError =>
+export const damageError = (message: string, row?: SuspectRow): StorageError =>
   new StorageError("damaged", message, row);

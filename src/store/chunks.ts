@@ -40,7 +40,7 @@ export const itemsOfChunk = (data: Uint8Array): readonly KeyValue[] =>
     .map(([key, value]) => [toText(key), toBytes(value)]);
 
 /** The entries whose data fits into `bytesMax`, and at least one. */
-export function firstEntries(entries: Iterable<Entry>, bytesMax: number): readonly Entry[] {
+export function entriesThatFit(entries: Iterable<Entry>, bytesMax: number): readonly Entry[] {
   const first: Entry[] = [];
   let bytes = 0;
   for (const entry of entries) {

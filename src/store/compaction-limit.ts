@@ -34,7 +34,7 @@ const TRAILING_SHARE = 1 / 32;
 const TRAILING_MAX: LogSize = { rows: 512, bytes: 2_097_152 };
 
 /** Whether a part of the log has reached either limit of `max`. */
-export const reaches = (size: LogSize, max: LogSize): boolean =>
+export const reachesSizeLimit = (size: LogSize, max: LogSize): boolean =>
   size.rows >= max.rows || size.bytes >= max.bytes;
 
 export class CompactionLimit {
@@ -71,7 +71,7 @@ export class CompactionLimit {
     if (index < this.#log.compacted.index) return false;
 
     const keptForIt = this.#log.sizeOf(index, this.#map.indexes.complete);
-    return !reaches(keptForIt, this.#options.catchUpMax);
+    return !reachesSizeLimit(keptForIt, this.#options.catchUpMax);
   }
 
   /**

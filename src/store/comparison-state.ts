@@ -1,6 +1,6 @@
 /** What a node stores for the comparison of replicas (`../node/comparison/`). */
 
-import { listOf, nullable, toBoolean, toNatural, toRaftIndex, toText, tuple } from "../base/packed.ts";
+import { listCodec, nullable, toBoolean, toNatural, toRaftIndex, toText, tuple } from "../base/packed.ts";
 import { type Index, type NodeId, toIndex } from "../raft/types.ts";
 
 /** How far the comparison has come. A *pass* goes over all keys, one range at a time. */
@@ -59,7 +59,7 @@ export const firstComparison: StoredComparison = {
   unconfirmedSince: null,
 };
 
-const nodeIds = listOf<NodeId>({ read: toNatural, write: (id) => id });
+const nodeIds = listCodec<NodeId>({ read: toNatural, write: (id) => id });
 
 export const comparisonCodec = tuple<StoredComparison>({
   progress: tuple<PassProgress>({
@@ -75,6 +75,6 @@ export const comparisonCodec = tuple<StoredComparison>({
   unconfirmedSince: nullable(toNatural),
 });
 
-export const differencesCodec = listOf(
+export const differencesCodec = listCodec(
   tuple<Difference>({ low: toNatural, high: toNatural, copies: nodeIds }),
 );

@@ -56,9 +56,12 @@ export function withFixedPlans(sql: Sql): Sql {
 }
 
 /** The values of a query with one column. */
-export const column = <T extends SqlValue>(sql: Sql, query: string, ...bindings: Binding[]): T[] =>
+export const queryColumn = <T extends SqlValue>(sql: Sql, query: string, ...bindings: Binding[]): T[] =>
   Array.from(sql.exec(query, ...bindings).raw<[T]>(), ([value]) => value);
 
 /** The first value of a query with one column, or null if it has no rows. */
-export const firstValue = <T extends SqlValue>(sql: Sql, query: string, ...bindings: Binding[]): T | null =>
-  column<T>(sql, query, ...bindings)[0] ?? null;
+export const queryFirstValue = <T extends SqlValue>(
+  sql: Sql,
+  query: string,
+  ...bindings: Binding[]
+): T | null => queryColumn<T>(sql, query, ...bindings)[0] ?? null;

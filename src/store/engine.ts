@@ -24,8 +24,8 @@ import type { MapChange, Payload } from "../base/map-change.ts";
 import { defaultStoreOptions, type LogSize, type StoreOptions } from "../base/store-options.ts";
 import { type Entry, type Index, invariant, toIndex } from "../raft/types.ts";
 import { Blobs } from "./blobs.ts";
-import { damage } from "./checksums.ts";
-import { CompactionLimit, type LogPins, reaches } from "./compaction-limit.ts";
+import { damageError } from "./checksums.ts";
+import { CompactionLimit, type LogPins, reachesSizeLimit } from "./compaction-limit.ts";
 import { type Database, withFixedPlans } from "./database.ts";
 import { Deletions } from "./deletions.ts";
 import type { CompactionPoint } from "./log-directory.ts";
@@ -99,7 +99,7 @@ export class StorageEngine {
 
     const { complete, begun } = this.#map.indexes;
     if (complete < this.#log.compacted.index || begun > this.#log.lastIndex)
-      throw damage("the checkpoint does not fit the log");
+      throw damageError("the checkpoint does not fit the log");
 
     this.#commitIndex = begun;
     this.#appliedIndex = complete;
@@ -192,7 +192,7 @@ export class StorageEngine {
   /** Whether so many committed entries wait for memory that the node must take no new ones. */
   get isBacklogged(): boolean {
     const backlog = this.#log.sizeOf(this.#appliedIndex, this.#commitIndex);
-    return reaches(backlog, this.#options.replayMax);
+    return reachesSizeLimit(backlog, this.#options.replayMax);
   }
 
   /**
@@ -241,7 +241,7 @@ export class StorageEngine {
 
   /** Requests a checkpoint only if the next wake would replay too much. So a lone append pays for none. */
   prepareSleep(): void {
-    if (reaches(this.replaySize, this.#options.replayAsleepMax)) this.requestCheckpoint();
+    if (reachesSizeLimit(this.replaySize, this.#options.replayAsleepMax)) this.requestCheckpoint();
   }
 
   /**
@@ -395,6 +395,6 @@ export class StorageEngine {
     if (complete < this.#lastVacuumIndex) return true;
 
     const isRequested = complete < this.#wantedIndex;
-    return isRequested || this.lacksMemory || reaches(this.replaySize, this.#options.replayMax);
+    return isRequested || this.lacksMemory || reachesSizeLimit(this.replaySize, this.#options.replayMax);
   }
 }

@@ -36,20 +36,20 @@ export const isCorruptFile = (error: unknown): boolean =>
 
 export const CORRUPT_FILE = "the database file is corrupt";
 
-export const corruptFile = (): StorageError => new StorageError("damaged", CORRUPT_FILE);
+export const corruptFileError = (): StorageError => new StorageError("damaged", CORRUPT_FILE);
 
 /** The damage that an error reports, or null if it is another error. */
-export function damageIn(error: unknown): StorageError | null {
-  if (isCorruptFile(error)) return corruptFile();
+export function asDamageError(error: unknown): StorageError | null {
+  if (isCorruptFile(error)) return corruptFileError();
   return isFault(error, "damaged") ? error : null;
 }
 
 /** The result of `read`, or null if it meets damage. */
-export function ifIntact<T>(read: () => T): T | null {
+export function nullIfDamaged<T>(read: () => T): T | null {
   try {
     return read();
   } catch (error) {
-    if (damageIn(error) !== null) return null;
+    if (asDamageError(error) !== null) return null;
     throw error;
   }
 }

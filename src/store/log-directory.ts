@@ -3,7 +3,7 @@
  * rewrites it. So its size must not follow the log's, which can be a million rows (decision 53).
  */
 
-import { listOf, nullable, toNatural, toRaftIndex, tuple } from "../base/packed.ts";
+import { listCodec, nullable, toNatural, toRaftIndex, tuple } from "../base/packed.ts";
 import type { Index, Term } from "../raft/types.ts";
 
 /** The last entry that the log has dropped. */
@@ -55,10 +55,10 @@ export interface Directory extends Extents {
 export const directoryCodec = tuple<Directory>({
   compacted: tuple<CompactionPoint>({ index: toRaftIndex, term: toNatural }),
   first: toNatural,
-  runs: listOf(tuple<Run>({ id: toNatural, count: toNatural })),
-  spares: listOf({ read: toNatural, write: (id) => id }),
-  rewinds: listOf(tuple<Rewind>({ number: toNatural, from: toRaftIndex })),
-  vacuums: listOf(tuple<Vacuum>({ index: toRaftIndex, deadline: nullable(toNatural) })),
+  runs: listCodec(tuple<Run>({ id: toNatural, count: toNatural })),
+  spares: listCodec({ read: toNatural, write: (id) => id }),
+  rewinds: listCodec(tuple<Rewind>({ number: toNatural, from: toRaftIndex })),
+  vacuums: listCodec(tuple<Vacuum>({ index: toRaftIndex, deadline: nullable(toNatural) })),
   vacuumDueAt: nullable(toNatural),
   rowsWritten: toNatural,
 });
@@ -92,7 +92,7 @@ export function nextExtent({ runs, spares }: Extents): number {
 }
 
 /** Adds an extent to the end of the log. */
-export function withExtent({ runs, spares }: Extents, id: number): Extents {
+export function appendExtent({ runs, spares }: Extents, id: number): Extents {
   const last = runs.at(-1);
   const continues = last !== undefined && last.id + last.count === id;
   return {
@@ -102,7 +102,7 @@ export function withExtent({ runs, spares }: Extents, id: number): Extents {
 }
 
 /** Turns the first extents of the log into spares. */
-export function withoutFirst({ runs, spares }: Extents, extents: number): Extents {
+export function releaseFirstExtents({ runs, spares }: Extents, extents: number): Extents {
   const freed: number[] = [];
   const kept: Run[] = [];
   for (const { id, count } of runs) {

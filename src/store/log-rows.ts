@@ -21,21 +21,28 @@
 
 import { crc32c } from "../raft/crc32c.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
-import { damage, readChecked, readSingleRow, withChecksum } from "./checksums.ts";
-import { firstValue, type Sql } from "./database.ts";
+import { damageError, encodeWithChecksum, readChecked, readSingleRow } from "./checksums.ts";
+import { queryFirstValue, type Sql } from "./database.ts";
 import {
+  appendExtent,
   type CompactionPoint,
   type Directory,
   directoryCodec,
   extentAt,
   extentCount,
   nextExtent,
+  releaseFirstExtents,
   type Vacuum,
-  withExtent,
-  withoutFirst,
 } from "./log-directory.ts";
 import { RowCounter } from "./row-counter.ts";
-import { blankHeader, dataIfIntact, headerCodec, type RowHeader, rowAt, verifyLogRow } from "./row-header.ts";
+import {
+  blankHeader,
+  dataIfIntact,
+  headerCodec,
+  type RowHeader,
+  suspectLogRow,
+  verifyLogRow,
+} from "./row-header.ts";
 
 export const EXTENT_ROWS = 64;
 
@@ -72,7 +79,7 @@ export class LogRows {
     const start = extentStart(first) + (extentCount(this.#directory) - 1) * EXTENT_ROWS;
     const headers = this.#readExtent(start);
     const used = headers.findLastIndex(({ number }) => number >= start) + 1;
-    if (used === headers.length) throw damage("the end of the log is missing");
+    if (used === headers.length) throw damageError("the end of the log is missing");
     this.#allocated = start + headers.length;
     this.#next = start + used;
 
@@ -99,7 +106,7 @@ export class LogRows {
 
     sql.exec("CREATE TABLE IF NOT EXISTS wal (slot INTEGER PRIMARY KEY, header BLOB, data BLOB)");
     sql.exec("CREATE TABLE IF NOT EXISTS wal_directory (data BLOB)");
-    sql.exec("INSERT INTO wal_directory VALUES (?)", withChecksum(directoryCodec, directory));
+    sql.exec("INSERT INTO wal_directory VALUES (?)", encodeWithChecksum(directoryCodec, directory));
     for (let slot = 0; slot < EXTENT_ROWS; slot += 1) allocate(sql, slot);
   }
 
@@ -122,13 +129,13 @@ export class LogRows {
 
   header(number: number): RowHeader {
     const header = this.#headers.get(number) ?? this.#readHeader(number);
-    if (header.number !== number) throw damage(`row ${number} of the log is stale`);
+    if (header.number !== number) throw damageError(`row ${number} of the log is stale`);
     return header;
   }
 
   data(header: RowHeader): Uint8Array {
     const slot = this.#slotOf(header.number);
-    const stored = firstValue(this.#sql, "SELECT data FROM wal WHERE slot = ?", slot);
+    const stored = queryFirstValue(this.#sql, "SELECT data FROM wal WHERE slot = ?", slot);
     const data = dataIfIntact(header, stored);
     if (data !== null) return data;
 
@@ -136,7 +143,7 @@ export class LogRows {
     // itself, and a later start must not take that for a misreading.
     const what = `row ${header.number} of the log`;
     verifyLogRow(this.#sql, slot, what);
-    throw damage(`${what} is stale`);
+    throw damageError(`${what} is stale`);
   }
 
   /**
@@ -162,7 +169,7 @@ export class LogRows {
 
     const found = lastWhere(start, end, (number) => probe(number).from <= index);
     const row = this.header(found);
-    if (row.from > index) throw damage(`the log has no row for entry ${index}`);
+    if (row.from > index) throw damageError(`the log has no row for entry ${index}`);
 
     const nextFrom = found + 1 < end ? this.header(found + 1).from : Infinity;
     return { row, until: Math.min(until, nextFrom) };
@@ -189,9 +196,14 @@ export class LogRows {
     };
 
     const update = "UPDATE wal SET header = ?, data = ? WHERE slot = ?";
-    const cursor = this.#sql.exec(update, withChecksum(headerCodec, header), data, this.#slotOf(number));
+    const cursor = this.#sql.exec(
+      update,
+      encodeWithChecksum(headerCodec, header),
+      data,
+      this.#slotOf(number),
+    );
     // An update of a row that has vanished succeeds. The node would acknowledge entries that it never stored.
-    if (cursor.rowsWritten === 0) throw damage(`row ${number} of the log is missing`);
+    if (cursor.rowsWritten === 0) throw damageError(`row ${number} of the log is missing`);
 
     this.#noteRewind(header);
     this.#cache(number, header);
@@ -217,7 +229,7 @@ export class LogRows {
     if (!isSpare) allocate(this.#sql, id * EXTENT_ROWS);
 
     this.#allocated += isSpare ? EXTENT_ROWS : 1;
-    this.#write(withExtent(this.#directory, id));
+    this.#write(appendExtent(this.#directory, id));
   }
 
   #ensureExists(number: number): void {
@@ -234,7 +246,7 @@ export class LogRows {
       this.#headers.delete(number);
     }
 
-    const extents = withoutFirst(this.#directory, this.#extentOf(first));
+    const extents = releaseFirstExtents(this.#directory, this.#extentOf(first));
     const keptRewinds = rewinds.filter(({ number }) => number > first);
     this.#write({ ...extents, first, compacted, rewinds: keptRewinds });
   }
@@ -273,7 +285,7 @@ export class LogRows {
     const number = wanted >= first && wanted < this.#next ? wanted : first;
 
     const { header, data } = verifyLogRow(this.#sql, this.#slotOf(number), `row ${number} of the log`);
-    if (header.number !== number) throw damage(`row ${number} of the log is stale`);
+    if (header.number !== number) throw damageError(`row ${number} of the log is stale`);
     this.#scrubbed = number;
     return data;
   }
@@ -289,12 +301,12 @@ export class LogRows {
   #clear(number: number, count: number): void {
     const slot = this.#slotOf(number);
     const update = "UPDATE wal SET header = ?, data = x'' WHERE slot >= ? AND slot < ? AND length(data) > 0";
-    this.#sql.exec(update, withChecksum(headerCodec, blankHeader), slot, slot + count);
+    this.#sql.exec(update, encodeWithChecksum(headerCodec, blankHeader), slot, slot + count);
   }
 
   #write(change: Partial<Directory>): void {
     this.#directory = { ...this.#directory, ...change, rowsWritten: this.#counter.next() };
-    this.#sql.exec("UPDATE wal_directory SET data = ?", withChecksum(directoryCodec, this.#directory));
+    this.#sql.exec("UPDATE wal_directory SET data = ?", encodeWithChecksum(directoryCodec, this.#directory));
   }
 
   /** The position in the log of the extent that has a row. The first extent in use is 0. */
@@ -304,14 +316,14 @@ export class LogRows {
 
   #slotOf(number: number): number {
     const id = extentAt(this.#directory, this.#extentOf(number));
-    if (id === null) throw damage(`the log's directory lacks row ${number}`);
+    if (id === null) throw damageError(`the log's directory lacks row ${number}`);
     return id * EXTENT_ROWS + (number % EXTENT_ROWS);
   }
 
   #readHeader(number: number): RowHeader {
     const slot = this.#slotOf(number);
-    const stored = firstValue(this.#sql, "SELECT header FROM wal WHERE slot = ?", slot);
-    const header = readChecked(headerCodec, stored, `row ${number} of the log`, rowAt(slot));
+    const stored = queryFirstValue(this.#sql, "SELECT header FROM wal WHERE slot = ?", slot);
+    const header = readChecked(headerCodec, stored, `row ${number} of the log`, suspectLogRow(slot));
     this.#cache(number, header);
     return header;
   }
@@ -326,10 +338,10 @@ export class LogRows {
     const slot = this.#slotOf(start);
     const query = "SELECT slot, header FROM wal WHERE slot >= ? AND slot < ? ORDER BY slot";
     const stored = this.#sql.exec(query, slot, slot + EXTENT_ROWS).toArray();
-    if (stored.some((row, at) => row.slot !== slot + at)) throw damage("a row of the log is missing");
+    if (stored.some((row, at) => row.slot !== slot + at)) throw damageError("a row of the log is missing");
 
     return stored.map(({ header }, at) =>
-      readChecked(headerCodec, header, "a header in the log", rowAt(slot + at)),
+      readChecked(headerCodec, header, "a header in the log", suspectLogRow(slot + at)),
     );
   }
 }
@@ -356,5 +368,5 @@ function lastWhere(start: number, end: number, test: (number: number) => boolean
 }
 
 function allocate(sql: Sql, slot: number): void {
-  sql.exec("INSERT INTO wal VALUES (?, ?, x'')", slot, withChecksum(headerCodec, blankHeader));
+  sql.exec("INSERT INTO wal VALUES (?, ?, x'')", slot, encodeWithChecksum(headerCodec, blankHeader));
 }

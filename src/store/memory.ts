@@ -4,7 +4,7 @@
  */
 
 import { LRUCache } from "lru-cache";
-import { Rebuildable } from "../base/rebuildable.ts";
+import { RebuildableCache } from "../base/rebuildable.ts";
 
 export interface MemoryLimits {
   /** The limit for decoded pages and rows. */
@@ -19,15 +19,15 @@ export const defaultMemoryLimits: MemoryLimits = { cacheBytes: 4_000_000, change
 export class StoreMemory {
   readonly #cacheBytes: number;
   /** After a rebuild, what was cached stays with its store, but is not counted any more. */
-  readonly #cache: Rebuildable<LRUCache<object, () => void>>;
+  readonly #cache: RebuildableCache<LRUCache<object, () => void>>;
   /** After a rebuild, each store has to reserve its room again. */
-  readonly #changes: Rebuildable<LRUCache<symbol, true>>;
+  readonly #changes: RebuildableCache<LRUCache<symbol, true>>;
 
   constructor({ cacheBytes, changeBytes } = defaultMemoryLimits) {
     const dispose = (forget: () => void): void => forget();
     this.#cacheBytes = cacheBytes;
-    this.#cache = new Rebuildable(() => new LRUCache({ maxSize: cacheBytes, dispose }));
-    this.#changes = new Rebuildable(() => new LRUCache({ maxSize: changeBytes }));
+    this.#cache = new RebuildableCache(() => new LRUCache({ maxSize: cacheBytes, dispose }));
+    this.#changes = new RebuildableCache(() => new LRUCache({ maxSize: changeBytes }));
   }
 
   /** Counts an item that its owner has cached. `forget` is called when it must go, which may be at once. */

@@ -18,18 +18,18 @@
  */
 
 import type { KeyRange, MapChange } from "../base/map-change.ts";
-import { listOf, toNatural, toRaftIndex, toText, tuple } from "../base/packed.ts";
+import { listCodec, toNatural, toRaftIndex, toText, tuple } from "../base/packed.ts";
 import type { StoreOptions } from "../base/store-options.ts";
 import { type Index, invariant, toIndex } from "../raft/types.ts";
 import { BlobScrubber } from "./blob-scrubber.ts";
 import type { Blobs } from "./blobs.ts";
-import { readSingleRow, withChecksum } from "./checksums.ts";
+import { encodeWithChecksum, readSingleRow } from "./checksums.ts";
 import type { Database, Sql } from "./database.ts";
 import { DEFERRED_RANGES_MAX, DeferredRanges } from "./deferred-ranges.ts";
 import { AFTER_KEYS, type BlobReference, type KeyValue, type MapView } from "./map/keys.ts";
 import { Memtable } from "./map/memtable.ts";
 import type { StoreMemory } from "./memory.ts";
-import { paginate, SMALL_SHARE } from "./page-cuts.ts";
+import { paginate, SMALL_PAGE_FRACTION } from "./page-cuts.ts";
 import { PageMerge, type PageUpdate } from "./page-merge.ts";
 import { PageTable, type SnapshotTarget } from "./page-table.ts";
 import type { RowCounter } from "./row-counter.ts";
@@ -53,7 +53,7 @@ export const indexesCodec = tuple<CheckpointRow>({
   complete: toRaftIndex,
   begun: toRaftIndex,
   rowsWritten: toNatural,
-  deferred: listOf(tuple<KeyRange>({ from: toText, until: toText })),
+  deferred: listCodec(tuple<KeyRange>({ from: toText, until: toText })),
 });
 
 /** Throws `StorageError`. */
@@ -134,7 +134,7 @@ export class OrderedMap implements MapView {
     const none = { complete: toIndex(0), begun: toIndex(0), rowsWritten: 0, deferred: [] };
     PageTable.create(sql);
     sql.exec("CREATE TABLE IF NOT EXISTS checkpoint (data BLOB)");
-    sql.exec("INSERT INTO checkpoint VALUES (?)", withChecksum(indexesCodec, none));
+    sql.exec("INSERT INTO checkpoint VALUES (?)", encodeWithChecksum(indexesCodec, none));
   }
 
   get indexes(): CheckpointIndexes {
@@ -287,7 +287,7 @@ export class OrderedMap implements MapView {
 
   #writeIndexes(indexes: CheckpointIndexes): void {
     const row = { ...indexes, rowsWritten: this.#counter.next(), deferred: this.#deferred.ranges };
-    this.#database.sql.exec("UPDATE checkpoint SET data = ?", withChecksum(indexesCodec, row));
+    this.#database.sql.exec("UPDATE checkpoint SET data = ?", encodeWithChecksum(indexesCodec, row));
     this.#indexes = indexes;
   }
 
@@ -308,7 +308,10 @@ export class OrderedMap implements MapView {
 
     // A page that has become small joins the next. This is also how a large range goes: each of its pages
     // comes out empty.
-    while (merge.hasShrunkBelow(SMALL_SHARE * pageBytes) && merge.oldBytes + merge.releasedBytes < room)
+    while (
+      merge.hasShrunkBelow(SMALL_PAGE_FRACTION * pageBytes) &&
+      merge.oldBytes + merge.releasedBytes < room
+    )
       merge.append(this.#pages.pageAfter(merge.last));
     this.#deferred.remove({ from: merge.first.from, until: merge.reached });
 

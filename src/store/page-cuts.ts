@@ -3,7 +3,7 @@
 import { itemBytes, MapPage, type PageItem } from "./page.ts";
 
 /** A page that shrinks below this share of the largest size joins its neighbor. */
-export const SMALL_SHARE = 0.25;
+export const SMALL_PAGE_FRACTION = 0.25;
 
 /** Cuts the items of a range into pages of at most `bytesMax`. A larger value gets a page of its own. */
 export function paginate(
@@ -37,7 +37,7 @@ function bestCut(items: readonly PageItem[], first: number, restBytes: number, b
     bytes += item ? itemBytes(item) : 0;
     if (bytes > bytesMax) break;
 
-    const isBalanced = Math.min(bytes, restBytes - bytes) >= SMALL_SHARE * bytesMax;
+    const isBalanced = Math.min(bytes, restBytes - bytes) >= SMALL_PAGE_FRACTION * bytesMax;
     const cost = isBalanced ? costOfCut(separatorAt(items, at)) : Infinity;
     if (cost <= best.cost) best = { at, cost };
   }

@@ -15,8 +15,8 @@
 import type { KeyRange } from "../base/map-change.ts";
 import { invariant } from "../raft/types.ts";
 import type { StoredValue } from "./blobs.ts";
-import { damage, readChecked, withChecksum } from "./checksums.ts";
-import { firstValue, type Sql, type SqlValue } from "./database.ts";
+import { damageError, encodeWithChecksum, readChecked } from "./checksums.ts";
+import { queryFirstValue, type Sql, type SqlValue } from "./database.ts";
 import { keyTree } from "./map/key-tree.ts";
 import { AFTER_KEYS, type KeyValue, type MapView } from "./map/keys.ts";
 import type { StoreMemory } from "./memory.ts";
@@ -65,7 +65,7 @@ export class PageTable implements MapView<StoredValue> {
   pageAt(key: string): MapPage {
     const cached = this.#usesCache ? this.#cached.getPairOrNextLower(key)?.[1] : undefined;
     const page = cached !== undefined && key < cached.until ? cached : this.#read("<=", key);
-    if (key >= page.until) throw damage("a page is missing");
+    if (key >= page.until) throw damageError("a page is missing");
 
     if (this.#usesCache) this.#memory.touch(page);
     return page;
@@ -73,14 +73,14 @@ export class PageTable implements MapView<StoredValue> {
 
   pageAfter({ until }: MapPage): MapPage {
     const page = this.pageAt(until);
-    if (page.from !== until) throw damage("two pages overlap");
+    if (page.from !== until) throw damageError("two pages overlap");
     return page;
   }
 
   pageBefore({ from }: MapPage): MapPage {
     const cached = this.#cached.nextLowerPair(from)?.[1];
     const page = cached?.until === from ? cached : this.#read("<", from);
-    if (page.until !== from) throw damage("two pages don't meet");
+    if (page.until !== from) throw damageError("two pages don't meet");
     return page;
   }
 
@@ -168,13 +168,13 @@ export class PageTable implements MapView<StoredValue> {
   scrub(seed: number): MapPage {
     const query =
       "SELECT start FROM pages WHERE rowid > ? % (SELECT max(rowid) FROM pages) ORDER BY rowid LIMIT 1";
-    const previousStart = this.#scrubbedFrom ?? firstValue<string>(this.#sql, query, seed);
+    const previousStart = this.#scrubbedFrom ?? queryFirstValue<string>(this.#sql, query, seed);
     // The first page starts at "". From there, the scrubber wraps around to the last page.
     const end = previousStart || AFTER_KEYS;
 
     const page = this.#readUncached("<", end);
     const { from, until } = page;
-    if (until < end) throw damage("a page is missing");
+    if (until < end) throw damageError("a page is missing");
 
     this.#scrubbedFrom = from;
     return page;
@@ -194,12 +194,12 @@ export class PageTable implements MapView<StoredValue> {
   rowAfter(place: string): number | null {
     const query = "SELECT rowid FROM pages WHERE start <= ? ORDER BY start DESC LIMIT 1";
     const [first] = this.scan(place, AFTER_KEYS);
-    return first === undefined ? null : firstValue<number>(this.#sql, query, first[0]);
+    return first === undefined ? null : queryFirstValue<number>(this.#sql, query, first[0]);
   }
 
   /** Where the page in a row begins, or null if that row is gone. */
   startOfRow(row: number): string | null {
-    return firstValue<string>(this.#sql, "SELECT start FROM pages WHERE rowid = ?", row);
+    return queryFirstValue<string>(this.#sql, "SELECT start FROM pages WHERE rowid = ?", row);
   }
 
   #read(comparison: "<" | "<=", key: string): MapPage {
@@ -216,7 +216,7 @@ export class PageTable implements MapView<StoredValue> {
 
     const suspect = row && ({ table: "pages", rowid: row.rowid } as const);
     const page = new MapPage(readChecked(pageCodec, row?.data, "a page", suspect));
-    if (page.from !== row?.start) throw damage("a page is in the wrong row");
+    if (page.from !== row?.start) throw damageError("a page is in the wrong row");
     return page;
   }
 
@@ -233,7 +233,7 @@ export class PageTable implements MapView<StoredValue> {
   }
 }
 
-const rowOf = ({ stored }: MapPage): Uint8Array => withChecksum(pageCodec, stored);
+const rowOf = ({ stored }: MapPage): Uint8Array => encodeWithChecksum(pageCodec, stored);
 
 function insert(sql: Sql, page: MapPage): void {
   sql.exec("INSERT INTO pages VALUES (?, ?, ?)", page.from, page.blobBytes(), rowOf(page));

@@ -12,8 +12,8 @@
  * ```
  */
 
-import { ByteWriter, concat, viewOf } from "../base/bytes.ts";
-import { listOf, toBytes, toNatural, toText, tuple } from "../base/packed.ts";
+import { ByteWriter, concat, dataViewOf } from "../base/bytes.ts";
+import { listCodec, toBytes, toNatural, toText, tuple } from "../base/packed.ts";
 import type { StoredValue } from "./blobs.ts";
 import type { BlobReference, KeyValue, MapView } from "./map/keys.ts";
 
@@ -43,7 +43,7 @@ export const pageCodec = tuple<StoredPage>({
   keys: toBytes,
   ends: toBytes,
   values: toBytes,
-  blobs: listOf(tuple<PageBlob>({ at: toNatural, id: toNatural, length: toNatural })),
+  blobs: listCodec(tuple<PageBlob>({ at: toNatural, id: toNatural, length: toNatural })),
 });
 
 const END_BYTES = 4;
@@ -82,7 +82,7 @@ export class MapPage implements MapView<StoredValue> {
     this.from = stored.from;
     this.until = stored.until;
     this.#keys = stored.keys.length === 0 ? [] : decoder.decode(stored.keys).split("\n");
-    this.#ends = viewOf(stored.ends);
+    this.#ends = dataViewOf(stored.ends);
     this.#blobs = new Map(stored.blobs.map((blob) => [blob.at, blob]));
   }
 

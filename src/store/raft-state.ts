@@ -9,7 +9,7 @@
 
 import {
   type Codec,
-  listOf,
+  listCodec,
   nullable,
   pack,
   packEntry,
@@ -70,7 +70,7 @@ const sleepStateCodec: Codec<Required<SleepState> | null> = nullable(
     leader: toNatural,
     index: toRaftIndex,
     round: toNatural,
-    absent: listOf({ read: toNatural, write: (id) => id }),
+    absent: listCodec({ read: toNatural, write: (id) => id }),
   }),
 );
 
@@ -117,7 +117,7 @@ export interface StoredPins {
 }
 
 export const raftMetadataCodec = tuple<RaftMetadata>({
-  configurations: listOf({ write: packEntry, read: unpackEntry }),
+  configurations: listCodec({ write: packEntry, read: unpackEntry }),
   incomingSnapshot: nullable(
     tuple<IncomingSnapshot>({ baseIndex: toRaftIndex, next: toText, consistentIndex: toRaftIndex }),
   ),

@@ -11,11 +11,11 @@ import { Raft } from "../raft/raft.ts";
 import type { Persist } from "../raft/ready.ts";
 import { type MapReader, SCAN_START, type SnapshotWrite } from "../raft/snapshot.ts";
 import { type Entry, type Index, type LogReader, toIndex } from "../raft/types.ts";
-import { withChecksum } from "./checksums.ts";
-import { firstEntries, itemsOfChunk, scanChunk } from "./chunks.ts";
+import { encodeWithChecksum } from "./checksums.ts";
+import { entriesThatFit, itemsOfChunk, scanChunk } from "./chunks.ts";
 import type { VacuumWait } from "./compaction-limit.ts";
 import { type Difference, firstComparison, type StoredComparison } from "./comparison-state.ts";
-import { column, type Database, type Sql } from "./database.ts";
+import { type Database, queryColumn, type Sql } from "./database.ts";
 import { type StateMachine, StorageEngine } from "./engine.ts";
 import { LaggingMembers } from "./lagging-members.ts";
 import type { MapView } from "./map/keys.ts";
@@ -91,7 +91,10 @@ export class RaftStore {
     database.transactionSync(() => {
       StorageEngine.create(database, encodeRowState(state, extras));
       database.sql.exec("CREATE TABLE IF NOT EXISTS raft_metadata (data BLOB)");
-      database.sql.exec("INSERT INTO raft_metadata VALUES (?)", withChecksum(raftMetadataCodec, metadata));
+      database.sql.exec(
+        "INSERT INTO raft_metadata VALUES (?)",
+        encodeWithChecksum(raftMetadataCodec, metadata),
+      );
     });
   }
 
@@ -100,7 +103,7 @@ export class RaftStore {
     const tables = ["wal", "pages", "blobs", "wal_directory", "checkpoint", "raft_metadata"];
     return tables.some((table) => {
       const some = `SELECT rowid FROM ${table} LIMIT ${DELETED_ROWS_MAX}`;
-      const deleted = column(sql, `DELETE FROM ${table} WHERE rowid IN (${some}) RETURNING 1`);
+      const deleted = queryColumn(sql, `DELETE FROM ${table} WHERE rowid IN (${some}) RETURNING 1`);
       return deleted.length === DELETED_ROWS_MAX;
     });
   }
@@ -341,7 +344,7 @@ export class RaftStore {
 
   #writeMetadata(change: Partial<RaftMetadata>): void {
     this.#metadata = { ...this.#metadata, ...change };
-    const data = withChecksum(raftMetadataCodec, this.#metadata);
+    const data = encodeWithChecksum(raftMetadataCodec, this.#metadata);
     this.#database.sql.exec("UPDATE raft_metadata SET data = ?", data);
   }
 
@@ -350,7 +353,7 @@ export class RaftStore {
     const { log } = this.#engine;
     return {
       term: (index) => log.term(index),
-      entries: (from, to, bytesMax) => firstEntries(log.entries(from, to), bytesMax),
+      entries: (from, to, bytesMax) => entriesThatFit(log.entries(from, to), bytesMax),
       configuration: (upTo) => this.#configuration(upTo),
     };
   }

@@ -9,16 +9,16 @@
 
 import { Blobs } from "./blobs.ts";
 import { checkedBody } from "./checksums.ts";
-import { firstValue, type Sql } from "./database.ts";
-import { ifIntact, type SuspectRow } from "./errors.ts";
+import { queryFirstValue, type Sql } from "./database.ts";
+import { nullIfDamaged, type SuspectRow } from "./errors.ts";
 import { StoreMemory } from "./memory.ts";
 import { verifyLogRow } from "./row-header.ts";
 
 export const passesRecheck = (sql: Sql, row: SuspectRow): boolean =>
-  ifIntact(() => verify(sql, row)) !== null;
+  nullIfDamaged(() => verify(sql, row)) !== null;
 
 function verify(sql: Sql, { table, rowid }: SuspectRow): object {
   if (table === "wal") return verifyLogRow(sql, rowid, "the row");
   if (table === "blobs") return new Blobs(sql, new StoreMemory()).read(rowid);
-  return checkedBody(firstValue(sql, `SELECT data FROM ${table} WHERE rowid = ?`, rowid), "the row");
+  return checkedBody(queryFirstValue(sql, `SELECT data FROM ${table} WHERE rowid = ?`, rowid), "the row");
 }

@@ -14,7 +14,7 @@
 import { concat } from "../base/bytes.ts";
 import type { Payload } from "../base/map-change.ts";
 import {
-  listOf,
+  listCodec,
   nullable,
   pack,
   packEntry,
@@ -32,7 +32,7 @@ import type { BlobReference } from "./map/keys.ts";
 import type { StoreMemory } from "./memory.ts";
 
 /** Stands for the payload that was cut out of an entry. The blob ends with those bytes. */
-export interface Stub extends BlobReference {
+export interface PayloadStub extends BlobReference {
   readonly index: Index;
   /** The only key of the map that can refer to the blob. */
   readonly key: string;
@@ -46,14 +46,14 @@ export interface RowData {
   readonly entries: readonly Entry[];
   /** The node's `RowState`, encoded. If a write takes several rows, only the last one has it. */
   readonly state: Uint8Array | null;
-  readonly stubs: readonly Stub[];
+  readonly stubs: readonly PayloadStub[];
 }
 
 export const dataCodec = tuple<RowData>({
-  entries: listOf({ write: packEntry, read: unpackEntry }),
+  entries: listCodec({ write: packEntry, read: unpackEntry }),
   state: nullable(toBytes),
-  stubs: listOf(
-    tuple<Stub>({
+  stubs: listCodec(
+    tuple<PayloadStub>({
       index: toRaftIndex,
       key: toText,
       id: toNatural,
@@ -78,7 +78,11 @@ export const OVERHEAD_BYTES = 300;
 const SHARED_BUFFER_MAX = 1.25;
 
 /** Cuts a write into rows of about `rowBytes`. The state comes last, in a row of its own if it must. */
-export function inRows(entries: readonly Entry[], state: Uint8Array, rowBytes: number): readonly RowData[] {
+export function splitIntoRows(
+  entries: readonly Entry[],
+  state: Uint8Array,
+  rowBytes: number,
+): readonly RowData[] {
   const full: RowData[] = [];
   let open: Entry[] = [];
   let bytes = 0;
@@ -108,7 +112,7 @@ export class LargeEntries {
   readonly #memory: StoreMemory;
   /** Whole entries, by the id of their blob. */
   readonly #cached = new Map<number, Entry>();
-  readonly #stubs = new WeakMap<Entry, Stub>();
+  readonly #stubs = new WeakMap<Entry, PayloadStub>();
 
   constructor(blobs: Blobs, memory: StoreMemory) {
     this.blobs = blobs;
@@ -117,7 +121,7 @@ export class LargeEntries {
 
   /** Writes the blobs from the id `firstId` on, and returns the rest of the row. It needs a transaction. */
   divide(row: RowData, payloads: ReadonlyMap<Entry, Payload>, firstId: number): RowData {
-    const stubs: Stub[] = [];
+    const stubs: PayloadStub[] = [];
     const rowBytes = row.entries.reduce((sum, { data }) => sum + data.length, 0);
     let id = firstId;
 
@@ -156,18 +160,18 @@ export class LargeEntries {
   }
 
   /** The stub of an entry that `whole` has returned, if it has one. */
-  stubOf(entry: Entry): Stub | null {
+  stubOf(entry: Entry): PayloadStub | null {
     return this.#stubs.get(entry) ?? null;
   }
 
-  #join(entry: Entry, { id, length, payloadAt, payloadBytes }: Stub): Entry {
+  #join(entry: Entry, { id, length, payloadAt, payloadBytes }: PayloadStub): Entry {
     const head = entry.data.subarray(0, payloadAt);
     const payload = this.blobs.read(id).subarray(length - payloadBytes);
     const rest = entry.data.subarray(payloadAt);
     return { ...entry, data: concat([head, payload, rest]) };
   }
 
-  #cache(stub: Stub, entry: Entry): Entry {
+  #cache(stub: PayloadStub, entry: Entry): Entry {
     const cached = this.#cached;
     cached.set(stub.id, entry);
     this.#stubs.set(entry, stub);

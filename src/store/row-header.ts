@@ -12,7 +12,7 @@
 import { toNatural, toRaftIndex, tuple } from "../base/packed.ts";
 import { crc32c } from "../raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../raft/types.ts";
-import { damage, readChecked } from "./checksums.ts";
+import { damageError, readChecked } from "./checksums.ts";
 import type { Sql, SqlValue } from "./database.ts";
 import type { SuspectRow } from "./errors.ts";
 
@@ -64,14 +64,14 @@ export const blankHeader = {
   blobBytes: 0,
 };
 
-export const rowAt = (slot: number): SuspectRow => ({ table: "wal", rowid: slot });
+export const suspectLogRow = (slot: number): SuspectRow => ({ table: "wal", rowid: slot });
 
 /** Reads a slot past the cache, and verifies both of its checksums. Throws `StorageError`. */
 export function verifyLogRow(sql: Sql, slot: number, what: string) {
   const [row] = sql.exec("SELECT header, data FROM wal WHERE slot = ?", slot).toArray();
-  const header = readChecked(headerCodec, row?.header, what, rowAt(slot));
+  const header = readChecked(headerCodec, row?.header, what, suspectLogRow(slot));
   const data = dataIfIntact(header, row?.data);
-  if (data === null) throw damage(`${what} is damaged`, rowAt(slot));
+  if (data === null) throw damageError(`${what} is damaged`, suspectLogRow(slot));
   return { header, data };
 }
 

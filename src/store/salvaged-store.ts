@@ -6,10 +6,10 @@
 import type { KeyRange } from "../base/map-change.ts";
 import { type Entry, type Index, type Term, toIndex } from "../raft/types.ts";
 import { Blobs } from "./blobs.ts";
-import { firstValue, type Sql } from "./database.ts";
+import { queryFirstValue, type Sql } from "./database.ts";
 import { DeferredRanges } from "./deferred-ranges.ts";
 import type { StateMachine } from "./engine.ts";
-import { ifIntact } from "./errors.ts";
+import { nullIfDamaged } from "./errors.ts";
 import type { CompactionPoint } from "./log-directory.ts";
 import { LogRows } from "./log-rows.ts";
 import { AFTER_KEYS, type KeyValue, keyAfter, type MapView } from "./map/keys.ts";
@@ -44,12 +44,12 @@ export class SalvagedStore {
   #lastRead: { readonly number: number; readonly data: RowData | null } | null = null;
 
   constructor(sql: Sql, machine: StateMachine) {
-    const { incomingSnapshot = null, consistentIndex = 0 } = ifIntact(() => readRaftMetadata(sql)) ?? {};
+    const { incomingSnapshot = null, consistentIndex = 0 } = nullIfDamaged(() => readRaftMetadata(sql)) ?? {};
     this.#sql = sql;
     this.apply = machine.apply;
 
     const memory = new StoreMemory();
-    const checkpoint = ifIntact(() => readCheckpoint(sql));
+    const checkpoint = nullIfDamaged(() => readCheckpoint(sql));
     this.#large = new LargeEntries(new Blobs(sql, memory), memory);
     this.#table = new PageTable(sql, memory);
     // Once a snapshot has begun, the deferred ranges are those of the old map.
@@ -58,9 +58,9 @@ export class SalvagedStore {
     this.pages = this.#large.blobs.resolving(() => this.#live);
 
     // During a scan, the log is older than the pages. Its entries would bring back old values.
-    this.#rows = incomingSnapshot === null ? ifIntact(() => new LogRows(sql)) : null;
+    this.#rows = incomingSnapshot === null ? nullIfDamaged(() => new LogRows(sql)) : null;
     const compacted = this.#rows?.compacted ?? { index: toIndex(0), term: 0 };
-    const lastRow = ifIntact(() => this.#rows?.last ?? null);
+    const lastRow = nullIfDamaged(() => this.#rows?.last ?? null);
     const end = toIndex(lastRow === null ? compacted.index : lastRow.from + lastRow.count - 1);
     const last = this.#lastWhole(compacted, end, machine);
 
@@ -86,7 +86,7 @@ export class SalvagedStore {
   /** The keys from `start` on, with a range in place of each page or blob that is damaged or missing. */
   *scan(start: string): Generator<KeyValue | KeyRange> {
     for (let from = start; from < AFTER_KEYS; ) {
-      const page = ifIntact(() => this.#table.pageAt(from));
+      const page = nullIfDamaged(() => this.#table.pageAt(from));
       const until = page?.until ?? this.#startAfter(from);
       if (page === null) yield { from, until };
       else yield* this.#scanPage(from, until);
@@ -96,14 +96,14 @@ export class SalvagedStore {
 
   *#scanPage(from: string, until: string): Generator<KeyValue | KeyRange> {
     for (const [key, stored] of this.#live.scan(from, until)) {
-      const value = ifIntact(() => this.#large.blobs.resolve(stored));
+      const value = nullIfDamaged(() => this.#large.blobs.resolve(stored));
       yield value === null ? { from: key, until: keyAfter(key) } : [key, value];
     }
   }
 
   #startAfter(key: string): string {
     const query = "SELECT min(start) FROM pages WHERE start > ? AND start < ?";
-    return firstValue<string>(this.#sql, query, key, AFTER_KEYS) ?? AFTER_KEYS;
+    return queryFirstValue<string>(this.#sql, query, key, AFTER_KEYS) ?? AFTER_KEYS;
   }
 
   /** The last readable entry that ends a transaction. */
@@ -117,15 +117,15 @@ export class SalvagedStore {
 
   #entryAt(index: number): Entry | null {
     const rows = this.#rows;
-    const row = rows && ifIntact(() => rows.find(index, (number) => intactFrom(rows, number)).row);
+    const row = rows && nullIfDamaged(() => rows.find(index, (number) => intactFrom(rows, number)).row);
     if (rows === null || row === null) return null;
 
     if (this.#lastRead?.number !== row.number)
-      this.#lastRead = { number: row.number, data: ifIntact(() => decodeRow(rows.data(row))) };
+      this.#lastRead = { number: row.number, data: nullIfDamaged(() => decodeRow(rows.data(row))) };
 
     const { data } = this.#lastRead;
     const entry = data?.entries[index - row.from];
-    return data && entry ? ifIntact(() => this.#large.whole(entry, data)) : null;
+    return data && entry ? nullIfDamaged(() => this.#large.whole(entry, data)) : null;
   }
 }
 
@@ -135,7 +135,7 @@ export class SalvagedStore {
  */
 function intactFrom(rows: LogRows, start: number): RowHeader {
   for (let number = start; number < rows.last.number; number += 1) {
-    const header = ifIntact(() => rows.header(number));
+    const header = nullIfDamaged(() => rows.header(number));
     if (header !== null) return header;
   }
   return rows.last;

@@ -20,7 +20,7 @@ import type { Payload } from "../base/map-change.ts";
 import type { LogSize, StoreOptions } from "../base/store-options.ts";
 import { type Entry, type Index, invariant, type Term, toIndex } from "../raft/types.ts";
 import { BlobScrubber } from "./blob-scrubber.ts";
-import { damage } from "./checksums.ts";
+import { damageError } from "./checksums.ts";
 import type { Database, Sql } from "./database.ts";
 import type { CompactionPoint, Vacuum } from "./log-directory.ts";
 import { EXTENT_ROWS, KEPT_BYTES_MAX, LogRows } from "./log-rows.ts";
@@ -29,11 +29,11 @@ import type { RowCounter } from "./row-counter.ts";
 import {
   decodeRow,
   encodeRow,
-  inRows,
   type LargeEntries,
   OVERHEAD_BYTES,
+  type PayloadStub,
   type RowData,
-  type Stub,
+  splitIntoRows,
 } from "./row-data.ts";
 import type { RowHeader } from "./row-header.ts";
 
@@ -64,7 +64,7 @@ export class WriteAheadLog {
   readonly #options: StoreOptions;
   readonly #rows: LogRows;
   readonly #large: LargeEntries;
-  readonly #scrubber: BlobScrubber<Stub>;
+  readonly #scrubber: BlobScrubber<PayloadStub>;
   /** Decoded rows, by their number. */
   readonly #cached = new Map<number, RowData>();
   #state: Uint8Array;
@@ -92,7 +92,7 @@ export class WriteAheadLog {
     this.#rows = new LogRows(database.sql, counter);
 
     const { state } = this.#read(this.#rows.last);
-    if (state === null) throw damage("the log ends inside a write");
+    if (state === null) throw damageError("the log ends inside a write");
     this.#state = new Uint8Array(state);
   }
 
@@ -130,7 +130,7 @@ export class WriteAheadLog {
 
     // The row has entries of several terms, so its header is not enough.
     const entry = this.#read(row).entries[index - row.from];
-    if (entry === undefined) throw damage(`the log lacks entry ${index}`);
+    if (entry === undefined) throw damageError(`the log lacks entry ${index}`);
     return entry.term;
   }
 
@@ -143,7 +143,7 @@ export class WriteAheadLog {
       const data = this.#read(row);
       const end = Math.min(until, to + 1);
       const entries = data.entries.slice(index - row.from, end - row.from);
-      if (entries.length === 0) throw damage(`the log lacks entry ${index}`);
+      if (entries.length === 0) throw damageError(`the log lacks entry ${index}`);
 
       for (const entry of entries) yield this.#large.whole(entry, data);
       index += entries.length;
@@ -191,7 +191,7 @@ export class WriteAheadLog {
     invariant(beginsInLog, "a write begins outside of the log");
     invariant(isConsecutive, "a write leaves a gap in the log");
 
-    const rows = inRows(entries, state, this.#options.rowBytes);
+    const rows = splitIntoRows(entries, state, this.#options.rowBytes);
     const pushAll = (): void => {
       let next = from;
       for (const whole of rows) {
@@ -335,7 +335,7 @@ export class WriteAheadLog {
     const { first } = this.#rows;
     const end = Math.min(this.#firstNeeded(index).number, first.number + STEP_EXTENTS * EXTENT_ROWS);
     let kept = first;
-    const stubs: Stub[] = [];
+    const stubs: PayloadStub[] = [];
     while (kept.number < end && sizeBetween(first, kept).bytes < this.#options.stepBytes) {
       if (kept.blobBytes > 0) stubs.push(...this.#read(kept).stubs);
       kept = this.#rows.header(kept.number + 1);

@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Timberline } from "../client/timberline.ts";
 import { startCluster, startConfigured } from "./local/cluster.ts";
-import { bearer, crashNode, currentLeader, moveLeadership } from "./local/requests.ts";
+import { bearerHeaders, crashNode, currentLeader, moveLeadership } from "./local/requests.ts";
 import { isLocalVariable, variableNames } from "./local/variables.ts";
 
 /** The options of a cluster for tests. */
@@ -96,7 +96,7 @@ export async function startTimberline(options: StartOptions = {}): Promise<Local
     return stopped;
   };
   const { url } = cluster;
-  const headers = bearer(vars.TIMBERLINE_ADMIN_TOKEN);
+  const headers = bearerHeaders(vars.TIMBERLINE_ADMIN_TOKEN);
   const leader = async (): Promise<number> => (await currentLeader(url, headers)).leader;
   const client = new Timberline({ url, token: vars.TIMBERLINE_ADMIN_TOKEN });
   return {

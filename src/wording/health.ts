@@ -5,13 +5,13 @@ import {
   hasOneNode,
   isUp,
   lacksMajority,
+  reportedShards,
   type ShardWording,
-  shardsIn,
+  shardWordingOf,
   spareNodes,
-  storageShare,
-  wordingOf,
+  storageUsedFraction,
 } from "./members.ts";
-import { count, formatList, nodeName, percent } from "./text.ts";
+import { formatCount, formatList, formatPercent, nodeName } from "./text.ts";
 
 /** At `warning`, the cluster is up but needs attention. At `down`, at least one shard can't append. */
 export interface Health {
@@ -20,14 +20,14 @@ export interface Health {
   readonly text: string;
 }
 
-export const well = (text: string): Health => ({ level: "well", text });
-export const warning = (text: string): Health => ({ level: "warning", text });
-export const down = (text: string): Health => ({ level: "down", text });
+export const wellHealth = (text: string): Health => ({ level: "well", text });
+export const warningHealth = (text: string): Health => ({ level: "warning", text });
+export const downHealth = (text: string): Health => ({ level: "down", text });
 
 /** The overall health of a cluster. Its text has a line for each thing that is wrong. */
 export function healthOf(status: ClusterStatus): Health {
   const [worst] = status.verdicts;
-  if (worst === undefined) return well(wellText(status));
+  if (worst === undefined) return wellHealth(wellText(status));
   const lines = verdictLines(status).map(({ text, advice }) => `${text} ${advice}`);
   return { level: worst.level, text: [...lines, ...toleranceLines(status)].join("\n") };
 }
@@ -44,7 +44,7 @@ export function verdictLines(status: ClusterStatus): readonly ClusterVerdict[] {
 
 /** Says how many more nodes can fail, if a shard has a leader and some voters that are not healthy. */
 export function toleranceLines(status: ClusterStatus): readonly string[] {
-  const weak = shardsIn(status).filter(
+  const weak = reportedShards(status).filter(
     (shard) => shard.leader !== null && spareNodes(shard) < (shard.configuration?.faultTolerance ?? 0),
   );
   if (weak.length === 0 || lacksMajority(status)) return [];
@@ -56,7 +56,9 @@ export function toleranceLines(status: ClusterStatus): readonly string[] {
           "shard",
           weak.map(({ id }) => id),
         )}`;
-  return [`${spare === 0 ? "No other node" : `Only ${count(spare, "more node")}`} can safely fail${where}.`];
+  return [
+    `${spare === 0 ? "No other node" : `Only ${formatCount(spare, "more node")}`} can safely fail${where}.`,
+  ];
 }
 
 /** Merges what several shards have in common. `shards` names them, if the cluster has more than one. */
@@ -84,12 +86,12 @@ export function warningsIn(
   status: ClusterStatus,
   check: (shard: ShardSummary, wording: ShardWording) => Health | null,
 ): Health | null {
-  const found = shardsIn(status).flatMap((shard) => {
-    const advice = check(shard, wordingOf(status, shard.id))?.text;
+  const found = reportedShards(status).flatMap((shard) => {
+    const advice = check(shard, shardWordingOf(status, shard.id))?.text;
     return advice === undefined ? [] : { shard: shard.id, text: "", advice };
   });
   const lines = byShards(status, found).map(({ shards, advice }) => shards + advice);
-  return lines.length === 0 ? null : warning(lines.join("\n"));
+  return lines.length === 0 ? null : warningHealth(lines.join("\n"));
 }
 
 /** Describes the automatic replacement of a faulty member. The caller adds the time and the full stop. */
@@ -106,8 +108,8 @@ const ONE_NODE_RISK =
   "damaged. To grow to three regions, use `timberline members set`.";
 
 function wellText(status: ClusterStatus): string {
-  const shards = shardsIn(status);
-  const spare = count(Math.min(...shards.map(spareNodes)), "node");
+  const shards = reportedShards(status);
+  const spare = formatCount(Math.min(...shards.map(spareNodes)), "node");
   const sleeps = shards.every(({ asleep }) => asleep) ? " It sleeps until the next request." : "";
   if (shards.every(hasOneNode)) {
     const one = shards.length === 1 ? "There is only one node" : "Each shard has only one node";
@@ -122,7 +124,7 @@ function wellText(status: ClusterStatus): string {
 export function shardFacts(shard: ShardSummary, { verdicts }: ClusterStatus) {
   const { leader, asleep, members, split } = shard;
   const activity = split ? "splitting" : asleep ? "asleep" : "awake";
-  const shares = members.flatMap((member) => storageShare(member) ?? []);
+  const shares = members.flatMap((member) => storageUsedFraction(member) ?? []);
   const worst = verdicts.find((one) => one.shard === shard.id || one.kind === "account-limit");
   const level: Health["level"] = worst?.level ?? "well";
   const leading = members.find(({ id }) => id === leader);
@@ -131,7 +133,7 @@ export function shardFacts(shard: ShardSummary, { verdicts }: ClusterStatus) {
     level,
     leader: leading === undefined ? "none" : nodeName(leading),
     state: { well: activity, warning: "needs attention", down: "can't append" }[level],
-    storage: shares.length === 0 ? "" : percent(Math.max(...shares)),
+    storage: shares.length === 0 ? "" : formatPercent(Math.max(...shares)),
     silent: silent.map(nodeName).join(", "),
   };
 }

@@ -1,6 +1,6 @@
 /** What the members of a status are good for, and how to name them. */
 import type { ClusterMember, ClusterStatus, ShardSummary } from "../client/cluster-status.ts";
-import { count, formatList, nodeName, percent } from "./text.ts";
+import { formatCount, formatList, formatPercent, nodeName } from "./text.ts";
 
 /** A status before it is judged. */
 export type ClusterFacts = Omit<ClusterStatus, "verdicts">;
@@ -13,7 +13,7 @@ const CRASHES_MIN = 3;
 const ERRORS_MIN = 2;
 
 /** The shards that a status reports on: all shards, or the only one that it shows. */
-export function shardsIn(status: ClusterFacts): readonly ShardSummary[] {
+export function reportedShards(status: ClusterFacts): readonly ShardSummary[] {
   const { shard: id = "0", leader, term, commitIndex, asleep, storageFull, configuration, members } = status;
   const { storageLost, split, overload, writes, erasure } = status;
   const rare = { storageLost, split, overload, writes, erasure };
@@ -39,14 +39,14 @@ export const keepsCrashing = (member: ClusterMember): boolean =>
 export const isBehind = ({ catchUp, lag = 0 }: ClusterMember): boolean =>
   catchUp !== undefined || lag > LAG_MAX;
 
-export interface Ailment {
+export interface MemberProblem {
   readonly level: "warning" | "down";
   /** A few words that follow the member's name. */
   readonly text: string;
 }
 
 /** The worst reason why a shard can't rely on a member now, or null if it can. */
-export function ailmentOf(member: ClusterMember): Ailment | null {
+export function worstProblemOf(member: ClusterMember): MemberProblem | null {
   const { state, cutOff, sickness, catchUp, storageExhausted } = member;
   if (state === "unreachable") return { level: "down", text: "does not answer" };
   if (state === "absent") return { level: "down", text: "has no storage" };
@@ -59,7 +59,10 @@ export function ailmentOf(member: ClusterMember): Ailment | null {
   if (sickness !== undefined) return { level: "warning", text: "is sick" };
   if (!isBehind(member)) return null;
   const share = catchUp && catchUp.doneBytes / Math.max(1, catchUp.doneBytes + catchUp.leftBytes);
-  return { level: "warning", text: `is catching up${share === undefined ? "" : ` (${percent(share)})`}` };
+  return {
+    level: "warning",
+    text: `is catching up${share === undefined ? "" : ` (${formatPercent(share)})`}`,
+  };
 }
 
 /** The sets of which a shard needs a majority. During joint consensus, there are two. */
@@ -75,7 +78,7 @@ export function lostQuorum(shard: ShardSummary, isOut: (member: ClusterMember) =
 
 /** Whether too few nodes answer to elect a leader and to append, in any shard of the status. */
 export function lacksMajority(status: ClusterFacts): boolean {
-  return shardsIn(status).some(
+  return reportedShards(status).some(
     (shard) => shard.configuration === null || lostQuorum(shard, (member) => !isUp(member)) !== undefined,
   );
 }
@@ -85,7 +88,7 @@ export function lacksMajority(status: ClusterFacts): boolean {
  * shard would stop if either of the others failed.
  */
 const spareAmong = (voters: readonly ClusterMember[], added = 0): number =>
-  Math.max(0, Math.floor((voters.length + added - 1) / 2) - voters.filter(ailmentOf).length);
+  Math.max(0, Math.floor((voters.length + added - 1) / 2) - voters.filter(worstProblemOf).length);
 
 /** How many more voters of a shard can fail now, whichever they are. Only a leader knows who keeps up. */
 export function spareNodes(shard: ShardSummary): number {
@@ -94,26 +97,27 @@ export function spareNodes(shard: ShardSummary): number {
 
 /** How many more of these voters may fail, after `added` new voters have joined. */
 export function toleranceText(voters: readonly ClusterMember[], added = 0): string {
-  const ailing = voters.filter(ailmentOf);
+  const ailing = voters.filter(worstProblemOf);
   const spare = spareAmong(voters, added);
-  if (ailing.length === 0) return `${count(spare, "node")} can safely fail`;
+  if (ailing.length === 0) return `${formatCount(spare, "node")} can safely fail`;
   const state = ailing.some(isUp) ? "not healthy" : "down";
-  return `${nodeListWith(ailing, "is", "are")} ${state}, so ${spare} more can safely fail`;
+  return `${nodeSentence(ailing, "is", "are")} ${state}, so ${spare} more can safely fail`;
 }
 
 /** The fraction of its storage limit that a member uses, where 1 means full. */
-export function storageShare({ storageBytes, storageLimitBytes }: ClusterMember): number | null {
+export function storageUsedFraction({ storageBytes, storageLimitBytes }: ClusterMember): number | null {
   if (storageBytes === undefined || storageLimitBytes === undefined) return null;
   return storageBytes / storageLimitBytes;
 }
 
-export const idsOf = (members: readonly ClusterMember[]): readonly number[] => members.map(({ id }) => id);
+export const memberIds = (members: readonly ClusterMember[]): readonly number[] =>
+  members.map(({ id }) => id);
 
 export const nodeList = (members: readonly ClusterMember[]): string =>
   formatList("node", members.map(nodeName));
 
 /** Names the members, followed by the text for `one` member or for `several`. */
-export const nodeListWith = (members: readonly ClusterMember[], one: string, several: string): string =>
+export const nodeSentence = (members: readonly ClusterMember[], one: string, several: string): string =>
   `${nodeList(members)} ${members.length === 1 ? one : several}`;
 
 /** How a text refers to its shard. A cluster's only shard is called "the cluster". */
@@ -123,5 +127,5 @@ export interface ShardWording {
   readonly flag: string;
 }
 
-export const wordingOf = ({ shard }: ClusterFacts, id: string): ShardWording =>
+export const shardWordingOf = ({ shard }: ClusterFacts, id: string): ShardWording =>
   shard === undefined ? { noun: "cluster", flag: "" } : { noun: "shard", flag: ` --shard ${id}` };

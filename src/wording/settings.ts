@@ -8,14 +8,14 @@ import { camelCased } from "../client/errors.ts";
 import { type CallRate, defaultCallRate } from "../log/call-rate.ts";
 import type { ArchiveRule, Retention } from "../log/settings.ts";
 import { type Setting, type Settings, settingKeys, settingsTable } from "../log/settings.ts";
-import { count, exactSpan, formatTime, size, span } from "./text.ts";
+import { formatBytes, formatCount, formatDuration, formatExactDuration, formatTime } from "./text.ts";
 
 /** Which records a log keeps: `36 hours, 1,000 records`. */
 export function retentionText({ ageMs, bytes, records }: Retention): string {
   const bounds = [
-    ageMs !== null && exactSpan(ageMs),
-    bytes !== null && size(bytes),
-    records !== null && count(records, "record"),
+    ageMs !== null && formatExactDuration(ageMs),
+    bytes !== null && formatBytes(bytes),
+    records !== null && formatCount(records, "record"),
   ];
   return bounds.filter(Boolean).join(", ") || "all records";
 }
@@ -23,8 +23,8 @@ export function retentionText({ ageMs, bytes, records }: Retention): string {
 /** Describes which records move to the archive. Returns null if the cluster's default applies. */
 function archiveText({ afterAgeMs, afterBytes }: ArchiveRule): string | null {
   const bounds = [
-    afterAgeMs !== null && `older than ${exactSpan(afterAgeMs)}`,
-    afterBytes !== null && `beyond the newest ${size(afterBytes)}`,
+    afterAgeMs !== null && `older than ${formatExactDuration(afterAgeMs)}`,
+    afterBytes !== null && `beyond the newest ${formatBytes(afterBytes)}`,
   ];
   return bounds.filter(Boolean).join(", or ") || null;
 }
@@ -32,7 +32,7 @@ function archiveText({ afterAgeMs, afterBytes }: ArchiveRule): string | null {
 const texts: Record<Setting["type"], (value: never) => string | null> = {
   boolean: (isOn: boolean) => (isOn ? "yes" : null),
   count: String,
-  seconds: (seconds: number) => exactSpan(seconds * 1_000),
+  seconds: (seconds: number) => formatExactDuration(seconds * 1_000),
   time: formatTime,
   mediaType: String,
   retention: retentionText,
@@ -48,7 +48,10 @@ export const settingRows = (log: Settings): (readonly [label: string, text: stri
   });
 
 /** A warning for consumers whose next record is trimmed; null if there are none. */
-export function trimmedText(consumers: readonly ConsumerState[], earliest: number): string | null {
+export function trimmedConsumersWarning(
+  consumers: readonly ConsumerState[],
+  earliest: number,
+): string | null {
   const names = consumers.filter(({ position }) => position < earliest).map(({ name }) => name);
   if (names.length === 0) return null;
   return (
@@ -97,8 +100,8 @@ export function permissionsText(claims: TokenClaims): string {
 }
 
 const callRateText = ({ burstCalls, callsPerSecond, burstBytes, bytesPerSecond }: CallRate): string =>
-  `${count(callsPerSecond, "call")} and ${size(bytesPerSecond)} per second, ` +
-  `in bursts of ${count(burstCalls, "call")} and ${size(burstBytes)}`;
+  `${formatCount(callsPerSecond, "call")} and ${formatBytes(bytesPerSecond)} per second, ` +
+  `in bursts of ${formatCount(burstCalls, "call")} and ${formatBytes(burstBytes)}`;
 
 function expiryText(at: number): string {
   return `It ${at > Date.now() ? "expires" : "expired"} ${formatTime(at)}.`;
@@ -119,12 +122,12 @@ export const tenantName = ({ prefix }: Tenant): string => (prefix === "" ? "(all
 /** The columns of a table of tenants: the title of each, and its text for a tenant. */
 export const tenantColumns: readonly (readonly [title: string, text: (tenant: Tenant) => string])[] = [
   ["Logs", ({ logs, limits, complete }) => used(logs, limits.logs, number, complete)],
-  ["Stored", ({ bytes, limits, complete }) => used(bytes, limits.bytes, size, complete)],
+  ["Stored", ({ bytes, limits, complete }) => used(bytes, limits.bytes, formatBytes, complete)],
   [
     "Appends per second",
     ({ limits: { appendsPerSecond: max } }) => (max === null ? "unlimited" : `at most ${number(max)}`),
   ],
-  ["Work", ({ activity }) => (activity === null ? "" : span(activity.workMs))],
+  ["Work", ({ activity }) => (activity === null ? "" : formatDuration(activity.workMs))],
   ["Sockets", ({ activity }) => (activity === null ? "" : number(activity.sockets))],
   ["Throttled", ({ activity }) => (activity === null ? "" : number(activity.waiting))],
 ];
@@ -154,9 +157,9 @@ function used(
 export function limitsText(limits: Partial<Limits>): string {
   const { appendsPerSecond = null, bytes = null, logs = null } = limits;
   const texts = [
-    appendsPerSecond !== null && `${count(appendsPerSecond, "append")} per second`,
-    bytes !== null && size(bytes),
-    logs !== null && count(logs, "log"),
+    appendsPerSecond !== null && `${formatCount(appendsPerSecond, "append")} per second`,
+    bytes !== null && formatBytes(bytes),
+    logs !== null && formatCount(logs, "log"),
   ];
   return texts.filter(Boolean).join(", ");
 }
@@ -180,7 +183,7 @@ export const regionNames: Readonly<Record<Region, string>> = {
  * Regions without Durable Objects, and where their nodes start instead.
  * Source: https://developers.cloudflare.com/durable-objects/reference/data-location/ (2026-12-25).
  */
-export const elsewhere: Readonly<Partial<Record<string, string>>> = {
+export const fallbackRegions: Readonly<Partial<Record<string, string>>> = {
   sam: "enam",
   afr: "a nearby region",
   me: "a nearby region",
@@ -189,10 +192,11 @@ export const elsewhere: Readonly<Partial<Record<string, string>>> = {
 /** Warns if one of these regions has no Durable Objects, or is listed twice. Returns null otherwise. */
 export function placementWarning(regions: readonly string[]): string | null {
   const sentences = [...new Set(regions)]
-    .filter((region) => region in elsewhere)
+    .filter((region) => region in fallbackRegions)
     .map(
       (region) =>
-        `Cloudflare has no objects in ${region}, so a node placed there starts in ${elsewhere[region]}.`,
+        `Cloudflare has no objects in ${region}, ` +
+        `so a node placed there starts in ${fallbackRegions[region]}.`,
     );
   const twice = regions.find((region, at) => regions.indexOf(region) !== at);
   if (twice !== undefined) sentences.push(`Several nodes are in ${twice}.`);

@@ -1,7 +1,7 @@
 /** Descriptions of shard splits, shared by the CLI and the dashboard. */
 import type { ShardOverload, ShardSplit, ShardSummary } from "../client/cluster-status.ts";
 import type { ClusterVerdict } from "../client/verdict.ts";
-import { formatList, nodeName, span } from "./text.ts";
+import { formatDuration, formatList, nodeName } from "./text.ts";
 
 /** How long each step may take before the split counts as stuck. */
 const stepMsMax = { copying: 3_600_000, bootstrapping: 60_000, clearing: 3_600_000 } as const;
@@ -12,7 +12,7 @@ export const SPLIT_EXPLANATION =
   "The cluster keeps serving requests during the split. Shards can't be merged again.";
 
 /** One sentence of progress for each shard that is involved in a split. */
-export function progressIn(shards: readonly ShardSummary[]): readonly string[] {
+export function splitProgressLines(shards: readonly ShardSummary[]): readonly string[] {
   return shards.flatMap(({ id, split }) => (split === undefined ? [] : progressText(id, split)));
 }
 
@@ -34,7 +34,7 @@ function waitsText({ into, waitsFor }: ShardSplit): string {
 type Explanation = Pick<ClusterVerdict, "text" | "advice">;
 
 /** Returns advice if the current step of a split is taking too long, and null otherwise. */
-export function stuckSplit(split: ShardSplit): Explanation | null {
+export function explainStuckSplit(split: ShardSplit): Explanation | null {
   const { into, step, stepMs, waitsFor } = split;
   if (stepMs <= stepMsMax[step]) return null;
   const advice = {
@@ -44,12 +44,13 @@ export function stuckSplit(split: ShardSplit): Explanation | null {
       `\`timberline members replace ${waitsFor[0]?.id ?? "NODE"} --shard ${into}\`.`,
     clearing: "Check the Worker's log in the Cloudflare dashboard.",
   }[step];
-  const text = `The split into shard ${into} has been ${step} for ${span(stepMs)}.${waitsText(split)}`;
+  const duration = formatDuration(stepMs);
+  const text = `The split into shard ${into} has been ${step} for ${duration}.${waitsText(split)}`;
   return { text, advice };
 }
 
 /** Why a shard over a threshold does not split, and what to do. */
-export function cannotSplit({ threshold, reason }: ShardOverload): Explanation {
+export function explainNoSplit({ threshold, reason }: ShardOverload): Explanation {
   const over =
     threshold === "load" ? "the shard receives too many writes" : "the shard's storage is half full";
   if (reason === "shards-max")

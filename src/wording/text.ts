@@ -2,7 +2,7 @@
 
 const units = ["bytes", "KiB", "MiB", "GiB"];
 
-export function size(bytes: number): string {
+export function formatBytes(bytes: number): string {
   const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
   return `${power === 0 ? bytes : (bytes / 1024 ** power).toFixed(1)} ${units[power]}`;
 }
@@ -16,26 +16,26 @@ export const timeUnits = [
 ] as const;
 
 /** A duration rounded to its largest unit: `2 h`. */
-export function span(ms: number): string {
+export function formatDuration(ms: number): string {
   const [, unitMs, unit] = timeUnits.find(([, length]) => ms >= length) ?? ["", 1, "ms"];
   return `${Math.round(ms / unitMs)} ${unit}`;
 }
 
 /** The largest unit that divides a time span without a remainder. */
-export function unitOf(ms: number): (typeof timeUnits)[number] {
+export function largestExactUnit(ms: number): (typeof timeUnits)[number] {
   return timeUnits.find(([, unitMs]) => ms % unitMs === 0) ?? timeUnits[3];
 }
 
 /** A duration without rounding: `36 hours`. */
-export function exactSpan(ms: number): string {
-  const [name, unitMs] = unitOf(ms);
-  return count(ms / unitMs, name);
+export function formatExactDuration(ms: number): string {
+  const [name, unitMs] = largestExactUnit(ms);
+  return formatCount(ms / unitMs, name);
 }
 
 /** A timestamp in milliseconds, relative to now: `in 5 min`, `2 h ago`. */
 export function relativeTime(at: number): string {
   const ms = at - Date.now();
-  return ms > 0 ? `in ${span(ms)}` : `${span(-ms)} ago`;
+  return ms > 0 ? `in ${formatDuration(ms)}` : `${formatDuration(-ms)} ago`;
 }
 
 /** A timestamp in milliseconds, as an ISO date followed by the relative time. */
@@ -44,16 +44,16 @@ export function formatTime(at: number): string {
 }
 
 /** A measured value, with few digits: `1.5`, `2,000`. */
-export function rounded(value: number): string {
+export function formatRounded(value: number): string {
   return value.toLocaleString("en", { maximumFractionDigits: value < 10 ? 1 : 0 });
 }
 
 /** `1 record`, `2,000 records`. */
-export function count(number: number, what: string): string {
+export function formatCount(number: number, what: string): string {
   return `${number.toLocaleString("en")} ${what}${number === 1 ? "" : "s"}`;
 }
 
-export const percent = (share: number): string => `${Math.round(share * 100)} %`;
+export const formatPercent = (share: number): string => `${Math.round(share * 100)} %`;
 
 /** `shard 8`, `shards 4 and 8`. */
 export const formatList = (what: string, names: readonly string[]): string =>
@@ -66,12 +66,12 @@ export const nodeName = ({ id, region }: { id: number; region: string }): string
  * Makes untrusted text safe to display. A writer could put a terminal escape sequence or a bidirectional
  * override into a record, and so hide or fake what an operator sees. ESC, for example, becomes `^[`.
  */
-export function visible(text: string): string {
+export function sanitizeText(text: string): string {
   return text.replace(/[\p{Cc}\p{Bidi_C}]/gu, symbolOf);
 }
 
-/** Like `visible`, but keeps tabs and line breaks. */
-export function visibleLines(text: string): string {
+/** Like `sanitizeText`, but keeps tabs and line breaks. */
+export function sanitizeLines(text: string): string {
   return text.replace(/(?!\t|\r?\n)[\p{Cc}\p{Bidi_C}]/gu, symbolOf);
 }
 

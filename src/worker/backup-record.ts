@@ -2,8 +2,8 @@
 // be in the cluster, because a backup may fail just because the cluster is down.
 
 import type { BackupStatus } from "../client/cluster-status.ts";
-import { within } from "../isolate/time.ts";
-import { byTimer } from "../isolate/timers.ts";
+import { awaitWithTimeout } from "../isolate/time.ts";
+import { startPlainTimer } from "../isolate/timers.ts";
 
 /** Times are in ms since the epoch. */
 interface BackupRecord {
@@ -44,13 +44,13 @@ async function writeRecord(bucket: R2Bucket, cluster: string, record: BackupReco
   try {
     await put();
   } catch {
-    await new Promise<void>((resolve) => byTimer(REWRITE_MS, resolve));
+    await new Promise<void>((resolve) => startPlainTimer(REWRITE_MS, resolve));
     await put();
   }
 }
 
 /** Runs a backup, and records how it went. It rejects as `run` does. */
-export async function recordingRun(
+export async function runAndRecordBackup(
   bucket: R2Bucket,
   cluster: string,
   cron: string,
@@ -91,7 +91,7 @@ export function longestGapMs(cron: string): number {
 export async function backupStatus(bucket: R2Bucket, cluster: string, now: number): Promise<BackupStatus> {
   try {
     const reading = readRecord(bucket, cluster).then((record) => record ?? expectFirst(bucket, cluster, now));
-    const record = await within(READ_MS, reading, () => new Error("no answer in time"));
+    const record = await awaitWithTimeout(READ_MS, reading, () => new Error("no answer in time"));
     const { dueAt, runningSince, succeededAt } = record;
     const error = now > (runningSince ?? now) + RUN_MS_MAX ? KILLED : record.error;
     const ageMs = succeededAt === null ? null : Math.max(0, now - succeededAt);

@@ -1,13 +1,13 @@
 // Scheduled backups to R2. Old backups are only removed after the new one is complete.
 
-import { ByteQueue, frame } from "../backup/frames.ts";
+import { ByteQueue, encodeFrame } from "../backup/frames.ts";
 import { BackupPosition } from "../backup/sections.ts";
 import { Connection } from "../client/connection.ts";
-import { download } from "../client/download-backup.ts";
+import { downloadBackup } from "../client/download-backup.ts";
 import { clusterNameFrom } from "../protocol/http/cluster-name.ts";
 import type { Env } from "../protocol/platform/env.ts";
-import { backupsKept } from "../protocol/platform/variables.ts";
-import { recordingRun } from "./backup-record.ts";
+import { backupsToKeep } from "../protocol/platform/variables.ts";
+import { runAndRecordBackup } from "./backup-record.ts";
 
 /**
  * Backs up the cluster into the bucket `TIMBERLINE_BACKUPS`, and then removes all but its newest
@@ -30,8 +30,8 @@ export async function backUpOnSchedule(
     url: "https://timberline",
     fetch: (url, init) => serve(new Request(url, init), env),
   });
-  await recordingRun(bucket, cluster, cron, async () => {
-    const kept = backupsKept(env);
+  await runAndRecordBackup(bucket, cluster, cron, async () => {
+    const kept = backupsToKeep(env);
     await backUp(connection, cluster, bucket, at);
     await removeOld(bucket, cluster, kept);
   });
@@ -42,7 +42,7 @@ const PIECE_BYTES = 8_388_608;
 
 /** Writes a backup to a bucket. It appears there only once it is complete. */
 async function backUp(connection: Connection, cluster: string, bucket: R2Bucket, at: number): Promise<void> {
-  const upload = await bucket.createMultipartUpload(keyOf(cluster, at));
+  const upload = await bucket.createMultipartUpload(backupObjectKey(cluster, at));
   const waiting = new ByteQueue();
   const uploaded: R2UploadedPart[] = [];
   const send = async (size: number): Promise<void> => {
@@ -52,12 +52,12 @@ async function backUp(connection: Connection, cluster: string, bucket: R2Bucket,
   const destination = {
     position: new BackupPosition(),
     async append(payload: Uint8Array): Promise<void> {
-      waiting.push(frame(payload));
+      waiting.push(encodeFrame(payload));
       while (waiting.length >= PIECE_BYTES) await send(PIECE_BYTES);
     },
   };
   try {
-    await download(connection, destination);
+    await downloadBackup(connection, destination);
     await send(waiting.length);
     await upload.complete(uploaded);
   } catch (error) {
@@ -68,13 +68,13 @@ async function backUp(connection: Connection, cluster: string, bucket: R2Bucket,
 }
 
 /** The name of a backup in the bucket. The names of one cluster sort by time. */
-export const keyOf = (cluster: string, at: number): string =>
+export const backupObjectKey = (cluster: string, at: number): string =>
   `${cluster}/${new Date(at).toISOString()}.backup`;
 
-/** Whether a key comes from `keyOf`. The bucket may have other objects too. */
+/** Whether a key comes from `backupObjectKey`. The bucket may have other objects too. */
 const isKey = (key: string): boolean => /^[^/]+\/\d{4}-\d\d-\d\dT[\d:.]+Z\.backup$/.test(key);
 
-/** Removes all but the newest `kept` backups of a cluster. `kept` comes from `backupsKept`. */
+/** Removes all but the newest `kept` backups of a cluster. `kept` comes from `backupsToKeep`. */
 async function removeOld(bucket: R2Bucket, cluster: string, kept: number): Promise<void> {
   const { objects } = await bucket.list({ prefix: `${cluster}/` });
   const keys = objects.map(({ key }) => key).filter(isKey);

@@ -9,7 +9,7 @@ import { Miniflare } from "miniflare";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { connectInspector, type Inspector } from "../../scripts/bench/inspector.ts";
 import { COMPATIBILITY_DATE } from "../../src/tools/local/manifest.ts";
-import { modulesOf, workerScript } from "../../src/tools/local/worker-script.ts";
+import { miniflareModules, workerScript } from "../../src/tools/local/worker-script.ts";
 import { makeFullLog, type Send, tenant, vars } from "./walk.ts";
 
 const measured = `import worker from "./worker.js";
@@ -88,7 +88,7 @@ beforeAll(async () => {
         config: {
           ...runtime,
           name: "nodes",
-          manifest: await modulesOf(script, ["TimberlineNode"], false),
+          manifest: await miniflareModules(script, ["TimberlineNode"], false),
           env,
           exports: { TimberlineNode: { type: "durable-object", storage: "sqlite" } },
         },

@@ -3,13 +3,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { copyStart, encodeChanges } from "../../src/backup/changes.ts";
-import { type End, encodeSection, type Head, type Section } from "../../src/backup/sections.ts";
+import { type EndSection, encodeSection, type HeadSection, type Section } from "../../src/backup/sections.ts";
 import { Connection } from "../../src/client/connection.ts";
-import { download } from "../../src/client/download-backup.ts";
+import { downloadBackup } from "../../src/client/download-backup.ts";
 import { readBackup } from "../../src/handlers/backup/read-backup.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { BackupFile } from "../../src/tools/cli/backup/back-up.ts";
-import { sectionsIn } from "../../src/tools/cli/backup/sections-in.ts";
+import { readFileSections } from "../../src/tools/cli/backup/sections-in.ts";
 
 let directory: string;
 beforeEach(() => {
@@ -20,12 +20,12 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-const head = (since = 1): Head => ({ kind: "head", shard: "main", since });
+const head = (since = 1): HeadSection => ({ kind: "head", shard: "main", since });
 const part = (after: number, upTo: number, data = encodeChanges([])): Section => {
   const from = after === 0 ? copyStart : { index: toIndex(after), key: null };
   return { kind: "changes", from, to: { index: toIndex(upTo), key: null }, data };
 };
-const end: End = {
+const end: EndSection = {
   kind: "end",
   index: toIndex(2),
   at: 5,
@@ -68,7 +68,7 @@ function isOpen(path: string): boolean {
 test("a backup of several answers goes on after the last section, also in another run", async () => {
   const asked: string[] = [];
   const lost = clusterOf([[head(), part(0, 1)], forbidden()], asked);
-  await expect(download(lost, await open())).rejects.toThrow();
+  await expect(downloadBackup(lost, await open())).rejects.toThrow();
   const cluster = clusterOf(
     [
       [head(), part(1, 2)],
@@ -76,7 +76,7 @@ test("a backup of several answers goes on after the last section, also in anothe
     ],
     asked,
   );
-  expect(await download(cluster, await open())).toMatchObject([{ end }]);
+  expect(await downloadBackup(cluster, await open())).toMatchObject([{ end }]);
   expect(asked).toEqual(["", "1", "1", "2"]);
 });
 
@@ -88,7 +88,7 @@ test("a backup does not go on with another cluster of the same name", async () =
     ],
     [],
   );
-  await expect(download(cluster, await open())).rejects.toThrow("another backup");
+  await expect(downloadBackup(cluster, await open())).rejects.toThrow("another backup");
 });
 
 const lowerEnd = { ...end, slots: { from: 0, until: 0x8000 } };
@@ -102,13 +102,13 @@ const heldRound = (intact: boolean) => [Response.json({}), ...roundWith(), Respo
 
 test("a backup goes on after its shard has lost slots", async () => {
   const first = [[head(), part(0, 1)], [head(), part(1, 2), lowerEnd], upper(part(0, 2))];
-  expect(await download(clusterOf([...first, ...heldRound(true)], []), await open())).toHaveLength(2);
+  expect(await downloadBackup(clusterOf([...first, ...heldRound(true)], []), await open())).toHaveLength(2);
 });
 
 test("a large backup catches up before it takes its hold", async () => {
   const large = roundWith(part(0, 2, new Uint8Array(600_000)));
   const asked: string[] = [];
-  await download(clusterOf([...large, ...roundWith(), ...heldRound(true)], asked), await open());
+  await downloadBackup(clusterOf([...large, ...roundWith(), ...heldRound(true)], asked), await open());
   expect(asked).toEqual(["", "", "2", "2", "", "2", "2", ""]);
 });
 
@@ -116,14 +116,14 @@ test("a backup whose holds never last fails, and its file is not whole", async (
   vi.spyOn(Math, "random").mockReturnValue(0);
   const attempts = Array.from({ length: 5 }, () => [...heldRound(false), ...roundWith()]).flat();
   const cluster = clusterOf([...roundWith(part(0, 2)), ...attempts], []);
-  await expect(download(cluster, await open())).rejects.toThrow("one consistent state");
-  await expect(readBackup(sectionsIn(join(directory, "file")))).rejects.toThrow("end is missing");
+  await expect(downloadBackup(cluster, await open())).rejects.toThrow("one consistent state");
+  await expect(readBackup(readFileSections(join(directory, "file")))).rejects.toThrow("end is missing");
 });
 
 test("a backup does not go on with a cluster that ends before it", async () => {
   const problem = { type: "/problems/invalid-request", status: 400, detail: "after is beyond the end" };
   const cluster = clusterOf([[head(), part(0, 1)], Response.json(problem, { status: 400 })], []);
-  await expect(download(cluster, await open())).rejects.toThrow("another backup");
+  await expect(downloadBackup(cluster, await open())).rejects.toThrow("another backup");
 });
 
 test("archived records without the changes after them come again", async () => {
@@ -147,7 +147,7 @@ test("a file that is no backup is left alone, and closed again", async () => {
 
 test("a later round does not go on with another cluster of the same name", async () => {
   const answers = [...roundWith(part(0, 2)), Response.json({}), [head(2), lowerEnd], Response.json({})];
-  await expect(download(clusterOf(answers, []), await open())).rejects.toThrow("another backup");
+  await expect(downloadBackup(clusterOf(answers, []), await open())).rejects.toThrow("another backup");
 });
 
 test("a disk that fails is no lost connection", async () => {
@@ -155,13 +155,13 @@ test("a disk that fails is no lost connection", async () => {
   const cluster = clusterOf([[head(), part(0, 1)]], asked);
   const file = await open();
   file.append = () => Promise.reject(new Error("no space left on device"));
-  await expect(download(cluster, file)).rejects.toThrow("no space left");
+  await expect(downloadBackup(cluster, file)).rejects.toThrow("no space left");
   expect(asked).toEqual([""]);
 });
 
 test("a refusal is told at once", async () => {
   const cluster = clusterOf([forbidden()], []);
-  await expect(download(cluster, await open())).rejects.toThrow("forbidden: No.");
+  await expect(downloadBackup(cluster, await open())).rejects.toThrow("forbidden: No.");
 });
 
 test("a backup does not go on with a shard of another cluster", async () => {
@@ -169,7 +169,9 @@ test("a backup does not go on with a shard of another cluster", async () => {
   const missing = Response.json({ type: "/problems/not-found", status: 404, detail: "" }, { status: 404 });
   for (const second of [[{ ...head(), shard: "other~8" }], [head()], missing]) {
     rmSync(join(directory, "file"), { force: true });
-    await expect(download(clusterOf([half, second], []), await open())).rejects.toThrow("another backup");
+    await expect(downloadBackup(clusterOf([half, second], []), await open())).rejects.toThrow(
+      "another backup",
+    );
   }
 });
 
@@ -177,7 +179,7 @@ test("a file that ends with a whole shard does not go on with another cluster of
   const half = [head(), part(0, 2), { ...end, slots: { from: 0, until: 0x8000 } }];
   writeFileSync(join(directory, "file"), Buffer.concat(half.map(encodeSection)));
   const asked: string[] = [];
-  await expect(download(clusterOf([[head(2)]], asked), await open())).rejects.toThrow("another backup");
+  await expect(downloadBackup(clusterOf([[head(2)]], asked), await open())).rejects.toThrow("another backup");
   expect(asked).toEqual(["2"]);
 });
 
@@ -191,37 +193,37 @@ test("a first backup goes on if its connection breaks", async () => {
     },
   });
   const cluster = clusterOf([new Response(cut), [head(), part(1, 2), end]], []);
-  expect(await download(cluster, await open())).toMatchObject([{ end }]);
+  expect(await downloadBackup(cluster, await open())).toMatchObject([{ end }]);
 });
 
 test("a cluster that can't answer now is asked again, also at the beginning", async () => {
   const cluster = clusterOf([unreadable(), [head(), part(0, 2), end]], []);
-  expect(await download(cluster, await open())).toMatchObject([{ end }]);
+  expect(await downloadBackup(cluster, await open())).toMatchObject([{ end }]);
 });
 
 test("a backup that is abandoned says why it does not go on", async () => {
   vi.spyOn(Math, "random").mockReturnValue(0);
   const cluster = clusterOf(Array.from({ length: 10 }, unreadable), []);
-  await expect(download(cluster, await open())).rejects.toThrow("unreadable: All copies are damaged.");
+  await expect(downloadBackup(cluster, await open())).rejects.toThrow("unreadable: All copies are damaged.");
 });
 
 test("a page of another site is not called a damaged backup", async () => {
   const page = new Response("<h1>Sign in</h1>", { headers: { "Content-Type": "text/html" } });
   const file = await open();
-  await expect(download(clusterOf([page], []), file)).rejects.toThrow("did not come from Timberline");
+  await expect(downloadBackup(clusterOf([page], []), file)).rejects.toThrow("did not come from Timberline");
 });
 
 test("a hold lasts until all shards are current in one round", async () => {
   const behind = [[head(), { ...lowerEnd, isCurrent: false }], upper()];
   const answers = [...roundWith(part(0, 2)), ...heldRound(true).toSpliced(1, 0, ...behind)];
   const asked: string[] = [];
-  await download(clusterOf(answers, asked), await open());
+  await downloadBackup(clusterOf(answers, asked), await open());
   expect(asked).toEqual(["", "", "", "2", "2", "2", "2", ""]);
 });
 
 test("a shard may begin again, but not for ever", async () => {
   const again = (length: number) =>
     clusterOf([[head(), ...Array.from({ length }, () => part(0, 2)), end]], []);
-  await expect(download(again(5), await open())).rejects.toThrow("can't keep up");
-  expect(await download(again(3), await open())).toMatchObject([{ end }]);
+  await expect(downloadBackup(again(5), await open())).rejects.toThrow("can't keep up");
+  expect(await downloadBackup(again(3), await open())).toMatchObject([{ end }]);
 });

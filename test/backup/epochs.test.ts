@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { allLogs, type Contents, oneLog } from "../../src/backup/contents.ts";
+import { type BackupContents, selectAllLogs, selectOneLog } from "../../src/backup/contents.ts";
 import { epochBefore, hasOtherEpoch } from "../../src/log/epochs.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { appendTo } from "../node/database/fixture.ts";
@@ -57,7 +57,8 @@ class Model {
     const b = isOne && backup.logs.b;
     if (b) this.#shard.run({ kind: "delete", name: "b" });
     else this.#shard = new SmallShard();
-    const select = (contents: Contents) => (b && oneLog(contents, "b", "b")) || allLogs(contents);
+    const select = (contents: BackupContents) =>
+      (b && selectOneLog(contents, "b", "b")) || selectAllLogs(contents);
     const now = this.#now;
     take(this.#shard, await stepsFrom(backup.file, { from: `${now}`, epoch: now }, select), { now });
     this.#logs = b ? { ...this.#logs, b } : backup.logs;

@@ -2,16 +2,16 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { allLogs, oneLog } from "../../src/backup/contents.ts";
-import { frame, framesOf } from "../../src/backup/frames.ts";
-import { stepsOf } from "../../src/backup/replay.ts";
+import { selectAllLogs, selectOneLog } from "../../src/backup/contents.ts";
+import { encodeFrame, readFrames } from "../../src/backup/frames.ts";
+import { generateRestoreSteps } from "../../src/backup/replay.ts";
 import { Connection } from "../../src/client/connection.ts";
-import { download } from "../../src/client/download-backup.ts";
+import { downloadBackup } from "../../src/client/download-backup.ts";
 import { readBackup } from "../../src/handlers/backup/read-backup.ts";
 import { slotOf } from "../../src/log/slot.ts";
 import type { RestoreCommand } from "../../src/log/types.ts";
 import { BackupFile } from "../../src/tools/cli/backup/back-up.ts";
-import { sectionsIn } from "../../src/tools/cli/backup/sections-in.ts";
+import { readFileSections } from "../../src/tools/cli/backup/sections-in.ts";
 import { sendSteps } from "../../src/tools/cli/backup/send-steps.ts";
 import { Harness, oneRegion } from "../worker/api/harness.ts";
 import { inPieces } from "./rounds.ts";
@@ -45,14 +45,14 @@ export function connectionTo(api: Harness, before?: (path: string) => unknown): 
 
 export async function backedUp(api: Harness, path = fileOf()): Promise<string> {
   const file = await BackupFile.open(path);
-  await download(connectionTo(api), file).finally(() => file.close());
+  await downloadBackup(connectionTo(api), file).finally(() => file.close());
   return path;
 }
 
 /** The sections of a file, each in its frame. */
 export async function framesIn(path: string): Promise<readonly Uint8Array[]> {
   const frames: Uint8Array[] = [];
-  for await (const payload of framesOf(inPieces([readFileSync(path)]))) frames.push(frame(payload));
+  for await (const payload of readFrames(inPieces([readFileSync(path)]))) frames.push(encodeFrame(payload));
   return frames;
 }
 
@@ -63,11 +63,11 @@ export async function resumed(api: Harness, path: string): Promise<string> {
 
 /** The steps for all logs, or for `log` under the name `copy`. */
 export async function stepsIn(path: string, log?: string): Promise<AsyncIterable<RestoreCommand>> {
-  const contents = await readBackup(sectionsIn(path));
-  const selection = log === undefined ? allLogs(contents) : oneLog(contents, log, "copy");
+  const contents = await readBackup(readFileSections(path));
+  const selection = log === undefined ? selectAllLogs(contents) : selectOneLog(contents, log, "copy");
   if (selection === null) throw new Error(`there is no ${log}`);
   const options = { from: "file", epoch: 1, keepsAll: false, tails: new Map() };
-  return stepsOf(() => sectionsIn(path), selection, options);
+  return generateRestoreSteps(() => readFileSections(path), selection, options);
 }
 
 export async function restore(api: Harness, path: string, log?: string): Promise<Harness> {

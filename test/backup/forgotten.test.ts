@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { pack } from "../../src/base/packed.ts";
-import { BIN_NAMES, digestOf, encodeNames } from "../../src/log/forgotten.ts";
+import { BIN_NAMES, encodeNames, nameDigest } from "../../src/log/forgotten.ts";
 import { toSeq } from "../../src/log/types.ts";
 import { age, tombstonesAt } from "../node/forgetting.ts";
 import { problem } from "../worker/api/harness.ts";
@@ -50,7 +50,7 @@ test("a repeated restore does not bring back a forgotten log, but another file d
   expect(await dataOf(copy, "a")).toEqual(["a"]);
 });
 
-const name = { digest: digestOf("a"), end: toSeq(1) };
+const name = { digest: nameDigest("a"), end: toSeq(1) };
 
 test.each([
   ["too many names", encodeNames(Array.from({ length: BIN_NAMES + 1 }, () => name))],

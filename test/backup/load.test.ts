@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { isCopyStart } from "../../src/backup/changes.ts";
 import { readBackup } from "../../src/handlers/backup/read-backup.ts";
-import { sectionsIn } from "../../src/tools/cli/backup/sections-in.ts";
+import { readFileSections } from "../../src/tools/cli/backup/sections-in.ts";
 import { appendTo } from "../node/database/fixture.ts";
 import { Harness, newNodes } from "../worker/api/harness.ts";
 import { backedUp, done, nameIn } from "./files.ts";
@@ -43,9 +43,9 @@ async function slowBackup(beforePart = (_api: Harness, _number: number): void =>
   };
   const file = await backedUp(api);
   let scans = 0;
-  for await (const section of sectionsIn(file))
+  for await (const section of readFileSections(file))
     if (section.kind === "changes" && isCopyStart(section.from)) scans += 1;
-  expect((await readBackup(sectionsIn(file))).logs).toMatchObject([
+  expect((await readBackup(readFileSections(file))).logs).toMatchObject([
     { denseFrom: 0, tail: parts - 1 },
     { denseFrom: 0, tail: 40 + parts },
   ]);

@@ -1,17 +1,17 @@
 import { copyStart } from "../../src/backup/changes.ts";
-import { allLogs, type Contents, type Selection } from "../../src/backup/contents.ts";
-import { type BackupReplayOptions, stepsOf } from "../../src/backup/replay.ts";
-import { encodeSection, sectionsOf } from "../../src/backup/sections.ts";
+import { type BackupContents, type RestoreSelection, selectAllLogs } from "../../src/backup/contents.ts";
+import { type BackupReplayOptions, generateRestoreSteps } from "../../src/backup/replay.ts";
+import { encodeSection, readSections } from "../../src/backup/sections.ts";
 import { pack } from "../../src/base/packed.ts";
 import { readBackup } from "../../src/handlers/backup/read-backup.ts";
 import { firstSlotsOf, SLOTS, type Slots } from "../../src/log/slot.ts";
-import { isIncomplete } from "../../src/log/state.ts";
+import { isBeingRestored } from "../../src/log/state.ts";
 import type { RestoreCommand } from "../../src/log/types.ts";
 import type { Query, QueryRequest } from "../../src/protocol/transport/requests.ts";
 import type { Index } from "../../src/raft/types.ts";
 import type { RequestContext } from "../../src/routing/context.ts";
 import { BackupSource } from "../../src/worker/api/backup/backup-source.ts";
-import { restoreCommands } from "../../src/worker/api/backup/restore.ts";
+import { parseRestoreCommands } from "../../src/worker/api/backup/restore.ts";
 import type { Machine } from "../log/state-machine/machine.ts";
 import { checkBookkeeping } from "../simulation/checks/recount.ts";
 
@@ -57,12 +57,12 @@ export async function* inPieces(sections: readonly Uint8Array[], size = 1_000): 
 export async function stepsFrom(
   file: readonly Uint8Array[],
   options: Partial<BackupReplayOptions> = {},
-  select: (contents: Contents) => Selection = allLogs,
+  select: (contents: BackupContents) => RestoreSelection = selectAllLogs,
 ): Promise<readonly RestoreCommand[]> {
-  const contents = await readBackup(sectionsOf(inPieces(file)));
+  const contents = await readBackup(readSections(inPieces(file)));
   const all = { from: "file", epoch: 1, keepsAll: false, tails: new Map<string, number>(), ...options };
   const steps: RestoreCommand[] = [];
-  for await (const step of stepsOf(() => sectionsOf(inPieces(file)), select(contents), all, 2))
+  for await (const step of generateRestoreSteps(() => readSections(inPieces(file)), select(contents), all, 2))
     steps.push(step);
   return steps;
 }
@@ -73,7 +73,7 @@ export function take(
   steps: readonly RestoreCommand[],
   { now = 9_000, between = (): void => undefined } = {},
 ): void {
-  for (const step of restoreCommands(new Uint8Array(pack(steps))) as RestoreCommand[]) {
+  for (const step of parseRestoreCommands(new Uint8Array(pack(steps))) as RestoreCommand[]) {
     between();
     machine.now = now;
     const outcome = machine.run(step);
@@ -82,5 +82,5 @@ export function take(
   }
   // An incomplete log keeps the batches before its gaps, which a recount would not expect.
   const logs = machine.view.heads(steps.map(({ name }) => name));
-  if (!logs.some(({ incarnation }) => isIncomplete(incarnation))) checkBookkeeping(machine.map);
+  if (!logs.some(({ incarnation }) => isBeingRestored(incarnation))) checkBookkeeping(machine.map);
 }

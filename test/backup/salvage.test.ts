@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { defaultStoreOptions } from "../../src/base/store-options.ts";
 import { Connection } from "../../src/client/connection.ts";
-import { download } from "../../src/client/download-backup.ts";
+import { downloadBackup } from "../../src/client/download-backup.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { schema } from "../../src/log/state-machine/schema.ts";
 import type { LogId } from "../../src/log/types.ts";
@@ -9,7 +9,7 @@ import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { BackupFile } from "../../src/tools/cli/backup/back-up.ts";
-import { reportOn } from "../../src/tools/cli/backup/salvage.ts";
+import { salvageReport } from "../../src/tools/cli/backup/salvage.ts";
 import { appendTo, persist } from "../node/database/fixture.ts";
 import { type Change, containing, lostRow, storedMap, wipedData, withKey } from "../node/database/stored.ts";
 import { options } from "../node/leader.ts";
@@ -60,8 +60,8 @@ class ArchivingNodes extends ScriptedNodes {
     const fetch = (to: string) => newIsolate(this).request("GET", to.slice(url.length), {});
     const path = fileOf();
     const file = await BackupFile.open(path);
-    await download(new Connection({ url, fetch }), file, { salvage: true }).finally(() => file.close());
-    const { facts, text } = await reportOn(path);
+    await downloadBackup(new Connection({ url, fetch }), file, { salvage: true }).finally(() => file.close());
+    const { facts, text } = await salvageReport(path);
     const copy = await restore(clusterWith(2), path);
     const logs: Record<string, readonly string[]> = {};
     for (const { name } of (await copy.send("GET", "/v1/logs")).json.logs)

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { frame } from "../../src/backup/frames.ts";
-import { BACKUP_VERSION, encodeSection, sectionsOf } from "../../src/backup/sections.ts";
+import { encodeFrame } from "../../src/backup/frames.ts";
+import { BACKUP_VERSION, encodeSection, readSections } from "../../src/backup/sections.ts";
 import { pack } from "../../src/base/packed.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
@@ -22,7 +22,7 @@ async function read(
 ): Promise<[sections: number, fault: string | null]> {
   let count = 0;
   try {
-    for await (const _ of sectionsOf(inPieces([bytes], size))) count += 1;
+    for await (const _ of readSections(inPieces([bytes], size))) count += 1;
     return [count, null];
   } catch (error) {
     return [count, (error as { readonly fault: string }).fault];
@@ -62,10 +62,10 @@ it.each([
   expect((await read(Buffer.concat(others)))[1]).toBe("damaged");
 });
 
-const headOf = (shard: string) => frame(pack(["timberline-backup", BACKUP_VERSION, shard, 1]));
-const nothing = frame(pack(["changes", [0, ""], [0, null], pack([])]));
+const headOf = (shard: string) => encodeFrame(pack(["timberline-backup", BACKUP_VERSION, shard, 1]));
+const nothing = encodeFrame(pack(["changes", [0, ""], [0, null], pack([])]));
 const endOf = (from: number, until: number, isCurrent = true) =>
-  Buffer.concat([nothing, frame(pack(["end", 0, 5, [from, until], isCurrent]))]);
+  Buffer.concat([nothing, encodeFrame(pack(["end", 0, 5, [from, until], isCurrent]))]);
 
 it("the end of a shard has its moment and its slots", () => {
   const slots = { from: 0, until: 0x1_0000 };
@@ -100,7 +100,9 @@ it("a backup is whole only with all shards of one cluster, in their order", asyn
 });
 
 it("other files, and backups of a later version, are told apart", async () => {
-  expect((await read(frame(pack(["something else"]))))[1]).toBe("foreign");
-  expect((await read(frame(pack(["timberline-backup", BACKUP_VERSION + 1, "main", 0]))))[1]).toBe("newer");
+  expect((await read(encodeFrame(pack(["something else"]))))[1]).toBe("foreign");
+  expect((await read(encodeFrame(pack(["timberline-backup", BACKUP_VERSION + 1, "main", 0]))))[1]).toBe(
+    "newer",
+  );
   expect(await read(encodeSection({ kind: "head", shard: "main", since: 1 }))).toEqual([1, "truncated"]);
 });

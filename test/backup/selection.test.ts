@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { type Contents, oneLog, type Selection } from "../../src/backup/contents.ts";
+import { type BackupContents, type RestoreSelection, selectOneLog } from "../../src/backup/contents.ts";
 import type { BackupReplayOptions } from "../../src/backup/replay.ts";
 import { appSnapshotOf, consumerKey, decodeConsumer } from "../../src/log/metadata.ts";
 import { decodeRecords } from "../../src/log/records.ts";
-import { createCommand, plainSettings } from "../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
-import { evaluate } from "../../src/node/reading/queries.ts";
+import { evaluateQuery } from "../../src/node/reading/queries.ts";
 import { run } from "../log/state-machine/machine.ts";
 import { appendTo, forkOf, snapshotOf } from "../node/database/fixture.ts";
 import { backUp, stepsFrom, take } from "./rounds.ts";
@@ -22,7 +22,7 @@ const history: readonly (readonly Command[])[] = [
   [forkOf("a", "b", 4), appendTo("b", { count: 2, fill: 3 })],
   [consume("a", 5), { kind: "trim", name: "b", before: 2 }],
   [appendTo("a", { fill: 4, writerSeq: "w" }), { kind: "close", name: "a", producer: null }],
-  [createCommand("c", { settings: { ...plainSettings, ttlS: 1 } })],
+  [createCommand("c", { settings: { ...defaultSettings, ttlS: 1 } })],
 ];
 
 function lived(): SmallShard {
@@ -33,7 +33,7 @@ function lived(): SmallShard {
 
 async function restored(
   options: Partial<BackupReplayOptions> = {},
-  select?: (contents: Contents) => Selection,
+  select?: (contents: BackupContents) => RestoreSelection,
 ): Promise<SmallShard> {
   const copy = new SmallShard();
   take(copy, await stepsFrom(await backUp(lived()), options, select));
@@ -45,7 +45,7 @@ const fromSnapshot = (name: string) => ({ ...range, name, from: { at: "snapshot"
 
 /** The first byte of each record, by position. */
 function recordsOf(machine: SmallShard, name: string): unknown {
-  const page = evaluate({ ...range, name, from: { at: "earliest" } }, machine.view);
+  const page = evaluateQuery({ ...range, name, from: { at: "earliest" } }, machine.view);
   if (page.kind !== "page") return page.kind;
   const records = page.batches.flatMap(({ start, count, records: bytes }) =>
     decodeRecords(bytes)
@@ -71,8 +71,8 @@ it("a restored log knows the producer whose batch created it", async () => {
 });
 
 describe("one log of a backup", () => {
-  const one = (from: string, name: string) => (contents: Contents) => {
-    const selection = oneLog(contents, from, name);
+  const one = (from: string, name: string) => (contents: BackupContents) => {
+    const selection = selectOneLog(contents, from, name);
     if (selection === null) throw new Error(`no ${from}`);
     return selection;
   };
@@ -96,7 +96,7 @@ describe("one log of a backup", () => {
 
   it("does not pass for a whole log if it is the copy of a trimmed fork", async () => {
     const copy = await restored({}, one("b", "x"));
-    expect(evaluate(fromSnapshot("x"), copy.view)).toMatchObject({
+    expect(evaluateQuery(fromSnapshot("x"), copy.view)).toMatchObject({
       from: 0,
       earliest: 2,
       batches: [],
@@ -108,7 +108,7 @@ describe("one log of a backup", () => {
     const incarnation = [createCommand("a"), appendTo("a", { count: 3 })];
     run(machine, [...incarnation, { kind: "delete", name: "a" }, ...incarnation]);
     take(copy, await stepsFrom(await backUp(machine), {}, one("a", "x")));
-    expect(evaluate(fromSnapshot("x"), copy.view)).toMatchObject({ from: 3, earliest: 3, next: 6 });
+    expect(evaluateQuery(fromSnapshot("x"), copy.view)).toMatchObject({ from: 3, earliest: 3, next: 6 });
   });
 });
 
@@ -146,7 +146,9 @@ it("a restore has the newest snapshot, and a copy of a fork has only its own", a
   run(machine, [createCommand("a"), appendTo("a", { count: 3 }), snapshotOf("a", 1)], { now: 1_000 });
   run(machine, [snapshotOf("a", 3), appendTo("a"), snapshotOf("a", 4), forkOf("a", "b", 4)], { now: 2_000 });
   const file = await backUp(machine);
-  const positionIn = async (...how: [Partial<BackupReplayOptions>, ((contents: Contents) => Selection)?]) => {
+  const positionIn = async (
+    ...how: [Partial<BackupReplayOptions>, ((contents: BackupContents) => RestoreSelection)?]
+  ) => {
     const copy = new SmallShard();
     take(copy, await stepsFrom(file, ...how));
     const view = copy.view;
@@ -154,5 +156,7 @@ it("a restore has the newest snapshot, and a copy of a fork has only its own", a
     return incarnation && (appSnapshotOf(incarnation.id, view)?.before ?? "none");
   };
   expect(await positionIn({})).toBe(4);
-  expect(await positionIn({}, (contents) => oneLog(contents, "b", "a") as Selection)).toBe("none");
+  expect(await positionIn({}, (contents) => selectOneLog(contents, "b", "a") as RestoreSelection)).toBe(
+    "none",
+  );
 });

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { unpack } from "../../src/base/packed.ts";
 import { snakeCased } from "../../src/client/errors.ts";
 import { mapSettings, type Setting } from "../../src/log/settings.ts";
-import { createCommand, plainSettings, plainState } from "../../src/log/state.ts";
+import { createCommand, defaultLogState, defaultSettings } from "../../src/log/state.ts";
 import { encodeLogState } from "../../src/log/state-codec.ts";
 import { toSeq } from "../../src/log/types.ts";
 import { run } from "../log/state-machine/machine.ts";
@@ -43,13 +43,13 @@ test("each setting of the table is set, changed, inherited and restored as its r
 });
 
 test("settings are stored by key, without defaults", () => {
-  const state = { ...structuredClone(plainState(toSeq(0), 0)), ttlS: 0 };
+  const state = { ...structuredClone(defaultLogState(toSeq(0), 0)), ttlS: 0 };
   expect(unpack(encodeLogState(state))[1]).toEqual({ ttlS: 0 });
 });
 
 test("a node that changes a log keeps a setting of a newer version", () => {
   const machine = new SmallShard();
-  const settings = { ...plainSettings, newer: { bound: 3 } };
+  const settings = { ...defaultSettings, newer: { bound: 3 } };
   run(machine, [createCommand("a", { settings }), { kind: "fence", name: "a", token: "t" }]);
   expect(machine.view.incarnation("a")?.state).toMatchObject({
     ...settings,

@@ -6,7 +6,7 @@ import { readBackup } from "../../src/handlers/backup/read-backup.ts";
 import { SLOTS, shardNameAt } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
-import { sectionsIn } from "../../src/tools/cli/backup/sections-in.ts";
+import { readFileSections } from "../../src/tools/cli/backup/sections-in.ts";
 import { run } from "../log/state-machine/machine.ts";
 import { appendTo, forkOf } from "../node/database/fixture.ts";
 import { Program } from "../tools/cli/program.ts";
@@ -60,7 +60,7 @@ test.each([
 ])("a backup of %i shards is restored into %i, and twice as once", async (from, to) => {
   const original = await lived(from);
   const file = await backedUp(original);
-  const contents = await readBackup(sectionsIn(file));
+  const contents = await readBackup(readFileSections(file));
   expect(contents.shards).toHaveLength(from);
   expect(contents.logs.map(({ name }) => name).sort()).toEqual(names.toSorted());
   expect(contents.limits).toMatchObject([["c:", { logs: 7 }]]);
@@ -103,7 +103,7 @@ test("archived records come from the archive of their own shard", async () => {
     return archive;
   });
   const file = await fileOfShards(archives);
-  const { logs } = await readBackup(sectionsIn(file));
+  const { logs } = await readBackup(readFileSections(file));
   expect(logs.filter(({ state }) => state.archived > state.start)).toHaveLength(2);
   const copy = await restore(clusterWith(4), file);
   expect(await fillsOf(copy, a)).toEqual([0, 1, 2, 3, 4, 5]);
@@ -122,7 +122,7 @@ test.each([
     run(machine, made, { now });
     return machine;
   });
-  const { logs } = await readBackup(sectionsIn(await fileOfShards(archives)));
+  const { logs } = await readBackup(readFileSections(await fileOfShards(archives)));
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main" }]);
 });
 
@@ -132,7 +132,7 @@ test("of forks with one name in other shards than the name's, the newest keeps i
     run(machine, [createCommand(source), ...(shard === 0 ? [] : [forkOf(source, a)])], { now });
     return machine;
   });
-  const { logs } = await readBackup(sectionsIn(await fileOfShards(archives)));
+  const { logs } = await readBackup(readFileSections(await fileOfShards(archives)));
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main~8" }]);
 });
 
@@ -142,7 +142,7 @@ test("of two logs with one name, one that was deleted later does not keep the ot
   run(home, [createCommand(a)], { now: 2_000 });
   run(other, [{ kind: "delete", name: a }], { now: 3_000 });
   const file = await fileOfShards([home, other]);
-  const { logs } = await readBackup(sectionsIn(file));
+  const { logs } = await readBackup(readFileSections(file));
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main", deleted: false }]);
 });
 
@@ -189,17 +189,17 @@ describe("a backup of several shards", () => {
   test("is not whole after any of its sections but the last, and goes on from each", async () => {
     const original = await lived(4);
     const path = await backedUp(original);
-    const { logs } = await readBackup(sectionsIn(path));
+    const { logs } = await readBackup(readFileSections(path));
     const sections = await framesIn(path);
     expect(sections).toHaveLength(25);
     const isFirstPage = ({ request }: (typeof original.nodes.asked)[number]): boolean =>
       request.kind === "query" && request.query.kind === "backup" && request.query.from.key === "";
     for (let count = 1; count < sections.length; count += 1) {
       const cut = fileOf(Buffer.concat(sections.slice(0, count)));
-      await expect(readBackup(sectionsIn(cut))).rejects.toThrow("end is missing");
+      await expect(readBackup(readFileSections(cut))).rejects.toThrow("end is missing");
       original.nodes.asked.length = 0;
       await backedUp(original, cut);
-      expect((await readBackup(sectionsIn(cut))).logs).toEqual(logs);
+      expect((await readBackup(readFileSections(cut))).logs).toEqual(logs);
       // The server may have to repeat an end, but no earlier section is written again.
       const kept = Buffer.concat(sections.slice(0, count - 1));
       expect(readFileSync(cut).subarray(0, kept.length).equals(kept)).toBe(true);

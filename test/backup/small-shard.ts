@@ -1,14 +1,14 @@
 import { concat } from "../../src/base/bytes.ts";
-import { archival, nameOf, nextSegment } from "../../src/log/archive.ts";
+import { archiveEntryFor, nextSegment, segmentObjectName } from "../../src/log/archive.ts";
 import { encodeBlock } from "../../src/log/entry-codec.ts";
 import { allSlots, slotOfLog } from "../../src/log/slot.ts";
 import { applyEntry } from "../../src/log/state-machine/apply.ts";
-import { withDerived } from "../../src/log/state-machine/derived.ts";
+import { withDerivedChanges } from "../../src/log/state-machine/derived.ts";
 import { type LogEntry, type Segment, toSeq } from "../../src/log/types.ts";
 import { BlockCache } from "../../src/node/archive/block-cache.ts";
 import { BlocksMissing } from "../../src/node/archive/reading.ts";
 import { readPart } from "../../src/node/backup.ts";
-import { resultOf } from "../../src/node/reading/queries.ts";
+import { tryEvaluateQuery } from "../../src/node/reading/queries.ts";
 import type { ResultOf } from "../../src/protocol/transport/answers.ts";
 import type { BackupPart, PartRange } from "../../src/protocol/transport/backup.ts";
 import type { Query } from "../../src/protocol/transport/requests.ts";
@@ -29,7 +29,7 @@ export class SmallShard extends Machine {
 
   override propose(entry: LogEntry): void {
     const index = toIndex(this.lastIndex + 1);
-    this.#log.push(command(index, withDerived(entry, { index, term: 1 }, this.map)));
+    this.#log.push(command(index, withDerivedChanges(entry, { index, term: 1 }, this.map)));
     super.propose(entry);
   }
 
@@ -65,9 +65,9 @@ export class SmallShard extends Machine {
     const bytes = view.batchAt(incarnation.id, until - 1)?.bytes ?? 0;
     const timestamp = blocks.at(-1)?.timestamp ?? 0;
     const segment: Segment = { slot: slotOfLog(incarnation), term: 1, from, until, bytes, timestamp, blocks };
-    const entry = archival(incarnation.id, segment, view, now);
+    const entry = archiveEntryFor(incarnation.id, segment, view, now);
     if (entry === null) throw new Error("the segment does not fit");
-    this.#objects.set(nameOf(incarnation.id, segment), concat(pieces));
+    this.#objects.set(segmentObjectName(incarnation.id, segment), concat(pieces));
     this.propose(entry);
   }
 
@@ -88,7 +88,7 @@ export class SmallShard extends Machine {
     if (query.kind === "backup")
       return { kind: "backup", ...this.#part(query), slots, storedBytes: 0 } as ResultOf<Q>;
     for (;;) {
-      const result = resultOf(query, this.view, this.#shelf, slots);
+      const result = tryEvaluateQuery(query, this.view, this.#shelf, slots);
       if (!(result instanceof BlocksMissing)) return result as ResultOf<Q>;
       this.#shelf.fetch(result.locations, {
         tenant: "",

@@ -5,7 +5,7 @@ import { shardNameAt, slotOf } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { RestoreCommand } from "../../src/log/types.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
-import { sectionsIn } from "../../src/tools/cli/backup/sections-in.ts";
+import { readFileSections } from "../../src/tools/cli/backup/sections-in.ts";
 import { appendTo } from "../node/database/fixture.ts";
 import { MemoryBucket } from "../node/memory-bucket.ts";
 import { stepOf } from "../node/splitting.ts";
@@ -69,7 +69,7 @@ async function seen(api: Harness): Promise<unknown> {
 }
 
 async function expectWhole(api: Harness, file: string, shards: readonly string[]): Promise<void> {
-  const contents = await readBackup(sectionsIn(file));
+  const contents = await readBackup(readFileSections(file));
   expect(contents.shards.map(({ head }) => head.shard)).toEqual(shards);
   expect(contents.logs.map(({ name }) => name).sort()).toEqual(names.toSorted());
   expect(await seen(await restore(clusterWith(1), file))).toEqual(await seen(api));
@@ -101,7 +101,7 @@ describe("a backup", () => {
     const file = await backedUp(api);
     await expectWhole(api, file, ["main", "main~4", "main~8"]);
     expect(await dataOf(await restore(clusterWith(1), file, ofHigh), "copy")).toEqual([high, ofHigh]);
-    const { logs, limits } = await readBackup(sectionsIn(file));
+    const { logs, limits } = await readBackup(readFileSections(file));
     expect(logs.find(({ name }) => name === high)).toMatchObject({
       shard: "main~8",
       tail: 2,
@@ -119,7 +119,7 @@ describe("a backup", () => {
     split(api);
     for (const name of sides) await done(api.appendRecords(name, { data: name }));
     const file = await backedUp(api);
-    const { logs } = await readBackup(sectionsIn(file));
+    const { logs } = await readBackup(readFileSections(file));
     expect(logs.map(({ shard }) => shard)).toEqual(["main", "main~8001"]);
     const restored = await restore(clusterWith(2), file);
     for (const name of sides) expect(await dataOf(restored, name)).toEqual([name]);
@@ -160,7 +160,7 @@ describe("a backup", () => {
     split(api);
     for (const id of [1, 2, 3]) api.cluster.machine(`main~8/${id}`).jumpClock(-900_000);
     await done(api.send("DELETE", `/v1/logs/${middle}`));
-    const { logs } = await readBackup(sectionsIn(await resumed(api, monday)));
+    const { logs } = await readBackup(readFileSections(await resumed(api, monday)));
     expect(logs.filter(({ name }) => name === middle)).toMatchObject([{ shard: "main~8", deleted: true }]);
   });
 
@@ -186,7 +186,7 @@ describe("a backup", () => {
       api.cluster.ask("main~8/1", { kind: "command", command: { kind: "delete", name: high } });
       bucket.objects.clear();
     });
-    const { logs } = await readBackup(sectionsIn(await backedUp(api)));
+    const { logs } = await readBackup(readFileSections(await backedUp(api)));
     expect(logs).toMatchObject([{ name: high, shard: "main~8", deleted: true }]);
   });
 
@@ -196,7 +196,7 @@ describe("a backup", () => {
     await done(api.send("DELETE", `/v1/logs/${ofHigh}`));
     await done(api.send("PUT", `/v1/logs/${ofHigh}`));
     const stateIn = async (file: string) =>
-      (await readBackup(sectionsIn(file))).logs.find(({ name }) => name === ofHigh);
+      (await readBackup(readFileSections(file))).logs.find(({ name }) => name === ofHigh);
     const file = await backedUp(api);
     expect(await stateIn(file)).toMatchObject({ shard: "main~8", state: { slot: slotOf(high) } });
     const copy = await stateIn(await backedUp(await restore(clusterWith(2), file)));

@@ -1,12 +1,12 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { advanced, lowered, softInvariants } from "../../src/base/soft-invariant.ts";
+import { checkedAdvance, checkedSubtract, softInvariants } from "../../src/base/soft-invariant.ts";
 import { PermitPool } from "../../src/isolate/permit-pool.ts";
 import { Leader } from "../node/leader.ts";
 
 test("a count below zero, or a position that goes back, fails a test", () => {
-  expect([lowered(2, 2, "the count"), advanced(2, 2, "the position")]).toEqual([0, 2]);
-  expect(() => lowered(2, 3, "the count")).toThrow("the count went below zero");
-  expect(() => advanced(2, 1, "the position")).toThrow("the position went back");
+  expect([checkedSubtract(2, 2, "the count"), checkedAdvance(2, 2, "the position")]).toEqual([0, 2]);
+  expect(() => checkedSubtract(2, 3, "the count")).toThrow("the count went below zero");
+  expect(() => checkedAdvance(2, 1, "the position")).toThrow("the position went back");
 });
 
 test("in production a broken one is counted in a node's measures, and only the first is logged", () => {

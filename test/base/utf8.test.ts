@@ -1,6 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { expect, test } from "vitest";
-import { viewOf } from "../../src/base/bytes.ts";
+import { dataViewOf } from "../../src/base/bytes.ts";
 import { isUtf8Range } from "../../src/base/utf8.ts";
 
 /** The bytes on both sides of each boundary in the grammar of RFC 3629. */
@@ -16,7 +16,7 @@ test("agrees with Node on each first byte, at each alignment, and wherever the r
       const bytes = Buffer.from([0xff, 1, 1, 1, 1, 1, first, ...tail, 1, 1, 1]);
       const start = 1 + (nth % 5);
       for (let end = 6; end <= bytes.length; end += 1)
-        if (isUtf8Range(viewOf(bytes), start, end) !== isUtf8(bytes.subarray(start, end)))
+        if (isUtf8Range(dataViewOf(bytes), start, end) !== isUtf8(bytes.subarray(start, end)))
           wrong.push(bytes.toString("hex", start, end));
     }
   expect(wrong).toEqual([]);

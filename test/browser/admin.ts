@@ -1,4 +1,4 @@
-import { untilServed } from "../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../src/tools/local/requests.ts";
 
 const TIMBERLINE_ADMIN_TOKEN = "an-administrator";
 
@@ -57,6 +57,6 @@ export class Admin {
 
   #send(method: string, path: string, body: string | null = null, headers: Record<string, string> = {}) {
     const init = { method, body, headers: { Authorization: `Bearer ${TIMBERLINE_ADMIN_TOKEN}`, ...headers } };
-    return untilServed(new URL(path, this.#url()), init);
+    return fetchUntilOk(new URL(path, this.#url()), init);
   }
 }

@@ -2,7 +2,7 @@ import type { Page } from "playwright-core";
 import { expect, test } from "vitest";
 import type { DeclaredHandler } from "../../src/client/calls.ts";
 import { Timberline } from "../../src/client/index.ts";
-import { bearer, crashLeader } from "../../src/tools/local/requests.ts";
+import { bearerHeaders, crashLeader } from "../../src/tools/local/requests.ts";
 import { useSite } from "../examples/site.ts";
 import { useChromium } from "./chromium.ts";
 
@@ -203,7 +203,7 @@ test("two browsers follow a lot through a crash of the leader, a repair and a mi
   await bid(ben, 15);
   await shows(ben, "too low");
 
-  await Promise.all([crashLeader(site.url, bearer(token)), bid(ben, 300)]);
+  await Promise.all([crashLeader(site.url, bearerHeaders(token)), bid(ben, 300)]);
   await bothShow("$300 by ben");
 
   // Ben meant 30.

@@ -7,8 +7,8 @@ import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { quantile } from "../../scripts/bench/statistics.ts";
 import { integerOption, parseCommandLine, runProgram } from "../../scripts/options.ts";
-import { hasSlot, middleOf, type Slots, slotOf } from "../../src/log/slot.ts";
-import { untilServed } from "../../src/tools/local/requests.ts";
+import { hasSlot, middleSlot, type Slots, slotOf } from "../../src/log/slot.ts";
+import { fetchUntilOk } from "../../src/tools/local/requests.ts";
 import type { Append } from "./history.ts";
 import { write } from "./play.ts";
 import { keep } from "./report.ts";
@@ -167,7 +167,7 @@ async function work(scene: Scene, lengthMs: number, splits: Split[]): Promise<vo
         (await shardsNow(scene.cluster.url)).find(({ from }) => from === split.moved.from)?.id ?? "0";
       await strike(scene, { kind, place: at, shard });
       // The next split must not count the wait for a new leader.
-      await untilServed(new URL("/v1/logs?limit=1", scene.cluster.url));
+      await fetchUntilOk(new URL("/v1/logs?limit=1", scene.cluster.url));
     }
     await setTimeout(sliceMs);
   } finally {
@@ -204,7 +204,7 @@ async function splitWidest(scene: Scene, by: SplitPlan["by"]): Promise<Split> {
     return {
       by,
       shard: shard.id,
-      moved: { from: middleOf(shard), until: shard.until },
+      moved: { from: middleSlot(shard), until: shard.until },
       fromMs,
       untilMs: scene.now(),
     };

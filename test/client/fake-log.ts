@@ -1,5 +1,5 @@
 import { withFingerprint } from "../../src/log/fingerprint.ts";
-import { appendCommand, createCommand, plainSettings } from "../../src/log/state.ts";
+import { appendCommand, createCommand, defaultSettings } from "../../src/log/state.ts";
 import type { Command, ProducerTuple } from "../../src/log/types.ts";
 import { appendedJson } from "../../src/protocol/records/appended.ts";
 import { refusalProblem } from "../../src/routing/refusal.ts";
@@ -27,7 +27,7 @@ export class FakeLog {
   }
 
   create(): void {
-    this.run(createCommand("orders", { settings: { ...plainSettings, contentType: "application/json" } }));
+    this.run(createCommand("orders", { settings: { ...defaultSettings, contentType: "application/json" } }));
   }
 
   run(command: Command): void {

@@ -1,14 +1,14 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { z } from "zod";
-import { decode, encodeBatch, encodeRecord, parseWithRecords } from "../../src/client/codec.ts";
+import { decodeWireRecords, encodeBatch, encodeRecord, parseWithRecords } from "../../src/client/codec.ts";
 import type { WirePage } from "../../src/client/reading.ts";
 import { Timberline } from "../../src/client/timberline.ts";
 
 function read(...texts: readonly string[]) {
   const records = texts.map((text) => `{"seq":0,"timestamp":1,"headers":{"json":"json"},"json":${text}}`);
   const page = `{"kind":"records","snapshot":{"json":{"records":[{"json":0}]}},"records":[${records}]}`;
-  return decode(undefined, parseWithRecords<WirePage>(page).records);
+  return decodeWireRecords(undefined, parseWithRecords<WirePage>(page).records);
 }
 
 test("each record of a page has its own text", async () => {

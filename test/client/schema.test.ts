@@ -1,11 +1,12 @@
 import { expect, test, vi } from "vitest";
 import * as z from "zod";
-import { decode, encodeBatch, encodeRecord, parseRecord } from "../../src/client/codec.ts";
+import { decodeWireRecords, encodeBatch, encodeRecord, parseRecord } from "../../src/client/codec.ts";
 
 const cents = z.number().transform((price) => price * 100);
 const random = z.number().default(Math.random);
 const renaming = z.object({ a: z.int() }).transform(({ a }) => ({ b: a }));
-const read = (schema: z.ZodType, text: string) => decode(schema, [parseRecord(`{"seq":7,"json":${text}}`)]);
+const read = (schema: z.ZodType, text: string) =>
+  decodeWireRecords(schema, [parseRecord(`{"seq":7,"json":${text}}`)]);
 
 class Box {
   readonly #content: unknown;

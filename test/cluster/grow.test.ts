@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { WebSocket } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { ISOLATE_HEADER, REGION_HEADER } from "../../src/tools/distance/protocol.ts";
-import { untilServed } from "../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../src/tools/local/requests.ts";
 import { Program } from "../tools/cli/program.ts";
 import { useCluster } from "./local-cluster.ts";
 import { createLog, readFrom, send } from "./requests.ts";
@@ -33,7 +33,7 @@ async function dataOf(log: string): Promise<readonly string[]> {
 
 async function tailOf(log: string): Promise<number> {
   const url = new URL(`/v1/logs/${encodeURIComponent(log)}`, cluster.url);
-  return (await untilServed<{ tail: number }>(url, {})).tail;
+  return (await fetchUntilOk<{ tail: number }>(url, {})).tail;
 }
 
 /** Waits until an order that is appended from now on has its copy, in each log. */

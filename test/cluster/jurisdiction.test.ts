@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
-import { shardsIn } from "../../src/wording/members.ts";
+import { reportedShards } from "../../src/wording/members.ts";
 import { Program } from "../tools/cli/program.ts";
 import { databaseText } from "./database-files.ts";
 import { type LocalCluster, useCluster } from "./local-cluster.ts";
@@ -75,7 +75,7 @@ describe("a Worker with a jurisdiction", () => {
       .changeMembers({ add: [{ region: "eeur" }], remove: [3] }, { shard: "8" });
     await client().cluster().split();
     const state = async () =>
-      shardsIn(await client().cluster().status()).map(
+      reportedShards(await client().cluster().status()).map(
         (shard) => shard.leader !== null && shard.split === undefined,
       );
     await expect.poll(state, { interval: 200 }).toEqual([true, true, true]);

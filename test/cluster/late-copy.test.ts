@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
 import { REGION_HEADER } from "../../src/tools/distance/protocol.ts";
-import { shardsIn } from "../../src/wording/members.ts";
+import { reportedShards } from "../../src/wording/members.ts";
 import { useCluster } from "./local-cluster.ts";
 
 const cluster = useCluster({
@@ -17,7 +17,7 @@ test("a refused append stays refused when its first copy arrives late, and the n
   const near = clientIn("wnam");
   const log = far.log("orders");
   await log.create();
-  await expect.poll(async () => shardsIn(await near.cluster().status())[0]?.leader).toBe(1);
+  await expect.poll(async () => reportedShards(await near.cluster().status())[0]?.leader).toBe(1);
   // The Worker in weur learns who leads, so that it sends its next append through the follower beside it.
   for (const data of ["x", "y"]) await far.log("other").append({ data });
 

@@ -1,4 +1,4 @@
-import { untilServed } from "../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../src/tools/local/requests.ts";
 
 interface Answer {
   readonly status: number;
@@ -52,7 +52,7 @@ export async function send(
 }
 
 export const createLog = (url: string, log: string): Promise<unknown> =>
-  untilServed(new URL(`/v1/logs/${log}`, url), { method: "PUT" });
+  fetchUntilOk(new URL(`/v1/logs/${log}`, url), { method: "PUT" });
 
 /** Repeated until it is answered; the producer tuple makes that safe. */
 export function appendText(
@@ -69,7 +69,7 @@ export function appendText(
     "Producer-Seq": String(producer.seq),
     ...sentFrom(location),
   };
-  return untilServed(new URL(`/v1/logs/${log}/records`, url), { method: "POST", headers, body });
+  return fetchUntilOk(new URL(`/v1/logs/${log}/records`, url), { method: "POST", headers, body });
 }
 
 /** Where a request comes from, as the platform would say, degrees. */
@@ -92,8 +92,8 @@ export const locations: readonly GeoLocation[] = [
 /** Its nearest replica serves a request that comes from a `location`. */
 export function readFrom(url: string, log: string, query: string, location?: GeoLocation): Promise<Page> {
   const headers = { Accept: "application/json", ...sentFrom(location) };
-  return untilServed(new URL(`/v1/logs/${log}/records?${query}`, url), { headers });
+  return fetchUntilOk(new URL(`/v1/logs/${log}/records?${query}`, url), { headers });
 }
 
 export const statusOf = (url: string, query = ""): Promise<Status> =>
-  untilServed(new URL(`/v1/cluster${query}`, url), {});
+  fetchUntilOk(new URL(`/v1/cluster${query}`, url), {});

@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { sign } from "hono/jwt";
 import { beforeAll, expect, test } from "vitest";
 import { type Cluster, Timberline } from "../../src/client/index.ts";
-import { shardsIn } from "../../src/wording/members.ts";
+import { reportedShards } from "../../src/wording/members.ts";
 import { Program } from "../tools/cli/program.ts";
 import { useCluster } from "./local-cluster.ts";
 
@@ -40,11 +40,12 @@ async function send(method: string, path: string, token = vars.TIMBERLINE_ADMIN_
   return `${response.status} ${type.split("/").at(-1)}`.trim();
 }
 
-const ids = async () => shardsIn(await cluster.status()).map(({ id }) => id);
+const ids = async () => reportedShards(await cluster.status()).map(({ id }) => id);
 
 async function split(shard: string): Promise<void> {
   const { into } = await cluster.split({ shard });
-  const state = async () => shardsIn(await cluster.status()).filter(({ id }) => id === shard || id === into);
+  const state = async () =>
+    reportedShards(await cluster.status()).filter(({ id }) => id === shard || id === into);
   const settled = expect.toSatisfy(({ leader, split }) => leader !== null && split === undefined);
   await expect.poll(state, { interval: 200 }).toEqual([settled, settled]);
 }

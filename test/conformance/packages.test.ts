@@ -12,7 +12,7 @@ import { sign } from "hono/jwt";
 import { expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { Timberline } from "../../src/client/index.ts";
-import { bearer, crashLeader } from "../../src/tools/local/requests.ts";
+import { bearerHeaders, crashLeader } from "../../src/tools/local/requests.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 
 const TIMBERLINE_ADMIN_TOKEN = "an-admin-token";
@@ -31,7 +31,7 @@ const allowing = async (...actions: readonly string[]) => ({
 });
 
 /** The packages append without a producer. So the leader crashes only while no append is in flight. */
-const crash = () => crashLeader(cluster.url, bearer(TIMBERLINE_ADMIN_TOKEN));
+const crash = () => crashLeader(cluster.url, bearerHeaders(TIMBERLINE_ADMIN_TOKEN));
 
 const words = Array.from({ length: 100 }, (_, at) => `wörd ${at}\n`);
 const [firstHalf, whole] = [words.slice(0, 50).join(""), words.join("")];

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { measures, Scrape } from "../../src/dashboard/rates/measures.ts";
+import { chartMeasures, Scrape } from "../../src/dashboard/rates/measures.ts";
 
 /** The metrics of a member: a number for each name, which may have more labels. */
 const member = (node: number, values: Readonly<Record<string, number>>): string =>
@@ -20,7 +20,7 @@ const appends = (short: number, long: number, longest: number) => ({
 
 /** What a chart shows after 2 s. */
 function shown(name: string, before: string, now: string) {
-  const measure = measures.find((candidate) => candidate.name.startsWith(name));
+  const measure = chartMeasures.find((candidate) => candidate.name.startsWith(name));
   return measure?.of(new Scrape(before), new Scrape(now), 2);
 }
 

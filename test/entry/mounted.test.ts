@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { createWholeApp, mounted, type ServerOptions } from "../../src/entry/timberline.ts";
+import { createWholeApp, mountableApp, type ServerOptions } from "../../src/entry/timberline.ts";
 import { handlerApi } from "../../src/handlers/api/routes.ts";
 import type { Permissions } from "../../src/protocol/auth/grant.ts";
 import type { Api } from "../../src/routing/context.ts";
@@ -205,7 +205,7 @@ test("a Worker may have another copy of Hono than the package", async () => {
   cpSync("node_modules/hono", copy, { recursive: true });
   const other = (await import(join(copy, "dist/index.js"))) as typeof import("hono");
   const inner = { fetch: (_request: Request, env?: unknown) => Response.json(Object(env).mount) };
-  const app = new other.Hono().route("/a/:site", mounted(inner, {}));
+  const app = new other.Hono().route("/a/:site", mountableApp(inner, {}));
   const answer = await app.request("/a/b/v1/logs");
   expect(await answer.json()).toEqual({ prefix: "/a/b", path: "/v1/logs" });
 });
@@ -214,7 +214,7 @@ describe("a base path", () => {
   const inner = { fetch: (_request: Request, env?: unknown) => Response.json(Object(env).mount) };
 
   test.each(["/api/log", "/api/log/"])("%s mounts the API in a Worker without Hono", async (basePath) => {
-    const { fetch } = mounted(inner, { basePath });
+    const { fetch } = mountableApp(inner, { basePath });
     const get = async (path: string) => fetch(new Request(`https://site.test${path}`), {});
     expect(await (await get("/api/log/v1/logs")).json()).toEqual({ prefix: "/api/log", path: "/v1/logs" });
     expect(await (await get("/api/log")).json()).toEqual({ prefix: "/api/log", path: "/" });
@@ -222,7 +222,7 @@ describe("a base path", () => {
   });
 
   test.each(["log", "/log/*", "https://site.test/log"])("%s is refused", (basePath) => {
-    expect(() => mounted(inner, { basePath })).toThrow("basePath must be a path");
+    expect(() => mountableApp(inner, { basePath })).toThrow("basePath must be a path");
   });
 });
 

@@ -6,7 +6,7 @@
 import type { Configuration } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import type { Raft } from "../../src/raft/raft.ts";
-import { mayTrail } from "../../src/raft/ready.ts";
+import { mayWriteAfterSend } from "../../src/raft/ready.ts";
 import { type NodeId, toIndex } from "../../src/raft/types.ts";
 import { both, Disk, type Image, type Outputs } from "../raft/harness/disk.ts";
 import { bytesOf } from "../raft/harness/entries.ts";
@@ -21,7 +21,7 @@ export interface NodeState {
   readonly durable: Image;
   /**
    * Outputs that wait until `written` is durable. Empty if no write is unfinished. For a leader's messages
-   * see `mayTrail`.
+   * see `mayWriteAfterSend`.
    */
   readonly held: Outputs;
   readonly isWriting: boolean;
@@ -166,7 +166,7 @@ function run(node: NodeState, now: number, act: (raft: Raft, disk: Disk) => void
   const after = { core: coreOf(raft, now), written: disk.written, durable: node.durable, isWriting };
   if (!isWriting) return { node: { ...after, held: nothing }, out };
   // What is sent after an unfinished write waits for it.
-  const isHeld = node.isWriting || raft.state.role.name !== "leader" || !writes.every(mayTrail);
+  const isHeld = node.isWriting || raft.state.role.name !== "leader" || !writes.every(mayWriteAfterSend);
   if (isHeld) return { node: { ...after, held: both(node.held, out) }, out: nothing };
   const { messages, reads } = out;
   return { node: { ...after, held: { messages: [], reads } }, out: { messages, reads: [] } };

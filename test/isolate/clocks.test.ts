@@ -1,13 +1,13 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { Clocks } from "../../src/isolate/time.ts";
+import { NodeClocks } from "../../src/isolate/time.ts";
 
 const way = fc.integer({ min: 0, max: 3_000 });
 const calls = fc.array(fc.record({ pause: fc.nat(100_000), there: way, back: way }), { minLength: 1 });
 
 /** Records calls to a clock that is ahead of ours by `aheadMs`. Returns when the last answer came. */
 function listen(
-  clocks: Clocks,
+  clocks: NodeClocks,
   aheadMs: number,
   made: typeof calls extends fc.Arbitrary<infer T> ? T : never,
 ) {
@@ -23,7 +23,7 @@ function listen(
 it("a moment here was on a node's clock at most as late as said, and earlier by no more than a quick call takes", () => {
   fc.assert(
     fc.property(fc.integer({ min: -1e9, max: 1e9 }), calls, (aheadMs, made) => {
-      const clocks = new Clocks();
+      const clocks = new NodeClocks();
       const now = listen(clocks, aheadMs, made);
       const said = clocks.there("a/1", now);
       const isQuick = made.some(({ there, back }) => there + back <= 1_000);
@@ -38,7 +38,7 @@ it("a moment here was on a node's clock at most as late as said, and earlier by 
 it.each([3_600_000, -3_600_000])(
   "a clock that jumps by %i ms is known again after one quick call",
   (jumpMs) => {
-    const clocks = new Clocks();
+    const clocks = new NodeClocks();
     const quick = [{ pause: 10, there: 5, back: 5 }];
     listen(clocks, 0, quick);
     listen(clocks, jumpMs, quick);
@@ -47,5 +47,5 @@ it.each([3_600_000, -3_600_000])(
 );
 
 it("a node that was never called has no known clock", () => {
-  expect(new Clocks().there("a/1", 100)).toBeNull();
+  expect(new NodeClocks().there("a/1", 100)).toBeNull();
 });

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import { pause } from "../../src/client/pause.ts";
-import { Alarm, byTimer, CHAIN_STEPS, Deadlines } from "../../src/isolate/timers.ts";
+import { Alarm, CHAIN_STEPS, Deadlines, startPlainTimer } from "../../src/isolate/timers.ts";
 
 interface Scheduled {
   readonly at: number;
@@ -56,7 +56,7 @@ test.for(["timers", "deadlines"])("a loop of %s that waits for any time gets pas
   fc.assert(
     fc.property(tenths(30), (until) => {
       const platform = new Platform();
-      const after = kind === "timers" ? byTimer : new Deadlines(platform.now).after;
+      const after = kind === "timers" ? startPlainTimer : new Deadlines(platform.now).after;
       const wait = (): unknown => platform.now() <= until && after(until - platform.now(), wait);
       wait();
       platform.runUntil(until + 2 * CHAIN_STEPS);

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Holder, PermitPool } from "../../src/isolate/permit-pool.ts";
+import { type PermitHolder, PermitPool } from "../../src/isolate/permit-pool.ts";
 
 /** Takes permits, one by one, until there is no room. */
-function fill(pool: PermitPool, holder: Holder): number {
+function fill(pool: PermitPool, holder: PermitHolder): number {
   let taken = 0;
   for (; pool.hasRoom(holder, 1); taken += 1) pool.take(holder, 1);
   return taken;

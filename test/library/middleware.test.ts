@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { sign } from "hono/jwt";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { checksOf } from "../../src/tools/cli/commands/status.ts";
+import { runDoctorChecks } from "../../src/tools/cli/commands/status.ts";
 import { connect } from "../../src/tools/cli/connect.ts";
 import { startTimberline } from "../../src/tools/testing.ts";
 import { Socket } from "../cluster/sockets.ts";
@@ -151,6 +151,6 @@ test.each([
   ["secure-headers", "well"],
   ["no-sockets", "warning"],
 ])("doctor tries a socket at /%s: %s", async (name, level) => {
-  const checks = await Array.fromAsync(checksOf(connect({ url: `${cluster.url}/${name}` }), "0"));
+  const checks = await Array.fromAsync(runDoctorChecks(connect({ url: `${cluster.url}/${name}` }), "0"));
   expect(checks.find(({ what }) => what === "socket")).toMatchObject({ level });
 });

@@ -1,7 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { isObsolete, nameOf, nextSegment, parseName } from "../../src/log/archive.ts";
+import {
+  isObsoleteSegment,
+  nextSegment,
+  parseSegmentName,
+  segmentObjectName,
+} from "../../src/log/archive.ts";
 import type { ArchiveRule } from "../../src/log/settings.ts";
-import { createCommand, plainSettings } from "../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../src/log/state.ts";
 import type { Command, Segment } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { forkOf } from "../node/database/fixture.ts";
@@ -36,7 +41,7 @@ describe("the next segment", () => {
   });
 
   it("follows the log's own rule, if it has one", () => {
-    const settings = { ...plainSettings, archive: { ...none, afterBytes: 8 * batchBytes } };
+    const settings = { ...defaultSettings, archive: { ...none, afterBytes: 8 * batchBytes } };
     expect(next(filled(createCommand("a", { settings })), { ...none, afterBytes: 1 })).toBeNull();
   });
 
@@ -77,7 +82,7 @@ describe("a segment becomes a part of its log", () => {
   });
 
   it("but not if the log's time is over", () => {
-    const timed = createCommand("a", { settings: { ...plainSettings, ttlS: 1 } });
+    const timed = createCommand("a", { settings: { ...defaultSettings, ttlS: 1 } });
     expect(archive(filled(timed), segmentOf(0, 6), 1_190)).toBe(true);
     expect(archive(filled(timed), segmentOf(0, 6), 1_300)).toBe(false);
   });
@@ -86,21 +91,27 @@ describe("a segment becomes a part of its log", () => {
 describe("the object of a segment", () => {
   it("has a name that tells what it holds, and is another one for other contents", () => {
     const segment = segmentOf(4, 8, 3);
-    expect(parseName(nameOf(log, segment))).toEqual({ slot: segment.slot, log, from: 4, until: 8, term: 3 });
+    expect(parseSegmentName(segmentObjectName(log, segment))).toEqual({
+      slot: segment.slot,
+      log,
+      from: 4,
+      until: 8,
+      term: 3,
+    });
     const other = { ...segment, blocks: segment.blocks.map((block) => ({ ...block, checksum: 8 })) };
-    expect(nameOf(log, other)).not.toBe(nameOf(log, segment));
-    expect(parseName("notes.txt")).toBeNull();
+    expect(segmentObjectName(log, other)).not.toBe(segmentObjectName(log, segment));
+    expect(parseSegmentName("notes.txt")).toBeNull();
   });
 
   it("has a name that begins with its slot, and then its log", () => {
-    const name = nameOf(log, { ...segmentOf(4, 8, 3), slot: 0xab });
+    const name = segmentObjectName(log, { ...segmentOf(4, 8, 3), slot: 0xab });
     expect(name).toMatch(/^00ab\/0000000000000001\/0000000000000004-0000000000000008-3-[0-9a-f]+$/);
-    expect(parseName(name.slice("00ab/".length))).toBeNull();
+    expect(parseSegmentName(name.slice("00ab/".length))).toBeNull();
   });
 
   /** As the committed entries say, the last of them of `term`. */
   const judged = (machine: Machine, segment: Segment, term: number, of = log) =>
-    isObsolete(nameOf(of, segment), machine.view, {
+    isObsoleteSegment(segmentObjectName(of, segment), machine.view, {
       index: machine.lastIndex,
       term,
     });

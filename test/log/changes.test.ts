@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createCommand, plainSettings } from "../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../src/log/state.ts";
 import { type Command, type ProducerTuple, toSeq } from "../../src/log/types.ts";
 import { appendTo } from "../node/database/fixture.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
@@ -128,7 +128,7 @@ describe("fence", () => {
 
 describe("a media type", () => {
   const typed = (contentType: string) => [
-    createCommand("a", { settings: { ...plainSettings, contentType } }),
+    createCommand("a", { settings: { ...defaultSettings, contentType } }),
   ];
   const kindOf = (log: string, contentType: string | null) =>
     decideAfter(typed(log), appendTo("a", { contentType })).kind;
@@ -163,7 +163,7 @@ describe("a writer's sequence", () => {
 });
 
 describe("time", () => {
-  const settings = { ...plainSettings, ttlS: 10 };
+  const settings = { ...defaultSettings, ttlS: 10 };
   const timed = [createCommand("a", { settings })];
   const renew = (touch: boolean): Command => ({ kind: "renew", name: "a", touch });
   const notFound = { kind: "refused", refusal: { reason: "log-not-found", deleted: true } };
@@ -194,7 +194,7 @@ describe("time", () => {
   });
 
   it("has a fixed end that no renewal moves", () => {
-    const ending = [createCommand("a", { settings: { ...plainSettings, expiresAt: 5_000 } })];
+    const ending = [createCommand("a", { settings: { ...defaultSettings, expiresAt: 5_000 } })];
     expect(decideAfter(ending, appendTo("a"), 4_999).kind).toBe("propose");
     expect(decideAfter([...ending, appendTo("a")], appendTo("a"), 5_000)).toEqual(
       refused({ reason: "log-not-found", deleted: true }),

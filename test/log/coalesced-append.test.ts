@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { canCoalesce, coalesce, groupsOf, partOf } from "../../src/log/decide-append.ts";
+import { canCoalesce, coalesce, groupAppends, sliceOutcome } from "../../src/log/decide-append.ts";
 import { BATCH_RECORDS_MAX } from "../../src/log/limits.ts";
 import { decodeRecords, encodeRecords } from "../../src/log/records.ts";
 import { appendCommand } from "../../src/log/state.ts";
@@ -29,7 +29,7 @@ describe("appends that share entries", () => {
   it("keep their order within a log, and stay within the limits of a batch", () => {
     fc.assert(
       fc.property(anyAppends, (appends) => {
-        const groups = groupsOf(appends);
+        const groups = groupAppends(appends);
         for (const name of ["a", "b"]) {
           const ofLog = <T extends { command: { name: string } }>(all: readonly T[]): readonly T[] =>
             all.filter(({ command }) => command.name === name);
@@ -50,9 +50,9 @@ describe("appends that share entries", () => {
     const timed = { timestamp: 7, index: toIndex(3), term: 2 };
     const whole = { kind: "appended", start, end, tail: end, ...timed } as const;
     const outcome = { ...whole, duplicate: false, producerSeq: null, closed: false };
-    expect(partOf(outcome, 2, 1)).toEqual({ ...outcome, start: 12, end: 13, tail: 13 });
+    expect(sliceOutcome(outcome, 2, 1)).toEqual({ ...outcome, start: 12, end: 13, tail: 13 });
     const refused = { kind: "refused", refusal: { reason: "log-not-found" } } as const;
-    expect(partOf(refused, 2, 1)).toBe(refused);
+    expect(sliceOutcome(refused, 2, 1)).toBe(refused);
   });
 
   it.each([

@@ -3,13 +3,13 @@ import { decide } from "../../src/log/decide.ts";
 import { FORK_DEPTH_MAX } from "../../src/log/limits.ts";
 import type { Settings } from "../../src/log/settings.ts";
 import { slotOf } from "../../src/log/slot.ts";
-import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
+import { createCommand, defaultSettings, keepAll } from "../../src/log/state.ts";
 import type { Command, CreateCommand } from "../../src/log/types.ts";
 import { appendTo, forkOf } from "../node/database/fixture.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
 import { Machine, run } from "./state-machine/machine.ts";
 
-const settingsWith = (parts: Partial<Settings>): Settings => ({ ...plainSettings, ...parts });
+const settingsWith = (parts: Partial<Settings>): Settings => ({ ...defaultSettings, ...parts });
 const match = (parts: Partial<CreateCommand> = {}): CreateCommand =>
   createCommand("a", { existing: "match", ...parts });
 const exists = refused({ reason: "log-exists" });

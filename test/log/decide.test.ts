@@ -3,7 +3,7 @@ import { decide } from "../../src/log/decide.ts";
 import type { Decision } from "../../src/log/decision.ts";
 import { ENTRY_BYTES_MAX } from "../../src/log/limits.ts";
 import { consumerKey } from "../../src/log/metadata.ts";
-import { appendCommand, createCommand, plainSettings } from "../../src/log/state.ts";
+import { appendCommand, createCommand, defaultSettings } from "../../src/log/state.ts";
 import {
   type AppendCommand,
   type Command,
@@ -181,8 +181,8 @@ describe("the outcome of a proposal", () => {
 describe("a command that began before the last change, and comes after it,", () => {
   const fence = (token: string | null): Command => ({ kind: "fence", name: "a", token });
   const keep = (records: number | null): Command => {
-    const retention = { ...plainSettings.retention, records };
-    return createCommand("a", { settings: { ...plainSettings, retention }, existing: "set" });
+    const retention = { ...defaultSettings.retention, records };
+    return createCommand("a", { settings: { ...defaultSettings, retention }, existing: "set" });
   };
   const close: Command = { kind: "close", name: "a", producer: null };
   const trim: Command = { kind: "trim", name: "a", before: 1 };
@@ -219,7 +219,7 @@ describe("a command that began before the last change, and comes after it,", () 
 
   const publish = (isPublic: boolean): Command =>
     createCommand("a", {
-      settings: { ...plainSettings, public: isPublic },
+      settings: { ...defaultSettings, public: isPublic },
       existing: "set",
       sets: ["public"],
     });

@@ -2,10 +2,10 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { CodecError, pack } from "../../src/base/packed.ts";
 import {
-  continues,
+  continuesTransaction,
   decodeLogEntry,
   encodeLogEntry,
-  isMetadata,
+  isMetadataEntry,
   markContinues,
 } from "../../src/log/entry-codec.ts";
 import { mapSettings, type Setting, type Settings } from "../../src/log/settings.ts";
@@ -151,7 +151,7 @@ describe("a log entry", () => {
   it("shows without decoding whether it is a metadata entry", () => {
     fc.assert(
       fc.property(anyEntry, (entry) => {
-        expect(isMetadata(encodeLogEntry(entry))).toBe(entry.kind === "metadata");
+        expect(isMetadataEntry(encodeLogEntry(entry))).toBe(entry.kind === "metadata");
       }),
     );
   });
@@ -161,11 +161,11 @@ describe("a log entry", () => {
       fc.property(anyEntry, (entry) => {
         const plain = encodeLogEntry(entry);
         const marked = markContinues(plain);
-        expect(continues(createEntry(toIndex(1), 1, "command", plain))).toBe(false);
-        expect(continues(createEntry(toIndex(1), 1, "command", marked))).toBe(true);
-        expect(continues(createEntry(toIndex(1), 1, "configuration", marked))).toBe(false);
+        expect(continuesTransaction(createEntry(toIndex(1), 1, "command", plain))).toBe(false);
+        expect(continuesTransaction(createEntry(toIndex(1), 1, "command", marked))).toBe(true);
+        expect(continuesTransaction(createEntry(toIndex(1), 1, "configuration", marked))).toBe(false);
         expect(decodeLogEntry(marked)).toEqual(entry);
-        expect(isMetadata(marked)).toBe(entry.kind === "metadata");
+        expect(isMetadataEntry(marked)).toBe(entry.kind === "metadata");
       }),
     );
   });

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { decide } from "../../src/log/decide.ts";
 import { ALIASES_LOG } from "../../src/log/limits.ts";
 import { aliasCommand, slotOf } from "../../src/log/slot.ts";
-import { createCommand, plainSettings } from "../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { appendTo } from "../node/database/fixture.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
@@ -37,7 +37,7 @@ describe("an append that may create its log", () => {
   it("brings no deleted or expired log back", () => {
     const over = refused({ reason: "log-not-found", deleted: true });
     expect(decideAfter([first({ producer }), remove], first({ producer }))).toEqual(over);
-    const timed = createCommand("a", { settings: { ...plainSettings, expiresAt: 1_500 } });
+    const timed = createCommand("a", { settings: { ...defaultSettings, expiresAt: 1_500 } });
     expect(decideAfter([timed], first())).toEqual(over);
   });
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { ENTRY_BYTES_MAX } from "../../src/log/limits.ts";
 import { slotOf } from "../../src/log/slot.ts";
-import { createCommand, plainSettings, plainState } from "../../src/log/state.ts";
+import { createCommand, defaultLogState, defaultSettings } from "../../src/log/state.ts";
 import {
   type BatchStep,
   type BeginStep,
@@ -12,7 +12,7 @@ import {
   type RestoreStep,
   toSeq,
 } from "../../src/log/types.ts";
-import { evaluate } from "../../src/node/reading/queries.ts";
+import { evaluateQuery } from "../../src/node/reading/queries.ts";
 import { appendTo, forkOf } from "../node/database/fixture.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
 import { Machine, run } from "./state-machine/machine.ts";
@@ -27,7 +27,7 @@ const batch = (start: number, timestamp: number, producer: ProducerTuple | null 
   const { records } = appendTo("a", { count: 2 });
   return { kind: "batch", start: toSeq(start), count: 2, records, timestamp, producer };
 };
-const { closed, closedBy, fencingToken, writerSeq, ...settings } = plainState(toSeq(0), 0);
+const { closed, closedBy, fencingToken, writerSeq, ...settings } = defaultLogState(toSeq(0), 0);
 const { retention, archive, ttlS, expiresAt } = settings;
 const finish = (earliest: number, parts: Partial<FinishStep> = {}): FinishStep => {
   const rest = { closed, closedBy, fencingToken, writerSeq, retention, archive, ttlS, expiresAt };
@@ -96,7 +96,7 @@ describe("a log that is restored", () => {
       { kind: "fence", name: "a", token: "t" },
       { ...consumer, expectedVersion: null, holder: null, leaseMs: null },
       createCommand("a"),
-      createCommand("a", { settings: { ...plainSettings, retention }, existing: "set" }),
+      createCommand("a", { settings: { ...defaultSettings, retention }, existing: "set" }),
       forkOf("a", "b"),
     ];
     for (const other of others) {
@@ -185,7 +185,7 @@ describe("a log that is restored", () => {
     const machine = new Machine();
     run(machine, [...begun, step({ kind: "skip", to: toSeq(10) }), step(batch(10, 25))]);
     const range = { from: { at: "earliest" }, until: null, recordsMax: 9, bytesMax: 999, waitMs: 0 } as const;
-    expect(evaluate({ kind: "page", name: "a", ...range }, machine.view)).toMatchObject({
+    expect(evaluateQuery({ kind: "page", name: "a", ...range }, machine.view)).toMatchObject({
       from: 10,
       next: 12,
       earliest: 10,
@@ -193,7 +193,7 @@ describe("a log that is restored", () => {
       batches: [{ start: 10 }],
     });
     expect(
-      evaluate({ kind: "export", name: "a", from: toSeq(0), bytesMax: 999 }, machine.view),
+      evaluateQuery({ kind: "export", name: "a", from: toSeq(0), bytesMax: 999 }, machine.view),
     ).toMatchObject({
       from: 10,
       next: 12,

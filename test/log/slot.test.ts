@@ -4,19 +4,19 @@ import {
   allSlots,
   firstSlotOf,
   firstSlotsOf,
-  holds,
   maySplit,
-  middleOf,
-  movedTo,
+  middleSlot,
+  redirectSlot,
   SLOTS,
   type Slots,
   shardCounts,
   shardNameAt,
   slotOf,
   slotOfLog,
+  slotsHoldLog,
   slotToStore,
 } from "../../src/log/slot.ts";
-import { plainState } from "../../src/log/state.ts";
+import { defaultLogState } from "../../src/log/state.ts";
 import { type LogState, toSeq } from "../../src/log/types.ts";
 import type { Incarnation } from "../../src/log/view.ts";
 import { toIndex } from "../../src/raft/types.ts";
@@ -69,7 +69,7 @@ describe("the slots of shards", () => {
    */
   function shardsIn(slots: Slots, max: number, late: number): number {
     if (!maySplit(slots, max)) return 1;
-    const at = middleOf(slots) + late;
+    const at = middleSlot(slots) + late;
     return shardsIn({ ...slots, until: at }, max, late) + shardsIn({ ...slots, from: at }, max, late);
   }
 
@@ -105,7 +105,7 @@ describe("the shard of a log", () => {
     index: id,
     name,
     deleted: false,
-    state: { ...plainState(start, 0), ...state },
+    state: { ...defaultLogState(start, 0), ...state },
   });
 
   it("has the slot of its name, or the slot that it stores", () => {
@@ -115,12 +115,15 @@ describe("the shard of a log", () => {
       incarnationOf("orders", { fork }),
     ];
     expect(incarnations.map(slotOfLog)).toEqual([slotOf("orders"), 0x8000, 0x9000]);
-    expect(incarnations.map((incarnation) => holds(lower, incarnation))).toEqual([true, false, false]);
-    expect(incarnations.map((incarnation) => holds(upper, incarnation))).toEqual([false, true, true]);
+    expect(incarnations.map((incarnation) => slotsHoldLog(lower, incarnation))).toEqual([true, false, false]);
+    expect(incarnations.map((incarnation) => slotsHoldLog(upper, incarnation))).toEqual([false, true, true]);
   });
 
   it("is any shard for a system log", () => {
-    expect([lower, upper].map((slots) => holds(slots, incarnationOf(TENANTS_LOG)))).toEqual([true, true]);
+    expect([lower, upper].map((slots) => slotsHoldLog(slots, incarnationOf(TENANTS_LOG)))).toEqual([
+      true,
+      true,
+    ]);
     expect(slotToStore(TENANTS_LOG, { slots: upper, slot: 0x9000 })).toEqual({});
   });
 
@@ -133,10 +136,10 @@ describe("the shard of a log", () => {
   it("is named by the other shard, also once the log is deleted there", () => {
     const { view } = new Machine();
     const incarnation = { ...incarnationOf("orders", { fork }), deleted: true };
-    expect([lower, upper].map((slots) => movedTo("orders", incarnation, view, slots))).toEqual([
+    expect([lower, upper].map((slots) => redirectSlot("orders", incarnation, view, slots))).toEqual([
       0x9000,
       null,
     ]);
-    expect(movedTo("orders", null, view, lower)).toBeNull();
+    expect(redirectSlot("orders", null, view, lower)).toBeNull();
   });
 });

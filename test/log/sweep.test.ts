@@ -1,15 +1,15 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { Settings } from "../../src/log/settings.ts";
-import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
-import { seek, sweep, sweepTime } from "../../src/log/sweep.ts";
+import { createCommand, defaultSettings, keepAll } from "../../src/log/state.ts";
+import { seek, sweepDueAt, sweepEntryFor } from "../../src/log/sweep.ts";
 import type { Command, LogEntry } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { appendTo, forkOf } from "../node/database/fixture.ts";
 import { Machine, run } from "./state-machine/machine.ts";
 
 const createWith = (parts: Partial<Settings>): Command =>
-  createCommand("a", { settings: { ...plainSettings, ...parts } });
+  createCommand("a", { settings: { ...defaultSettings, ...parts } });
 const keeping = (part: object): Command => createWith({ retention: { ...keepAll, ...part } });
 
 /** The entry that a sweep at `now` writes for the log `name`, after batches of two records at these times. */
@@ -21,7 +21,8 @@ function swept(create: Command, times: readonly number[], now: number, name = "a
   const view = machine.view;
   const incarnation = view.incarnation(name);
   return (
-    incarnation && sweep({ incarnation, tail: view.tail(incarnation.id), view, now }, (before) => before)
+    incarnation &&
+    sweepEntryFor({ incarnation, tail: view.tail(incarnation.id), view, now }, (before) => before)
   );
 }
 
@@ -42,9 +43,9 @@ describe("a sweep", () => {
         for (const now of times.slice(0, batches)) run(machine, [appendTo("a", { count: 2 })], { now });
         const [head] = machine.view.heads(["a"]);
         const log = { ...(head ?? expect.fail("no log")), view: machine.view };
-        const at = sweepTime(log) ?? Infinity;
+        const at = sweepDueAt(log) ?? Infinity;
         for (const now of [at - 1, at, 1e12].filter((time) => time >= 0 && time <= 1e12))
-          expect(sweep({ ...log, now }, (before) => before) !== null).toBe(now >= at);
+          expect(sweepEntryFor({ ...log, now }, (before) => before) !== null).toBe(now >= at);
       }),
     );
   });

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import { untilServed } from "../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../src/tools/local/requests.ts";
 import { runbooks } from "../../src/wording/verdicts/kinds.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { appendText, createLog, readFrom } from "../cluster/requests.ts";
@@ -22,7 +22,7 @@ beforeAll(async () => {
   });
   text = await (await fetch(new URL("/metrics?consumers=watched&tenants=w", cluster.url))).text();
   // The metrics of shards appear with the first split.
-  await untilServed(new URL("/v1/cluster/shards/0/splits", cluster.url), { method: "POST" });
+  await fetchUntilOk(new URL("/v1/cluster/shards/0/splits", cluster.url), { method: "POST" });
   const all = await vi.waitFor(
     async () => {
       const later = await (await fetch(new URL("/metrics", cluster.url))).text();

@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
-import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
+import { nodeOptionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { hasHadSnapshot, shardWith } from "./compacting.ts";
 import { evictIdleNodes, failWrites } from "./quiet-shard.ts";
@@ -62,7 +62,7 @@ const beginnings: Record<string, (cluster: ScriptedCluster, fault: Fault) => voi
 };
 
 function asleep(): ScriptedCluster {
-  const cluster = new ScriptedCluster({ options: optionsFrom({}) });
+  const cluster = new ScriptedCluster({ options: nodeOptionsFrom({}) });
   cluster.network.latencyMs = 30;
   cluster.network.dropsLateAnswers = true;
   cluster.pass(minuteMs);

@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { ITEM_BYTES } from "../../src/log/metadata.ts";
-import { createCommand, plainSettings } from "../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../src/log/state.ts";
 import type { MapReads } from "../../src/log/state-machine/reads.ts";
 import type { Command } from "../../src/log/types.ts";
 import { toSeq } from "../../src/log/types.ts";
-import { usageOf } from "../../src/node/reading/usage.ts";
+import { sumUsagePart } from "../../src/node/reading/usage.ts";
 import type { ArchiveOptions } from "../../src/protocol/platform/node-options.ts";
 import type { Answer, PageQuery, PageResult, PageStart } from "../../src/protocol/transport/requests.ts";
 import { Raft } from "../../src/raft/raft.ts";
@@ -152,7 +152,7 @@ describe("old records", () => {
     cluster.do({ kind: "trim", name: "a2", before: 1 });
     cluster.do({ kind: "delete", name: "a" });
     const { view } = cluster.rest();
-    const usage = usageOf({ prefix: "a", after: null }, view);
+    const usage = sumUsagePart({ prefix: "a", after: null }, view);
     expect(usage.bytes).toBe(2 * ITEM_BYTES + bytes);
   });
 
@@ -168,7 +168,7 @@ describe("old records", () => {
     const none = { ...archive, rule: { afterBytes: null, afterAgeMs: null } };
     const cluster = new Archived([createCommand("a"), ...batches("a", 20)], none).rest();
     expect(cluster.bucket.objects.size).toBe(0);
-    const settings = { ...plainSettings, archive: { afterBytes: null, afterAgeMs: 1 } };
+    const settings = { ...defaultSettings, archive: { afterBytes: null, afterAgeMs: 1 } };
     cluster.do(createCommand("a", { settings, existing: "set", sets: ["archive"] }));
     expect(cluster.rest().bucket.objects.size).toBeGreaterThan(2);
   });

@@ -1,7 +1,7 @@
 /** A shard with the options of production, whose nodes are a round trip of 148 ms apart. */
 
 import { createCommand } from "../../src/log/state.ts";
-import { type NodeOptions, optionsFrom } from "../../src/protocol/platform/node-options.ts";
+import { type NodeOptions, nodeOptionsFrom } from "../../src/protocol/platform/node-options.ts";
 import type { Answer } from "../../src/protocol/transport/requests.ts";
 import type { PeerStatus, Status } from "../../src/protocol/transport/status.ts";
 import type { Message } from "../../src/raft/messages.ts";
@@ -31,7 +31,7 @@ export class DistantShard extends ScriptedCluster {
 
   /** Calls take no time until `spread`. */
   constructor(options: Partial<NodeOptions> = {}) {
-    const defaults = optionsFrom({ TIMBERLINE_PLAN: "paid", TIMBERLINE_FOLLOW_WRITERS: "off" });
+    const defaults = nodeOptionsFrom({ TIMBERLINE_PLAN: "paid", TIMBERLINE_FOLLOW_WRITERS: "off" });
     super({ options: { ...defaults, ...options } });
     run(this, createCommand("a"), createCommand("b"));
   }

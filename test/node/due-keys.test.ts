@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from "vitest";
 import type { Settings } from "../../src/log/settings.ts";
-import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
+import { createCommand, defaultSettings, keepAll } from "../../src/log/state.ts";
 import { MapReads } from "../../src/log/state-machine/reads.ts";
 import { schema } from "../../src/log/state-machine/schema.ts";
 import type { Command } from "../../src/log/types.ts";
@@ -12,7 +12,7 @@ const DAY_MS = 86_400_000;
 const roomy = { uncommittedBytesMax: 1_000_000, appendBytesMax: 500_000 };
 const keeping = (part: object) => ({ retention: { ...keepAll, ...part } });
 const create = (name: string, parts: Partial<Settings>) =>
-  createCommand(name, { settings: { ...plainSettings, ...parts } });
+  createCommand(name, { settings: { ...defaultSettings, ...parts } });
 const namesOf = (length: number) => Array.from({ length }, (_, at) => `log-${at}`);
 
 function start(setup: ConstructorParameters<typeof ScriptedCluster>[0] = {}) {

@@ -1,6 +1,10 @@
 import { expect, it, vi } from "vitest";
 import { mapKeys } from "../../src/handlers/map/map-keys.ts";
-import { define, type HandlerContext, type HandlerRecord } from "../../src/handlers/runner/definition.ts";
+import {
+  defineHandler,
+  type HandlerContext,
+  type HandlerRecord,
+} from "../../src/handlers/runner/definition.ts";
 import { metadataChange } from "../../src/log/decide-metadata.ts";
 import { ENCODED_ENTRY_BYTES_MAX, ENTRY_BYTES_MAX } from "../../src/log/limits.ts";
 import { schema } from "../../src/log/state-machine/schema.ts";
@@ -34,7 +38,7 @@ it("the largest outbox is stored with its whole index, in entries that fit into 
       else emit(log, { bytes: new Uint8Array(350) });
   };
   const app = new HandlerApp();
-  await app.deployAll([define("x".repeat(64), { logs: "in/*" }, { form: "record", run })]);
+  await app.deployAll([defineHandler("x".repeat(64), { logs: "in/*" }, { form: "record", run })]);
   app.split();
   app.append(nameIn("main", "in/warm-up"), [0, 0]);
   await app.untilIdle();

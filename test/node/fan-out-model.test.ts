@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
+import { createCommand, defaultSettings, keepAll } from "../../src/log/state.ts";
 import { type Command, toSeq } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import type { PageResult } from "../../src/protocol/transport/requests.ts";
@@ -58,7 +58,7 @@ const making = (
   log: string,
   { ttlS, records }: { readonly ttlS: number | null; readonly records: number | null },
 ): Command =>
-  createCommand(log, { settings: { ...plainSettings, ttlS, retention: { ...keepAll, records } } });
+  createCommand(log, { settings: { ...defaultSettings, ttlS, retention: { ...keepAll, records } } });
 
 const anyStep = (command: fc.Arbitrary<Command>) =>
   fc.oneof(

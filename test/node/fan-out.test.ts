@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { createCommand, plainSettings } from "../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../src/log/state.ts";
 import { type Command, type LogId, toSeq } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import type { Replica } from "../../src/node/reading/replica.ts";
@@ -303,7 +303,7 @@ describe("a live reader ends", () => {
   });
 
   it("with a log whose time is over, once one of its name is made anew", () => {
-    run(createCommand("t", { settings: { ...plainSettings, ttlS: 10 } }));
+    run(createCommand("t", { settings: { ...defaultSettings, ttlS: 10 } }));
     const listener = listen({ name: "t", log: toIndex(leader.node.status()?.lastIndex ?? 0) });
     leader.pass(60_000);
     run(createCommand("t"));

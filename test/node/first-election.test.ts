@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
-import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
+import { nodeOptionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 
 /** A new shard whose nodes are prepared. */
 function prepared(leaderRegions: readonly string[] = []) {
-  const cluster = new ScriptedCluster({ options: { ...optionsFrom({}), leaderRegions }, regions: [] });
+  const cluster = new ScriptedCluster({ options: { ...nodeOptionsFrom({}), leaderRegions }, regions: [] });
   const nodes = [1, 2, 3].map((id) => cluster.node(`new/${id}`));
   for (const [at, node] of nodes.entries())
     node.prepare(bootstrapIdentity("new", at + 1, ["wnam", "enam", "weur"]));

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { noLimits } from "../../src/log/metadata.ts";
-import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
+import { createCommand, defaultSettings, keepAll } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import type { Answer, RequestHeader } from "../../src/protocol/transport/requests.ts";
 import { appendTo } from "./database/fixture.ts";
@@ -35,7 +35,7 @@ function asleepAfter(commands: readonly Command[]) {
 
 describe("a leader that loses its memory in each sleep", () => {
   it("sweeps a log that came due in its sleep", () => {
-    const settings = { ...plainSettings, retention: { ...keepAll, ageMs: 30_000 } };
+    const settings = { ...defaultSettings, retention: { ...keepAll, ageMs: 30_000 } };
     const logs = names.map((name) => createCommand(name, { settings }));
     const { wake, incarnationOf } = asleepAfter([...logs, appendTo("log-119"), createCommand("a")]);
     wake(appendTo("a"));
@@ -43,14 +43,14 @@ describe("a leader that loses its memory in each sleep", () => {
   });
 
   it("sweeps the log that woke it at once", () => {
-    const settings = { ...plainSettings, retention: { ...keepAll, records: 1 } };
+    const settings = { ...defaultSettings, retention: { ...keepAll, records: 1 } };
     const { wake, incarnationOf } = asleepAfter(names.map((name) => createCommand(name, { settings })));
     wake(appendTo("log-119", { count: 4 }));
     expect(incarnationOf("log-119")?.state.earliest).toBe(3);
   });
 
   it("sweeps a log that changed between its last look and its sleep", () => {
-    const settings = { ...plainSettings, retention: { ...keepAll, records: 1 } };
+    const settings = { ...defaultSettings, retention: { ...keepAll, records: 1 } };
     const { leader, wake, incarnationOf } = asleepAfter(
       names.map((name) => createCommand(name, { settings })),
     );

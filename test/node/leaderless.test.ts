@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
-import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
+import { nodeOptionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { run } from "./compacting.ts";
 import { appendTo } from "./database/fixture.ts";
@@ -28,7 +28,7 @@ function billedRequestsIn(cluster: ScriptedCluster, id: number, ms: number): num
 
 describe.each([1, 3])("node %i, once the others are", (survivor) => {
   test.each(Object.entries(losses))("%s, backs off while nobody asks it anything", (_, lose) => {
-    const cluster = new ScriptedCluster({ options: optionsFrom({}) });
+    const cluster = new ScriptedCluster({ options: nodeOptionsFrom({}) });
     for (const id of [1, 2, 3]) if (id !== survivor) lose(cluster, id);
     expect(cluster.ask(survivor, create).kind).toBe("failure");
     cluster.pass(120_000);
@@ -39,7 +39,7 @@ describe.each([1, 3])("node %i, once the others are", (survivor) => {
 });
 
 test("a survivor also backs off while its daily vacuum is due", () => {
-  const cluster = new ScriptedCluster({ options: optionsFrom({}) });
+  const cluster = new ScriptedCluster({ options: nodeOptionsFrom({}) });
   for (const command of [create.command, appendTo("a"), { kind: "delete", name: "a" } as const])
     run(cluster, command);
   cluster.pass(23.9 * hourMs);
@@ -52,7 +52,7 @@ test("a survivor also backs off while its daily vacuum is due", () => {
 describe("after an hour in which all nodes were cut off", () => {
   /** Returns a cluster whose next campaign is at least a minute away. */
   function healed(): ScriptedCluster {
-    const cluster = new ScriptedCluster({ options: optionsFrom({}) });
+    const cluster = new ScriptedCluster({ options: nodeOptionsFrom({}) });
     cluster.isolate(1, 2, 3);
     for (const id of [1, 2, 3]) cluster.send(id, create, 1_000);
     cluster.pass(hourMs);

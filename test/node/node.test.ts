@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createCommand, plainSettings } from "../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { NEWEST_FORMAT } from "../../src/raft/format.ts";
@@ -24,7 +24,7 @@ describe("a long poll at the tail", () => {
 
   it("gets the next record of a log that was made anew when its time was over", () => {
     const leader = new Leader();
-    const settings = { ...plainSettings, ttlS: 10 };
+    const settings = { ...defaultSettings, ttlS: 10 };
     leader.ask({ kind: "command", command: createCommand("a", { settings }) });
     const answers: Answer[] = leader.send(page({ at: "tail" }, 90_000), 100_000);
     leader.pass(60_000);

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { BACKUPS_LOG } from "../../src/log/limits.ts";
 import { APP_SNAPSHOT_KEY } from "../../src/log/metadata.ts";
-import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
+import { createCommand, defaultSettings, keepAll } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { appendTo, snapshotOf } from "./database/fixture.ts";
 import { Leader, options as leaderOptions } from "./leader.ts";
@@ -61,7 +61,7 @@ const replacements: Readonly<Record<string, (round: number) => Command>> = {
     leaseMs: 1_000,
   }),
   "the state of a log": (round) => {
-    const settings = { ...plainSettings, retention: { ...keepAll, records: 1_000 + round } };
+    const settings = { ...defaultSettings, retention: { ...keepAll, records: 1_000 + round } };
     const fence = { kind: "fence", name: "a", token: long(round) } as const;
     return round % 2 === 0 ? fence : createCommand("a", { existing: "set", settings });
   },

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { rankIn } from "../../src/node/tasks/placement.ts";
+import { leaderRankOf } from "../../src/node/tasks/placement.ts";
 import { ProblemError } from "../../src/protocol/http/problem.ts";
-import { optionsFrom, testKnobs } from "../../src/protocol/platform/node-options.ts";
+import { nodeOptionsFrom, testKnobs } from "../../src/protocol/platform/node-options.ts";
 
 const vars = {
   TIMBERLINE_LOCAL: "on",
@@ -15,42 +15,44 @@ const vars = {
 
 it.each(testKnobs)("%s changes a local node, and no deployed one", (name) => {
   const turned = { TIMBERLINE_ELECTION_TIMEOUT_MS: "8000000", [name]: "1000000" };
-  const usual = optionsFrom({ TIMBERLINE_ELECTION_TIMEOUT_MS: "8000000" });
-  expect(optionsFrom({ ...turned, TIMBERLINE_LOCAL: "on" })).not.toEqual(usual);
-  expect(optionsFrom(turned)).toEqual(usual);
+  const usual = nodeOptionsFrom({ TIMBERLINE_ELECTION_TIMEOUT_MS: "8000000" });
+  expect(nodeOptionsFrom({ ...turned, TIMBERLINE_LOCAL: "on" })).not.toEqual(usual);
+  expect(nodeOptionsFrom(turned)).toEqual(usual);
 });
 
 describe("the timing of a node", () => {
   it("comes from the configuration", () => {
     const timing = { electionTimeoutMs: 3_000, heartbeatMs: 500, sleepAfterMs: 10_000 };
-    expect(optionsFrom(vars)).toMatchObject({ ...timing, checkQuorum: true });
+    expect(nodeOptionsFrom(vars)).toMatchObject({ ...timing, checkQuorum: true });
   });
 
   it("has four heartbeats in an election timeout", () => {
-    expect(optionsFrom({})).toMatchObject({ electionTimeoutMs: 2_000, heartbeatMs: 500 });
-    expect(optionsFrom({ TIMBERLINE_ELECTION_TIMEOUT_MS: "6000" })).toMatchObject({ heartbeatMs: 1_500 });
+    expect(nodeOptionsFrom({})).toMatchObject({ electionTimeoutMs: 2_000, heartbeatMs: 500 });
+    expect(nodeOptionsFrom({ TIMBERLINE_ELECTION_TIMEOUT_MS: "6000" })).toMatchObject({ heartbeatMs: 1_500 });
   });
 
   it("0 keeps a cluster awake for ever", () => {
-    expect(optionsFrom({ ...vars, TIMBERLINE_SLEEP_AFTER_MS: "0" })).toMatchObject({ sleepAfterMs: 0 });
+    expect(nodeOptionsFrom({ ...vars, TIMBERLINE_SLEEP_AFTER_MS: "0" })).toMatchObject({ sleepAfterMs: 0 });
   });
 
   it.each(["", "0", "-5", "1.5", "soon", "1e999"])(
     "is refused where it is no number of milliseconds: %j",
     (value) => {
       expect(() =>
-        optionsFrom({ ...vars, TIMBERLINE_ELECTION_TIMEOUT_MS: value, TIMBERLINE_HEARTBEAT_MS: "1" }),
+        nodeOptionsFrom({ ...vars, TIMBERLINE_ELECTION_TIMEOUT_MS: value, TIMBERLINE_HEARTBEAT_MS: "1" }),
       ).toThrow(ProblemError);
-      expect(() => optionsFrom({ ...vars, TIMBERLINE_HEARTBEAT_MS: value })).toThrow(ProblemError);
+      expect(() => nodeOptionsFrom({ ...vars, TIMBERLINE_HEARTBEAT_MS: value })).toThrow(ProblemError);
     },
   );
 
   it.each(["", "-5", "1.5", "soon", "1e999"])("so is an idle time: %j", (value) => {
-    expect(() => optionsFrom({ ...vars, TIMBERLINE_SLEEP_AFTER_MS: value })).toThrow(ProblemError);
+    expect(() => nodeOptionsFrom({ ...vars, TIMBERLINE_SLEEP_AFTER_MS: value })).toThrow(ProblemError);
   });
 
   it("is refused where a heartbeat could come too late", () => {
-    expect(() => optionsFrom({ ...vars, TIMBERLINE_ELECTION_TIMEOUT_MS: "900" })).toThrow("at least twice");
+    expect(() => nodeOptionsFrom({ ...vars, TIMBERLINE_ELECTION_TIMEOUT_MS: "900" })).toThrow(
+      "at least twice",
+    );
   });
 });
 
@@ -60,33 +62,35 @@ describe("the regions where a leader is wanted", () => {
     ["weur", ["weur"]],
     [" weur, enam,", ["weur", "enam"]],
   ])("are listed by commas: %j", (value, leaderRegions) => {
-    expect(optionsFrom({ ...vars, TIMBERLINE_LEADER_REGIONS: value })).toMatchObject({ leaderRegions });
+    expect(nodeOptionsFrom({ ...vars, TIMBERLINE_LEADER_REGIONS: value })).toMatchObject({ leaderRegions });
   });
 
   it("rank a node by its own, all others last", () => {
-    const ranks = ["weur", "enam", "apac", "oc"].map((region) => rankIn(["weur", "enam"], region));
+    const ranks = ["weur", "enam", "apac", "oc"].map((region) => leaderRankOf(["weur", "enam"], region));
     expect(ranks).toEqual([0, 1, 2, 2].map((rank) => ({ rank, ranks: 3 })));
-    expect(rankIn([], "weur")).toEqual({ rank: 0, ranks: 1 });
+    expect(leaderRankOf([], "weur")).toEqual({ rank: 0, ranks: 1 });
   });
 });
 
 describe("following the writers", () => {
   it("is on or off, and counts in windows of the length given", () => {
     const writers = { windowMs: 10_000, coolDownMs: 120_000 };
-    expect(optionsFrom(vars)).toMatchObject({ followWriters: true, writers });
-    expect(optionsFrom({ ...vars, TIMBERLINE_FOLLOW_WRITERS: "off" })).toMatchObject({
+    expect(nodeOptionsFrom(vars)).toMatchObject({ followWriters: true, writers });
+    expect(nodeOptionsFrom({ ...vars, TIMBERLINE_FOLLOW_WRITERS: "off" })).toMatchObject({
       followWriters: false,
     });
   });
 
   it.each(["", "yes", "ON"])("is refused where it is neither: %j", (value) => {
-    expect(() => optionsFrom({ ...vars, TIMBERLINE_FOLLOW_WRITERS: value })).toThrow('must be "on" or "off"');
+    expect(() => nodeOptionsFrom({ ...vars, TIMBERLINE_FOLLOW_WRITERS: value })).toThrow(
+      'must be "on" or "off"',
+    );
   });
 });
 
 describe("the plan", () => {
   it("paid: a node fills its object, and shards split by themselves", () => {
-    expect(optionsFrom({ TIMBERLINE_PLAN: "paid", TIMBERLINE_SHARDS: "16" })).toMatchObject({
+    expect(nodeOptionsFrom({ TIMBERLINE_PLAN: "paid", TIMBERLINE_SHARDS: "16" })).toMatchObject({
       storageBytesMax: 10e9,
       split: { shardsMax: 16, writesPerSecond: 300, afterMs: 180_000 },
     });
@@ -98,17 +102,18 @@ describe("the plan", () => {
     [{ TIMBERLINE_REGIONS: "wnam,enam,weur,eeur,apac", TIMBERLINE_SHARDS: "4" }, 250e6],
     [{ TIMBERLINE_SHARDS: "2" }, 833_333_333],
   ])("free: the nodes of %j fit the account, and no shard splits by itself", (given, storageBytesMax) => {
-    expect(optionsFrom(given)).toMatchObject({ storageBytesMax, split: { shardsMax: 1 } });
+    expect(nodeOptionsFrom(given)).toMatchObject({ storageBytesMax, split: { shardsMax: 1 } });
   });
 
   it("limits a local node too, however large the disk is", () => {
     expect(
-      optionsFrom({ TIMBERLINE_LOCAL: "on", TIMBERLINE_STORAGE_MAX_BYTES: "50000000000" }).storageBytesMax,
+      nodeOptionsFrom({ TIMBERLINE_LOCAL: "on", TIMBERLINE_STORAGE_MAX_BYTES: "50000000000" })
+        .storageBytesMax,
     ).toBe(1e9);
   });
 
   it.each(["", "Paid", "pro"])("is refused if it is neither: %j", (TIMBERLINE_PLAN) => {
-    expect(() => optionsFrom({ TIMBERLINE_PLAN })).toThrow('TIMBERLINE_PLAN must be "free" or "paid"');
+    expect(() => nodeOptionsFrom({ TIMBERLINE_PLAN })).toThrow('TIMBERLINE_PLAN must be "free" or "paid"');
   });
 });
 
@@ -118,5 +123,5 @@ it.each([
   [{ TIMBERLINE_PLAN: "paid", TIMBERLINE_LOCAL: "on" }, false],
   [{ TIMBERLINE_PLAN: "paid", TIMBERLINE_LOCAL: "on", TIMBERLINE_DISTANT: "on" }, true],
 ])("reads write only where that saves time, and can't use up the rows of a day: %o", (vars, writes) => {
-  expect(optionsFrom(vars).writesForReads).toBe(writes);
+  expect(nodeOptionsFrom(vars).writesForReads).toBe(writes);
 });

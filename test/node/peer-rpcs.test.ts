@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import type { PeerRpc } from "../../src/node/host.ts";
-import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
+import { nodeOptionsFrom } from "../../src/protocol/platform/node-options.ts";
 import type { NodeId } from "../../src/raft/types.ts";
 import { Random } from "../simulation/world/random.ts";
 import { appendTo } from "./database/fixture.ts";
 import { DistantShard } from "./distant-shard.ts";
 import { doing } from "./splitting.ts";
 
-const { electionTimeoutMs, heartbeatMs } = optionsFrom({});
+const { electionTimeoutMs, heartbeatMs } = nodeOptionsFrom({});
 const ROUND_TRIP_MS = 150;
 
 /** A shard that gets reads and appends at random, and whose network counts the open calls. */

@@ -3,7 +3,7 @@ import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
 import { ITEM_BYTES, noLimits } from "../../src/log/metadata.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
-import { usageOf } from "../../src/node/reading/usage.ts";
+import { sumUsagePart } from "../../src/node/reading/usage.ts";
 import { appendTo } from "./database/fixture.ts";
 import { storedView } from "./database/stored.ts";
 import { Leader } from "./leader.ts";
@@ -51,7 +51,7 @@ class Limited extends Leader {
   }
 
   get usedBytes(): number {
-    return usageOf({ prefix: "a", after: null }, storedView(this.machine.database)).bytes;
+    return sumUsagePart({ prefix: "a", after: null }, storedView(this.machine.database)).bytes;
   }
 }
 

@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from "vitest";
 import { decodeRecords } from "../../src/log/records.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
-import { evaluate } from "../../src/node/reading/queries.ts";
+import { evaluateQuery } from "../../src/node/reading/queries.ts";
 import type { PageQuery, PageResult, QueryResult } from "../../src/protocol/transport/requests.ts";
 import { Machine, run } from "../log/state-machine/machine.ts";
 import { appendTo, forkOf } from "./database/fixture.ts";
@@ -12,12 +12,12 @@ const remove = (name: string): Command => ({ kind: "delete", name });
 /**
  * What a node answers with these commands behind it, the first of them done at 1,000 and each 10 ms later.
  */
-function asked(commands: readonly Command[], query: Parameters<typeof evaluate>[0]): QueryResult {
+function asked(commands: readonly Command[], query: Parameters<typeof evaluateQuery>[0]): QueryResult {
   const machine = new Machine();
   commands.forEach((command, at) => {
     run(machine, [command], { now: 1_000 + 10 * at });
   });
-  return evaluate(query, machine.view);
+  return evaluateQuery(query, machine.view);
 }
 
 function pageOf(name: string, commands: readonly Command[], parts: Partial<PageQuery> = {}): PageResult {
@@ -176,7 +176,7 @@ it("a search through very many logs pauses, and says where it goes on", () => {
     after: null,
     limit: 5,
   } as const;
-  expect(evaluate(query, machine.view)).toEqual({ kind: "logs", logs: [], next: "l1999" });
+  expect(evaluateQuery(query, machine.view)).toEqual({ kind: "logs", logs: [], next: "l1999" });
 });
 
 it("of a log with very many forks the newest are listed", () => {
@@ -187,7 +187,7 @@ it("of a log with very many forks the newest are listed", () => {
   const sizes: number[] = [];
   for (let after: string | null = ""; after !== null; ) {
     const query = { kind: "logs", prefix: "", contains: "", forksOf: "a", after, limit: 2_000 } as const;
-    const result = evaluate(query, machine.view);
+    const result = evaluateQuery(query, machine.view);
     if (result.kind !== "logs") throw new Error("no logs");
     names.push(...result.logs.map(({ name }) => name));
     sizes.push(result.logs.length);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { servedLine } from "../../src/node/measures.ts";
+import { servedRequestLogLine } from "../../src/node/measures.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { appendTo } from "./database/fixture.ts";
@@ -14,7 +14,7 @@ function saidOf(request: Request): unknown {
   for (const each of [create, append()]) leader.ask(each);
   const answer = leader.ask(request);
   if (answer === undefined) throw new Error("there is no answer");
-  const line = servedLine(request, answer, { node: "main/1", durationMs: 7 });
+  const line = servedRequestLogLine(request, answer, { node: "main/1", durationMs: 7 });
   return line === null ? null : JSON.parse(line);
 }
 

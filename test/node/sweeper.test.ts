@@ -1,7 +1,7 @@
 import { expect, it, vi } from "vitest";
 import { RetentionGuard } from "../../src/handlers/leader/cursors/retention.ts";
 import type { Settings } from "../../src/log/settings.ts";
-import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
+import { createCommand, defaultSettings, keepAll } from "../../src/log/state.ts";
 import { toSeq } from "../../src/log/types.ts";
 import type { Incarnation } from "../../src/log/view.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
@@ -13,7 +13,7 @@ import { described } from "./splitting.ts";
 
 const createWith = (name: string, parts: Partial<Settings>): Request => ({
   kind: "command",
-  command: createCommand(name, { settings: { ...plainSettings, ...parts } }),
+  command: createCommand(name, { settings: { ...defaultSettings, ...parts } }),
 });
 const keeping = (records: number) => ({ retention: { ...keepAll, records } });
 const append = (name: string): Request => ({ kind: "command", command: appendTo(name, { count: 4 }) });
@@ -108,7 +108,7 @@ it("an alarm while the shard falls asleep begins no sweep that would go on in it
   // These fill the first step of the sweep, which proposes nothing and so does not keep the shard awake.
   using _ = vi.spyOn(RetentionGuard.prototype, "permitted").mockReturnValue(0);
   const held = Array.from({ length: 200 }, (_, at) => `held-${at}`);
-  const settings = { ...plainSettings, retention: { ...keepAll, ageMs: 4_300 } };
+  const settings = { ...defaultSettings, retention: { ...keepAll, ageMs: 4_300 } };
   const commands = held.flatMap((name) => [createCommand(name, { settings }), appendTo(name)]);
   cluster.ask(1, { kind: "commands", commands });
   cluster.ask(1, createWith("a", { ttlS: 4 }));

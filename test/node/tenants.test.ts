@@ -10,13 +10,13 @@ import {
   type TenantLimits,
 } from "../../src/log/metadata.ts";
 import { aliasCommand } from "../../src/log/slot.ts";
-import { createCommand, plainSettings } from "../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../src/log/state.ts";
 import { MapReads } from "../../src/log/state-machine/reads.ts";
 import type { Command } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
-import { COUNTERS_MAX, usageOf } from "../../src/node/reading/usage.ts";
+import { COUNTERS_MAX, sumUsagePart } from "../../src/node/reading/usage.ts";
 import { Load } from "../../src/node/requests/load.ts";
-import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
+import { nodeOptionsFrom } from "../../src/protocol/platform/node-options.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
@@ -84,7 +84,7 @@ class Shared extends Leader {
   }
 
   usage(prefix: string) {
-    return usageOf({ prefix, after: null }, storedView(this.machine.database));
+    return sumUsagePart({ prefix, after: null }, storedView(this.machine.database));
   }
 
   flood(request: Request, count: number, timeoutMs = 60_000): Answer[][] {
@@ -244,7 +244,7 @@ it.each([
   ["too-many-calls", { kind: "command", command: appendTo("a"), call: { handler: "bid", waitMs: 1 } }],
 ] as const)("a user who gets %s has left room for 100 others", (reason, request) => {
   const reported: unknown[] = [];
-  const load = new Load(optionsFrom({}), ({ subject }) => reported.push(subject));
+  const load = new Load(nodeOptionsFrom({}), ({ subject }) => reported.push(subject));
   const send = (subject: string) => {
     const own = { ...request, tenant: "a", subject };
     const refusal = load.refusal(own, 0);
@@ -333,7 +333,7 @@ describe("the limits of a tenant", () => {
   it("give back what retention trims", () => {
     const node = new Shared();
     const retention = { ageMs: 1_000, bytes: null, records: null };
-    node.command(createCommand("c", { settings: { ...plainSettings, retention } }));
+    node.command(createCommand("c", { settings: { ...defaultSettings, retention } }));
     const append = () => node.command(appendTo("c", { bytes: 5_000 }), "c", { bytes: 8_000 });
     expect([append(), append()]).toEqual(["appended", "bytes-limit"]);
     for (let second = 0; second < 5; second += 1) {
@@ -504,7 +504,7 @@ describe("an alias", () => {
     const aliases = logs.map(({ name }) => alias(`${name}a`));
     node.ask({ kind: "commands", commands: [createCommand(ALIASES_LOG), ...logs, ...aliases] });
     const first = node.usage("m/");
-    const second = usageOf({ prefix: "m/", after: first.next }, storedView(node.machine.database));
+    const second = sumUsagePart({ prefix: "m/", after: first.next }, storedView(node.machine.database));
     expect([first.next === null, second.next]).toEqual([false, null]);
     expect([first.logs + second.logs, first.bytes + second.bytes]).toEqual([
       logs.length,

@@ -1,6 +1,6 @@
 import { assert, expect, test, vi } from "vitest";
 import { decide } from "../../src/log/decide.ts";
-import { continues } from "../../src/log/entry-codec.ts";
+import { continuesTransaction } from "../../src/log/entry-codec.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import type { MemberDeps } from "../../src/node/wiring.ts";
@@ -44,7 +44,11 @@ test("a transaction sees its own entries, may exceed the uncommitted cap, and is
   expect(solo.machine.disk.unsyncedUnits).toBe(1);
   solo.flush();
   expect(deps.raft.state.commitIndex).toBe(5);
-  expect(deps.storage.entries(toIndex(3), toIndex(5), 10_000).map(continues)).toEqual([true, true, false]);
+  expect(deps.storage.entries(toIndex(3), toIndex(5), 10_000).map(continuesTransaction)).toEqual([
+    true,
+    true,
+    false,
+  ]);
 });
 
 test("a transaction may be empty, or have one entry", () => {

@@ -1,6 +1,6 @@
 import { expect, it, vi } from "vitest";
 import { encodeRecords } from "../../src/log/records.ts";
-import { appendCommand, createCommand, plainSettings } from "../../src/log/state.ts";
+import { appendCommand, createCommand, defaultSettings } from "../../src/log/state.ts";
 import { appending, HandlerApp } from "../handlers/leader/handler-app.ts";
 import { ids, run, shardWith, sizeAt } from "./compacting.ts";
 import { appendTo, forkOf } from "./database/fixture.ts";
@@ -63,7 +63,7 @@ it.each([0, 20_000])("a trim that also stores a handler's cursor redacts %i more
 
 it("retention does not write a large batch again for each append, and leaves it to the cleanup", () => {
   const cluster = shardWith({ sleepAfterMs: 2_000 });
-  const settings = { ...plainSettings, retention: { ...plainSettings.retention, records: 100 } };
+  const settings = { ...defaultSettings, retention: { ...defaultSettings.retention, records: 100 } };
   const values = ["secret", ...Array.from({ length: 99 }, () => "x".repeat(1_000))];
   run(cluster, createCommand("c", { settings }), appending("c", values));
   const proposed = vi.spyOn(cluster.node(1).deps?.raft ?? expect.fail("no member"), "propose");

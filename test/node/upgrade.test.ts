@@ -12,7 +12,8 @@ import { batch, doing, filled, high, low, newNodes, stepOf } from "./splitting.t
 const formats = vi.hoisted(() => ({ metadata: 1 }));
 vi.mock("../../src/raft/format.ts", () => ({ FIRST_FORMAT: 1, NEWEST_FORMAT: 2 }));
 vi.mock("../../src/log/format-of.ts", () => ({
-  formatOf: ({ kind }: LogEntry) => (kind === "metadata" ? formats.metadata : kind === "delete" ? 2 : 1),
+  requiredFormat: ({ kind }: LogEntry) =>
+    kind === "metadata" ? formats.metadata : kind === "delete" ? 2 : 1,
   get TRANSACTION_FORMAT() {
     return formats.metadata;
   },

@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { Writers } from "../../src/node/tasks/writers.ts";
+import { WriterLocality } from "../../src/node/tasks/writers.ts";
 import type { WriterOptions } from "../../src/protocol/platform/node-options.ts";
 
 const options: WriterOptions = { windowMs: 100, windows: 3, share: 0.6, appendsMin: 5, coolDownMs: 200 };
 
 /** Windows one after the other: the appends that enter near each member, by its number. */
 function counted(windows: readonly Readonly<Record<number, number>>[], changed: Partial<WriterOptions> = {}) {
-  const writers = new Writers({ ...options, ...changed }, 0);
+  const writers = new WriterLocality({ ...options, ...changed }, 0);
   windows.forEach((appends, at) => {
     for (const [near, count] of Object.entries(appends)) {
       for (let i = 0; i < count; i += 1) writers.appended(Number(near), at * options.windowMs + i);

@@ -3,7 +3,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { copyStart, isCopyStart } from "../../src/backup/changes.ts";
 import { defaultStoreOptions } from "../../src/base/store-options.ts";
-import { answerTo } from "../../src/protocol/transport/answers.ts";
+import { narrowAnswer } from "../../src/protocol/transport/answers.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { testOptions } from "../simulation/scripted/world.ts";
 import { noBlobs } from "../store/changes.ts";
@@ -135,7 +135,7 @@ test.each([
     shard.writeUntil(rate * MB, () => shard.now >= end);
     const query = { kind: "backup", from, bytesMax: 410_000, withMoved: false } as const;
     const request = { kind: "query", query, consistency: "local", minIndex: from.index } as const;
-    const answer = answerTo(request, shard.ask(source, request));
+    const answer = narrowAnswer(request, shard.ask(source, request));
     if (answer.kind === "failure") throw new Error(answer.reason);
     scans += Number(isCopyStart(answer.result.changes.from));
     from = answer.result.changes.to;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { FIRST_FORMAT } from "../../src/raft/format.ts";
-import { acceptedUpTo, createProgress, type Progress, probeFrom } from "../../src/raft/progress.ts";
+import { advanceMatchIndex, createProgress, type Progress, probeFrom } from "../../src/raft/progress.ts";
 import { toIndex } from "../../src/raft/types.ts";
 
 const indexes = (...values: readonly number[]) => values.map(toIndex);
@@ -57,7 +57,7 @@ describe("accepted", () => {
     ["twice", progress("replicate", 8, 9), 8, [8, 9, []]],
     ["more than was thought to be sent", progress("replicate", 5, 6), 9, [9, 10, []]],
   ] as const)("%s", (_, given, index, [matchIndex, nextIndex, inflight]) => {
-    acceptedUpTo(given, toIndex(index));
+    advanceMatchIndex(given, toIndex(index));
     expect(given).toMatchObject({ mode: "replicate", matchIndex, nextIndex, inflight });
     expect(given.nextIndex).toBeGreaterThan(given.matchIndex);
   });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { initialConfiguration } from "../../src/raft/configuration.ts";
 import type { AppendEntries, Message } from "../../src/raft/messages.ts";
-import { disturbs } from "../../src/raft/sleep.ts";
+import { interruptsSleep } from "../../src/raft/sleep.ts";
 import { type SleepState, toIndex } from "../../src/raft/types.ts";
 import { Cluster, type ClusterSetup, defaults } from "./harness/cluster.ts";
 import { Disk, imageOf } from "./harness/disk.ts";
@@ -450,7 +450,7 @@ describe("late and repeated messages", () => {
       between(3, 1)
         .in(3)
         .chunk(entriesOf(times(lastIndex, 3)));
-    expect([35, 36].map((lastIndex) => disturbs(sleep, chunk(lastIndex)))).toEqual([false, true]);
+    expect([35, 36].map((lastIndex) => interruptsSleep(sleep, chunk(lastIndex)))).toEqual([false, true]);
   });
 
   test("an old heartbeat puts no node to sleep that holds more by now", () => {

@@ -4,14 +4,15 @@ import type { Env } from "../../src/protocol/platform/env.ts";
 import { createApi } from "../../src/routing/context.ts";
 import type { World } from "../../src/routing/world.ts";
 import { SimulatedCache } from "../../src/tools/strict/cache.ts";
-import { answerMiss, type PageCache } from "../../src/worker/reading/page-cache.ts";
+import { type PageCache, serveCacheMiss } from "../../src/worker/reading/page-cache.ts";
 import { newNodes } from "../worker/api/harness.ts";
 
 /** The context of a Worker that exports the cache's entrypoint. The entrypoint has an isolate of its own. */
 export function withCache(world: World, env: Partial<Env>, cache = new SimulatedCache(world.now)) {
   const api = createApi(world);
   const TimberlineCache: PageCache = {
-    fetch: (request) => cache.fetch(request, () => answerMiss(request, env as Env, api, async () => null)),
+    fetch: (request) =>
+      cache.fetch(request, () => serveCacheMiss(request, env as Env, api, async () => null)),
     purge: async (tag) => void (await cache.purge({ tags: [tag] })),
   };
   return { exports: { TimberlineCache }, waitUntil: () => {} } as unknown as ExecutionContext;

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { createApi } from "../../src/routing/context.ts";
-import { shardOf } from "../../src/routing/shard.ts";
+import { shardInRegions } from "../../src/routing/shard.ts";
 import type { Nodes, RequestScope } from "../../src/routing/world.ts";
 import { loseMajority, newIsolate, splitShard } from "./running-nodes.ts";
 import { api, beginScene, change, high, low, members, nodes } from "./split-scene.ts";
@@ -190,7 +190,7 @@ test("nodes that only the bootstrap record names get no more than the rest of a 
   vi.spyOn(nodes, "status").mockReturnValue(new Promise(() => {}));
   const scope = { nodes: nodes as unknown as Nodes } as RequestScope;
   const ended = vi.fn();
-  void router.status(scope, shardOf("main", ["weur", "enam", "apac"], 1), 1_000).then(ended);
+  void router.status(scope, shardInRegions("main", ["weur", "enam", "apac"], 1), 1_000).then(ended);
   await vi.advanceTimersByTimeAsync(1_000);
   expect([...(ended.mock.lastCall?.[0].found.keys() ?? [])]).toEqual([1, 2, 3, 4]);
 });

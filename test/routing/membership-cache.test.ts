@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import type { Members } from "../../src/raft/configuration.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { MembershipCache } from "../../src/routing/membership-cache.ts";
-import { shardOf } from "../../src/routing/shard.ts";
+import { shardInRegions } from "../../src/routing/shard.ts";
 
-const shard = shardOf("main", ["oc", "me", "afr"]);
+const shard = shardInRegions("main", ["oc", "me", "afr"]);
 const membersAt = (index: number, ...ids: number[]): Members => ({
   members: ids.map((id) => ({ id, region: "oc" })),
   configurationIndex: toIndex(index),
@@ -31,6 +31,6 @@ test("a late report of older members is ignored", () => {
 
 test("each shard has its own", () => {
   const membership = new MembershipCache();
-  membership.learn(shardOf("other", ["oc"]), membersAt(5, 7));
+  membership.learn(shardInRegions("other", ["oc"]), membersAt(5, 7));
   expect(present(membership)).toEqual([1, 2, 3]);
 });

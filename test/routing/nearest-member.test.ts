@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { everything } from "../../src/protocol/auth/grant.ts";
-import { locations } from "../../src/protocol/platform/regions.ts";
+import { adminGrant } from "../../src/protocol/auth/grant.ts";
+import { regionLocations } from "../../src/protocol/platform/regions.ts";
 import { NearestMember } from "../../src/routing/nearest-member.ts";
 import { Harness } from "../worker/api/harness.ts";
 
@@ -11,7 +11,7 @@ test.each([
 ])(
   "an append without a location, near node $nearest, goes to node $asked (own client: $isOwn)",
   async (one) => {
-    const mount = { prefix: "", isOwn: one.isOwn, authorize: async () => everything };
+    const mount = { prefix: "", isOwn: one.isOwn, authorize: async () => adminGrant };
     const api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_DISTANT: "on", mount });
     const { nodes } = api;
     const ask = nodes.ask.bind(nodes);
@@ -32,6 +32,6 @@ test("a wrong guess is corrected, with a probe of each member in 200 appends", a
   let probes = 0;
   const found = [];
   while (found.length < 400) found.push(await nearest.locate(members, async () => ++probes > 1));
-  expect([found[0], found[1], found[201]]).toEqual([null, locations.weur, locations.enam]);
+  expect([found[0], found[1], found[201]]).toEqual([null, regionLocations.weur, regionLocations.enam]);
   expect(probes).toBe(4);
 });

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { noLimits, type TenantLimits } from "../../src/log/metadata.ts";
-import { aliasOf } from "../../src/log/slot.ts";
-import { createCommand, plainSettings } from "../../src/log/state.ts";
+import { aliasedSlot } from "../../src/log/slot.ts";
+import { createCommand, defaultSettings } from "../../src/log/state.ts";
 import { MapReads } from "../../src/log/state-machine/reads.ts";
 import type { CreateCommand } from "../../src/log/types.ts";
 import { ProblemError } from "../../src/protocol/http/problem.ts";
@@ -20,7 +20,7 @@ const { count, records } = appendTo(name, { bytes: 2_000 });
 let nodes: ScriptedNodes;
 
 const at = (anchor: number) => ({ fork: { sourceName, anchor, at: null, subOffset: 0 } });
-const alias = () => aliasOf(name, new MapReads(storedMap(nodes.cluster.machine("main/1").database)));
+const alias = () => aliasedSlot(name, new MapReads(storedMap(nodes.cluster.machine("main/1").database)));
 
 /** Forks a log of another shard as a tenant, and says in one word what came of it. */
 async function fork(parts: Partial<CreateCommand>, limits: Partial<TenantLimits> = {}): Promise<string> {
@@ -56,7 +56,7 @@ beforeEach(async () => {
 test.each([
   ["beyond-tail", at(2), {}],
   ["trimmed", at(0), {}],
-  ["content-type-mismatch", { ...at(1), settings: { ...plainSettings, contentType: "text/csv" } }, {}],
+  ["content-type-mismatch", { ...at(1), settings: { ...defaultSettings, contentType: "text/csv" } }, {}],
   ["quota-exceeded", at(1), { logs: 1 }],
   ["quota-exceeded", { ...at(1), batch: { count, records } }, { bytes: 3_000 }],
 ])("a fork in another shard that gets %s leaves no alias", async (reason, parts, limits) => {

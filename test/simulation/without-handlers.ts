@@ -3,7 +3,7 @@
 import { isolateLocal } from "../../src/isolate/isolate-local.ts";
 import type { NodeEnv } from "../../src/node/node-object.ts";
 import { createApi } from "../../src/routing/context.ts";
-import { isolate } from "../../src/routing/isolate.ts";
+import { isolateWorld } from "../../src/routing/isolate.ts";
 import { createApp } from "../../src/worker/api/app.ts";
 import { noLayer, noLayerApi, unexpected } from "../node/no-layer.ts";
 import { type Build, Cluster } from "./cluster/cluster.ts";
@@ -27,7 +27,7 @@ const build: Build = {
       super(state, env, () => noLayer, noMisreadRows);
     }
   },
-  app: isolateLocal(() => createApp(createApi(isolate), noLayerApi)),
+  app: isolateLocal(() => createApp(createApi(isolateWorld), noLayerApi)),
   createRunner: unexpected,
   load: () => ({}),
 };

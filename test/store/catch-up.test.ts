@@ -1,7 +1,7 @@
 /** How much of its log a node keeps. */
 
 import { expect, test } from "vitest";
-import { column } from "../../src/store/database.ts";
+import { queryColumn } from "../../src/store/database.ts";
 import { put } from "./changes.ts";
 import { StoreShard } from "./shard.ts";
 
@@ -75,5 +75,5 @@ test("the log of a shard that only wakes and sleeps does not grow", () => {
     shard.pass(400);
     leader.storage.prepareSleep();
   }
-  expect(column(leader.database.sql, "SELECT 1 FROM wal").length).toBeLessThan(800);
+  expect(queryColumn(leader.database.sql, "SELECT 1 FROM wal").length).toBeLessThan(800);
 });

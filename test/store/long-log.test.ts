@@ -2,8 +2,8 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import { defaultStoreOptions } from "../../src/base/store-options.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { type Binding, firstValue } from "../../src/store/database.ts";
-import { extentAt, nextExtent, withExtent, withoutFirst } from "../../src/store/log-directory.ts";
+import { type Binding, queryFirstValue } from "../../src/store/database.ts";
+import { appendExtent, extentAt, nextExtent, releaseFirstExtents } from "../../src/store/log-directory.ts";
 import { SalvagedStore } from "../../src/store/salvaged-store.ts";
 import { range } from "../handlers/rules/records.ts";
 import type { Rows } from "../node/database/node-database.ts";
@@ -35,7 +35,7 @@ const memberDown = { members: [{ index: toIndex(0), isUp: false }] };
 describe(`a log of ${ROWS} rows`, () => {
   const disk = new CountingDisk();
   const open = () => disk.open(defaultStoreOptions);
-  const directoryBytes = () => Number(firstValue(disk.sql, "SELECT length(data) FROM wal_directory"));
+  const directoryBytes = () => Number(queryFirstValue(disk.sql, "SELECT length(data) FROM wal_directory"));
 
   beforeAll(() => {
     const store = open();
@@ -104,13 +104,13 @@ test("a checkpoint does not wait until a long log has shrunk", () => {
 test.each([0.3, 0.5, 0.9])("the extents form few runs if a member frees %f for each new one", (share) => {
   const random = new Random(1);
   const ids = [0];
-  let extents = withExtent({ runs: [], spares: [] }, 0);
+  let extents = appendExtent({ runs: [], spares: [] }, 0);
   for (const _ of range(0, 3_000)) {
     const id = nextExtent(extents);
     expect(ids.includes(id)).toBe(false);
     ids.push(id);
     const freed = ids.splice(0, Number(random.chance(share)));
-    extents = withoutFirst(withExtent(extents, id), freed.length);
+    extents = releaseFirstExtents(appendExtent(extents, id), freed.length);
     expect(extents.runs.length).toBeLessThan(130);
   }
   expect(ids.map((_, at) => extentAt(extents, at))).toEqual(ids);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { firstValue } from "../../src/store/database.ts";
+import { queryFirstValue } from "../../src/store/database.ts";
 import { range } from "../handlers/rules/records.ts";
 import { Random } from "../simulation/world/random.ts";
 import { change, put, settle, tiny } from "./changes.ts";
@@ -8,7 +8,7 @@ import { StoreDisk } from "./disk.ts";
 test.each(range(0, 3))("a store counts all rows, although it is evicted whenever it rests: %i", (seed) => {
   const random = new Random(seed);
   let earlier = 0;
-  const all = (): number => Number(firstValue(disk.sql, "SELECT total_changes()"));
+  const all = (): number => Number(queryFirstValue(disk.sql, "SELECT total_changes()"));
   const disk: StoreDisk = Object.assign(new StoreDisk(), { rowsWritten: () => all() - earlier });
   for (const at of range(0, 300)) {
     const store = disk.open({ ...tiny, catchUpMax: { rows: 1_000, bytes: 1e9 } });

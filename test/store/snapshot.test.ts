@@ -7,7 +7,7 @@ import { copyStart, isCopyStart } from "../../src/backup/changes.ts";
 import { backupPart } from "../../src/node/backup.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { column } from "../../src/store/database.ts";
+import { queryColumn } from "../../src/store/database.ts";
 import { defaults } from "../raft/harness/cluster.ts";
 import { put, remove } from "./changes.ts";
 import { PIN_ROOM_BYTES, StoreShard, storeOptions } from "./shard.ts";
@@ -44,7 +44,7 @@ function halfInstalled(sleepAfterMs = 0) {
 describe("a receiver", () => {
   test("drops its old map in bounded steps, with a restart after each", () => {
     const { shard, leader, receiver } = behind();
-    const bytes = () => Number(column(receiver.database.sql, "SELECT sum(length(data)) FROM pages")[0]);
+    const bytes = () => Number(queryColumn(receiver.database.sql, "SELECT sum(length(data)) FROM pages")[0]);
     receiver.isWorking = false;
     shard.isolate(null);
     shard.pass(200);
@@ -63,7 +63,7 @@ describe("a receiver", () => {
   test("vacuums its old log, since the snapshot may have skipped a vacuum", () => {
     const { shard, receiver } = halfInstalled();
     const rowsWithName = () =>
-      column(receiver.database.sql, "SELECT 1 FROM wal WHERE instr(data, ?)", Buffer.from("Lovelace"));
+      queryColumn(receiver.database.sql, "SELECT 1 FROM wal WHERE instr(data, ?)", Buffer.from("Lovelace"));
     expect(rowsWithName()).toHaveLength(1);
     shard.isolate(null);
     shard.pass(1_500);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { backupStatus, recordingRun } from "../../src/worker/backup-record.ts";
+import { backupStatus, runAndRecordBackup } from "../../src/worker/backup-record.ts";
 
 test("a backup has not failed just because R2 refused its record once", async () => {
   let stored = "";
@@ -12,6 +12,6 @@ test("a backup has not failed just because R2 refused its record once", async ()
       stored = value;
     },
   } as unknown as R2Bucket;
-  await recordingRun(bucket, "main", "0 3 * * *", async () => {});
+  await runAndRecordBackup(bucket, "main", "0 3 * * *", async () => {});
   expect(await backupStatus(bucket, "main", Date.now() + 3_600_000)).toMatchObject({ state: "ok" });
 });

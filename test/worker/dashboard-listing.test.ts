@@ -1,9 +1,9 @@
 import { expect, test, vi } from "vitest";
 import type { LogDescription } from "../../src/client/log-description.ts";
 import type { LogsPageOptions } from "../../src/client/timberline.ts";
-import { listingOf } from "../../src/dashboard/logs/listing.ts";
+import { fetchListing } from "../../src/dashboard/logs/listing.ts";
 import { logName } from "../../src/protocol/http/parameters.ts";
-import { cursorOf, listQuery } from "../../src/worker/http/query-and-headers.ts";
+import { encodeListCursor, listQuery } from "../../src/worker/http/query-and-headers.ts";
 
 /** Lists logs of two records and ten bytes each, with the cursors of the Worker. */
 async function list(names: readonly string[], filter: LogsPageOptions = {}, effort = 1) {
@@ -17,10 +17,10 @@ async function list(names: readonly string[], filter: LogsPageOptions = {}, effo
       actions: [],
       logs,
       prefix,
-      cursor: rest.length > limit ? cursorOf(rest[limit - 1] ?? "") : null,
+      cursor: rest.length > limit ? encodeListCursor(rest[limit - 1] ?? "") : null,
     };
   });
-  const { entries, total } = await listingOf({ logsPage }, filter, effort);
+  const { entries, total } = await fetchListing({ logsPage }, filter, effort);
   const rows = [...entries.values()].map(
     ({ name, logs, isPartial }) => `${name} ${logs}${isPartial ? "+" : ""}`,
   );

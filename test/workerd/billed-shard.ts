@@ -1,11 +1,11 @@
 import { regions } from "../../scripts/bench/reference/workload.ts";
-import type { Definition } from "../../src/handlers/runner/definition.ts";
+import type { HandlerDefinition } from "../../src/handlers/runner/definition.ts";
 import { shardNameAt, slotOf } from "../../src/log/slot.ts";
 import type { SplitPoint } from "../../src/log/splits.ts";
 import type { Command } from "../../src/log/types.ts";
 import type { Node } from "../../src/node/node.ts";
 import type { Answer, NodeAddress, Request } from "../../src/protocol/transport/requests.ts";
-import { bootstrapIdentity, votersIn } from "../../src/raft/configuration.ts";
+import { bootstrapIdentity, votersWithRegions } from "../../src/raft/configuration.ts";
 import { BilledMachine } from "./bills/machine.ts";
 import { type Bill, BilledWorld, mapBill } from "./bills/world.ts";
 
@@ -15,19 +15,19 @@ const TIMEOUT_MS = 10_000;
 /** Three distant nodes with the paid plan's options, in simulated time. Node 1 leads. */
 export class BilledShard {
   readonly world: BilledWorld;
-  readonly #handlers: readonly Definition[];
+  readonly #handlers: readonly HandlerDefinition[];
   readonly #machines = new Map<string, BilledMachine>();
   #splitPoints: readonly SplitPoint[] = [];
   #unanswered = 0;
 
-  private constructor(disk: DurableObjectStorage, handlers: readonly Definition[]) {
+  private constructor(disk: DurableObjectStorage, handlers: readonly HandlerDefinition[]) {
     this.world = new BilledWorld(disk);
     this.#handlers = handlers;
   }
 
   static async start(
     disk: DurableObjectStorage,
-    handlers: readonly Definition[],
+    handlers: readonly HandlerDefinition[],
     nodes = 3,
   ): Promise<BilledShard> {
     const shard = new BilledShard(disk, handlers);
@@ -121,7 +121,8 @@ export class BilledShard {
         region,
       });
     const { configuration } = this.machine(this.machine(1).isDown ? 2 : 1).node;
-    const member = configuration && votersIn(configuration).findLast((voter) => voter.region === region);
+    const member =
+      configuration && votersWithRegions(configuration).findLast((voter) => voter.region === region);
     const nearest = this.machine(member?.id ?? 1);
     return nearest.isDown ? this.machine(2) : nearest;
   }

@@ -1,4 +1,4 @@
-import { everything } from "../../src/protocol/auth/grant.ts";
+import { adminGrant } from "../../src/protocol/auth/grant.ts";
 import { encodeOpening, type SocketOpening } from "../../src/protocol/sessions/protocol.ts";
 import { openSocket } from "../../src/protocol/transport/rpcs.ts";
 import { Conversation } from "../sockets/conversation.ts";
@@ -19,7 +19,7 @@ export class Client extends Conversation {
   }
 
   static async open(cluster: TestCluster, id: number, parts: Partial<SocketOpening> = {}): Promise<Client> {
-    const opening = { kind: "session", cluster: "main", grant: everything, protocol: null } as const;
+    const opening = { kind: "session", cluster: "main", grant: adminGrant, protocol: null } as const;
     const text = encodeOpening({ ...opening, position: null, ...parts });
     const { status, webSocket } = await openSocket(cluster.nodes, cluster.member(id), text, 5_000);
     if (status !== 101 || webSocket === null) throw new Error(`the node answered ${status}`);

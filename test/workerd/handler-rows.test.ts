@@ -5,9 +5,9 @@
 
 import { env } from "cloudflare:workers";
 import { expect, test } from "vitest";
-import { type Definition, define } from "../../src/handlers/runner/definition.ts";
+import { defineHandler, type HandlerDefinition } from "../../src/handlers/runner/definition.ts";
 import { RetryAfterError } from "../../src/handlers/runner/errors.ts";
-import { handlersIn } from "../../src/handlers/wire/envelope.ts";
+import { reportedHandlers } from "../../src/handlers/wire/envelope.ts";
 import { CALL_HEADER } from "../../src/log/limits.ts";
 import { encodeRecords } from "../../src/log/records.ts";
 import { appendCommand, createCommand } from "../../src/log/state.ts";
@@ -28,7 +28,7 @@ const order = (log: string, batch = batchOf([1])): Command =>
 
 const inputs = (count: number): string[] => range(0, count).map((at) => `in/${at}`);
 
-const withShard = (handlers: readonly Definition[], use: (shard: BilledShard) => Promise<void>) =>
+const withShard = (handlers: readonly HandlerDefinition[], use: (shard: BilledShard) => Promise<void>) =>
   inObject(async ({ storage }) => use(await BilledShard.start(storage, handlers)));
 
 async function run(shard: BilledShard, commands: readonly Command[]): Promise<void> {
@@ -50,7 +50,7 @@ async function steadyRows(shard: BilledShard, batch = batchOf([1])): Promise<num
     }
     await shard.checkpoint();
   });
-  for (const status of handlersIn(shard.leader.report()) ?? [])
+  for (const status of reportedHandlers(shard.leader.report()) ?? [])
     expect(status).toMatchObject({ lag: 0, openLetters: 0 });
   return rowsWritten / sizes.orders;
 }
@@ -73,7 +73,11 @@ test("an order with ten handlers that emit nothing", () =>
 
 test("a call to one of many accounts", () => {
   const deposit: Run = (_, { state }) => ++(state as { balance: number }).balance;
-  const ledger = define("h", { logs: "in/*", state: { balance: 0 } }, { form: "record", run: deposit });
+  const ledger = defineHandler(
+    "h",
+    { logs: "in/*", state: { balance: 0 } },
+    { form: "record", run: deposit },
+  );
   const records = encodeRecords([
     { format: "json", headers: [[CALL_HEADER, "h"]], value: Uint8Array.of(49) },
   ]);
@@ -99,7 +103,7 @@ test("a post costs the same for each feed, whether it has 99 or 100", () => {
 /** Bounds the rows that lone requests read, before and after an eviction. */
 async function expectCheapRequests(shard: BilledShard): Promise<void> {
   const requests = {
-    status: () => expect(handlersIn(shard.leader.report())).toHaveLength(1),
+    status: () => expect(reportedHandlers(shard.leader.report())).toHaveLength(1),
     "an unrelated append": () => run(shard, [order("other")]),
     "a handled append": () => run(shard, [order("in/healthy", batchOf([0]))]),
   };
@@ -125,7 +129,7 @@ test.for([
       shard,
       inputs(sizes.stuck).map((log) => order(log)),
     );
-    expect(handlersIn(shard.leader.report())).toMatchObject([{ [`${how}Logs`]: sizes.stuck }]);
+    expect(reportedHandlers(shard.leader.report())).toMatchObject([{ [`${how}Logs`]: sizes.stuck }]);
     await expectCheapRequests(shard);
   });
 });
@@ -161,11 +165,11 @@ test("timers that are due next week wake no node, and make no request dearer", (
       shard,
       inputs(sizes.timers / 100).map((log) => order(log, batchOf(Array(100).fill(1)))),
     );
-    expect(handlersIn(shard.leader.report())).toMatchObject([{ timers: sizes.timers, lag: 0 }]);
+    expect(reportedHandlers(shard.leader.report())).toMatchObject([{ timers: sizes.timers, lag: 0 }]);
     await expectCheapRequests(shard);
     const week = await shard.billOf(() => shard.pass(6.99 * DAY_MS));
     expect(week).toEqual(noBill);
     await shard.pass(0.02 * DAY_MS);
-    expect(handlersIn(shard.leader.report())).toMatchObject([{ timers: 0, openLetters: 0 }]);
+    expect(reportedHandlers(shard.leader.report())).toMatchObject([{ timers: 0, openLetters: 0 }]);
   });
 });

@@ -2,7 +2,7 @@ import { evictDurableObject, runDurableObjectAlarm } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
 import { decodeRecords } from "../../src/log/records.ts";
-import { originOf } from "../../src/protocol/transport/boundary.ts";
+import { internalOriginOf } from "../../src/protocol/transport/boundary.ts";
 import type { PageResult } from "../../src/protocol/transport/requests.ts";
 import { prepareNode, requestAbort } from "../../src/protocol/transport/rpcs.ts";
 import { WIRE_FORMAT } from "../../src/protocol/transport/wire-format.ts";
@@ -19,7 +19,7 @@ function texts(page: PageResult): readonly string[] {
 }
 
 const post = (stub: DurableObjectStub, path: string, body: BodyInit) =>
-  stub.fetch(originOf(stub.id) + path, { method: "POST", body });
+  stub.fetch(internalOriginOf(stub.id) + path, { method: "POST", body });
 
 describe("a node that belongs to no cluster", () => {
   it("answers, and writes nothing", async () => {

@@ -4,8 +4,8 @@ import { expect, it, vi } from "vitest";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import {
   askBootstrapRecord,
+  nodePaths,
   nodeStatus,
-  paths,
   prepareNode,
   requestAbort,
 } from "../../src/protocol/transport/rpcs.ts";
@@ -38,7 +38,7 @@ const hooked = (before: (name: string) => unknown) =>
     idFromName: (name: string) => env.TIMBERLINE_NODES.idFromName(name),
     get: (id: DurableObjectId) => ({
       async fetch(url: string, init: RequestInit) {
-        if (url.endsWith(paths.erase)) await before(id.name ?? "");
+        if (url.endsWith(nodePaths.erase)) await before(id.name ?? "");
         return env.TIMBERLINE_NODES.get(id).fetch(url, init);
       },
     }),

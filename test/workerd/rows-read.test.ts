@@ -5,14 +5,14 @@ import { handlerLayer } from "../../src/handlers/leader/layer.ts";
 import { endOfJob } from "../../src/handlers/rules/results.ts";
 import { CONSUMER_PREFIX, noLimits } from "../../src/log/metadata.ts";
 import { encodeRecords } from "../../src/log/records.ts";
-import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
+import { createCommand, defaultSettings, keepAll } from "../../src/log/state.ts";
 import { MapReads } from "../../src/log/state-machine/reads.ts";
 import { type Command, toSeq } from "../../src/log/types.ts";
 import { NodeTables } from "../../src/node/database/node-tables.ts";
 import { NodeHistory } from "../../src/node/history.ts";
 import type { HostWithLayer } from "../../src/node/layer/layer.ts";
 import { Node } from "../../src/node/node.ts";
-import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
+import { nodeOptionsFrom } from "../../src/protocol/platform/node-options.ts";
 import type { Answer, Query, Request } from "../../src/protocol/transport/requests.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { toIndex } from "../../src/raft/types.ts";
@@ -35,7 +35,7 @@ class Metered {
   handlers = noHandlers;
   hasArchive = true;
   readonly #disk: DurableObjectStorage;
-  readonly #options = optionsFrom({ TIMBERLINE_PLAN: "paid" });
+  readonly #options = nodeOptionsFrom({ TIMBERLINE_PLAN: "paid" });
   readonly #waiting: (() => void)[] = [];
   #cursors: { readonly rowsRead: number }[] | null = null;
   #now = 1_000_000;
@@ -131,7 +131,7 @@ class Metered {
 }
 
 const name = "acme/0";
-const settings = { ...plainSettings, retention: { ...keepAll, ageMs: 86_400_000 } };
+const settings = { ...defaultSettings, retention: { ...keepAll, ageMs: 86_400_000 } };
 const limited = { tenant: "acme/", limits: { ...noLimits, bytes: 1_000_000_000 } };
 const append: Request = { kind: "command", command: appendTo(name), ...limited };
 
@@ -227,7 +227,7 @@ it("a lone append after an eviction does not read the logs that are not due", ()
     cluster.hasArchive = false;
     const logs = range(0, 300).map((at) => `acme/${at}`);
     const ask = (commands: readonly Command[]) => cluster.ask({ kind: "commands", commands });
-    const brief = { ...plainSettings, retention: { ...keepAll, ageMs: 1 } };
+    const brief = { ...defaultSettings, retention: { ...keepAll, ageMs: 1 } };
     const records = encodeRecords([{ format: "binary", headers: [], value: new Uint8Array(16_000) }]);
     const batch = { count: 1, records };
     ask(logs.map((log) => createCommand(log, { settings: brief, batch })));

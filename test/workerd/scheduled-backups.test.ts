@@ -1,14 +1,14 @@
 import { createScheduledController } from "cloudflare:test";
 import { env, exports } from "cloudflare:workers";
 import { beforeAll, expect, it, vi } from "vitest";
-import { sectionsOf } from "../../src/backup/sections.ts";
+import { readSections } from "../../src/backup/sections.ts";
 import type { ClusterStatus } from "../../src/client/cluster-status.ts";
-import { serveOwn } from "../../src/entry/own-client.ts";
+import { serveOwnRequest } from "../../src/entry/own-client.ts";
 import { readBackup } from "../../src/handlers/backup/read-backup.ts";
 import { slotOf } from "../../src/log/slot.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
-import { backupStatus, longestGapMs, recordingRun } from "../../src/worker/backup-record.ts";
-import { keyOf } from "../../src/worker/scheduled-backups.ts";
+import { backupStatus, longestGapMs, runAndRecordBackup } from "../../src/worker/backup-record.ts";
+import { backupObjectKey } from "../../src/worker/scheduled-backups.ts";
 import worker from "../../src/worker.ts";
 
 const night = Date.UTC(2099, 0, 1, 3);
@@ -33,7 +33,7 @@ const keys = async (): Promise<readonly string[]> => (await bucket.list()).objec
 async function tailsIn(key: string): Promise<Readonly<Record<string, number>>> {
   const object = await bucket.get(key);
   if (object === null) throw new Error(`there is no ${key}`);
-  const { logs } = await readBackup(sectionsOf(object.body));
+  const { logs } = await readBackup(readSections(object.body));
   return Object.fromEntries(logs.map(({ name, tail }) => [name, tail]));
 }
 
@@ -46,7 +46,7 @@ beforeAll(async () => {
 
 it("a cron trigger backs up the cluster as a whole", async () => {
   await fire(night);
-  expect(await tailsIn(keyOf("main", night))).toEqual({ large: 10 });
+  expect(await tailsIn(backupObjectKey("main", night))).toEqual({ large: 10 });
 });
 
 it("a backup has all shards, and the name of its cluster", async () => {
@@ -55,16 +55,16 @@ it("a backup has all shards, and the name of its cluster", async () => {
   expect(["south", "north"].map((name) => slotOf(name) >> 15)).toEqual([0, 1]);
   for (const name of ["south", "north"]) {
     const making = new Request(`http://timberline.localhost/v1/logs/${name}`, { method: "PUT" });
-    expect((await serveOwn(making, { ...env, ...vars })).status).toBe(201);
+    expect((await serveOwnRequest(making, { ...env, ...vars })).status).toBe(201);
   }
   await fire(night, vars);
-  expect(await tailsIn(keyOf("second", night))).toEqual({ south: 0, north: 0 });
+  expect(await tailsIn(backupObjectKey("second", night))).toEqual({ south: 0, north: 0 });
 });
 
 it("the newest backups stay, and whatever else is in the bucket", async () => {
   await bucket.put("main/notes.txt", "mine");
   for (const day of [1, 2, 3]) await fire(night + day * dayMs, { TIMBERLINE_BACKUPS_KEEP: "2" });
-  const newest = [2, 3].map((day) => keyOf("main", night + day * dayMs));
+  const newest = [2, 3].map((day) => backupObjectKey("main", night + day * dayMs));
   expect((await keys()).filter((key) => key.startsWith("main/"))).toEqual([...newest, "main/notes.txt"]);
 });
 
@@ -115,17 +115,17 @@ const stateAfter = async (cluster: string, days: number) =>
   (await backupStatus(bucket, cluster, Date.now() + days * dayMs)).state;
 
 it("a backup is overdue if its trigger stops, or never fires", async () => {
-  await recordingRun(bucket, "stops", nightly, async () => {});
+  await runAndRecordBackup(bucket, "stops", nightly, async () => {});
   expect([await stateAfter("stops", 1), await stateAfter("stops", 1.02)]).toEqual(["ok", "overdue"]);
   expect([await stateAfter("never", 0), await stateAfter("never", 7.02)]).toEqual(["ok", "overdue"]);
 });
 
 it("a run that never ends has failed, and a new run hides no failure", async () => {
-  const failing = recordingRun(bucket, "killed", nightly, async () => {
+  const failing = runAndRecordBackup(bucket, "killed", nightly, async () => {
     throw [await stateAfter("killed", 0), await stateAfter("killed", 0.02)];
   });
   await expect(failing).rejects.toEqual(["ok", "failed"]);
-  await recordingRun(bucket, "killed", nightly, async () =>
+  await runAndRecordBackup(bucket, "killed", nightly, async () =>
     expect(await stateAfter("killed", 0)).toBe("failed"),
   );
 });
@@ -134,7 +134,7 @@ it("a record that is out of reach stops neither the backup nor the status", asyn
   const fail = () => Promise.reject(new Error("R2 is down"));
   const down = { get: fail, put: fail } as unknown as R2Bucket;
   const run = vi.fn(async () => {});
-  await recordingRun(down, "main", nightly, run);
+  await runAndRecordBackup(down, "main", nightly, run);
   expect(run).toHaveBeenCalledOnce();
   expect(await backupStatus(down, "main", 0)).toMatchObject({ state: "unknown" });
 });

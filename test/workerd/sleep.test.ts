@@ -1,7 +1,7 @@
 import { evictDurableObject, runDurableObjectAlarm } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { everything } from "../../src/protocol/auth/grant.ts";
+import { adminGrant } from "../../src/protocol/auth/grant.ts";
 import { requestAbort } from "../../src/protocol/transport/rpcs.ts";
 import { Client } from "./client.ts";
 import { appendOf, TestCluster } from "./cluster.ts";
@@ -68,7 +68,7 @@ it("a session in a cluster that sleeps ends with its token, though its client st
   const cluster = await new TestCluster(3, env.DROWSY).bootstrap();
   await cluster.leader();
   const expiresAt = Date.now() + hourMs;
-  const client = await Client.open(cluster, 1, { grant: { ...everything, expiresAt } });
+  const client = await Client.open(cluster, 1, { grant: { ...adminGrant, expiresAt } });
   await untilAsleep(cluster);
   await vi.waitFor(async () => {
     const [alarm] = await alarmsOf(cluster);

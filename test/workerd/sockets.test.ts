@@ -2,7 +2,7 @@ import { evictDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
 import { Node } from "../../src/node/node.ts";
-import { everything } from "../../src/protocol/auth/grant.ts";
+import { adminGrant } from "../../src/protocol/auth/grant.ts";
 import { encodeOpening } from "../../src/protocol/sessions/protocol.ts";
 import { openSocket } from "../../src/protocol/transport/rpcs.ts";
 import { Client } from "./client.ts";
@@ -109,7 +109,7 @@ describe("a session", () => {
 
   it("goes on after its object was evicted", async () => {
     const { cluster, follower } = await started();
-    const client = await Client.open(cluster, follower, { grant: { ...everything, prefix: "a" } });
+    const client = await Client.open(cluster, follower, { grant: { ...adminGrant, prefix: "a" } });
     await client.until("welcome");
     await evictDurableObject(cluster.stub(follower));
     client.say({ kind: "append", id: 1, log: "a", records: [{ data: "x" }] });
@@ -134,7 +134,7 @@ describe("a node", () => {
 
   it("counts a socket that it has closed until the client closes it too, also after an eviction", async () => {
     const { cluster, follower } = await started();
-    const grant = { ...everything, expiresAt: 1 };
+    const grant = { ...adminGrant, expiresAt: 1 };
     const opening = { kind: "session", cluster: "main", grant, tenant: "a" } as const;
     const text = encodeOpening({ ...opening, protocol: null, position: null });
     const { webSocket } = await openSocket(cluster.nodes, cluster.member(follower), text, 5_000);
@@ -199,7 +199,7 @@ describe("a node", () => {
 
   it("that belongs to no cluster takes no socket, and writes nothing", async () => {
     const cluster = new TestCluster(1);
-    const opening = { kind: "session", cluster: "main", grant: everything } as const;
+    const opening = { kind: "session", cluster: "main", grant: adminGrant } as const;
     const text = encodeOpening({ ...opening, protocol: null, position: null });
     expect((await openSocket(cluster.nodes, cluster.member(1), text, 5_000)).status).toBe(404);
     const tables = ({ storage }: DurableObjectState) =>
@@ -209,7 +209,7 @@ describe("a node", () => {
 
   it("agrees on the sub-protocol that it is told", async () => {
     const { cluster, leader } = await started();
-    const opening = { kind: "session", cluster: "main", grant: everything, position: null } as const;
+    const opening = { kind: "session", cluster: "main", grant: adminGrant, position: null } as const;
     const text = encodeOpening({ ...opening, protocol: "timberline.v1" });
     const { headers, webSocket } = await openSocket(cluster.nodes, cluster.member(leader), text, 5_000);
     expect(headers.get("Sec-WebSocket-Protocol")).toBe("timberline.v1");

@@ -8,8 +8,8 @@ import { expect, test } from "vitest";
 import { regions } from "../../scripts/bench/reference/workload.ts";
 import { compare, distancesOf, scaled, TOLERANCE } from "../../scripts/cost/month.ts";
 import { CALL_HEADER } from "../../src/log/limits.ts";
-import { appendCommand, createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
-import { type Work, type Workload, workOf } from "../../src/tools/cli/cost.ts";
+import { appendCommand, createCommand, defaultSettings, keepAll } from "../../src/log/state.ts";
+import { type BilledWork, billedWorkOf, type Workload } from "../../src/tools/cli/cost.ts";
 import { inObject } from "./bare.ts";
 import { BilledShard } from "./billed-shard.ts";
 import { checkHandled, handler, idAt, type Run, recordOf, runAll } from "./bills/load.ts";
@@ -61,13 +61,13 @@ test.for<Load>([
     const places = { nodes: regions.slice(0, terms.nodes), producers: terms.from ?? [regions[0]] };
     const load = { readers: 0, ...terms, ...distancesOf(places) };
     const counted = scaled(await billOfEach(storage, load), load.appendsPerS);
-    const { text, off } = compare(workOf(load), counted, load);
+    const { text, off } = compare(billedWorkOf(load), counted, load);
     expect(Math.abs(off), text).toBeLessThanOrEqual(TOLERANCE);
   }),
 );
 
 /** The mean bill of an append. The load is running at both ends of the bill, as it is all month. */
-async function billOfEach(disk: DurableObjectStorage, load: Load): Promise<Work> {
+async function billOfEach(disk: DurableObjectStorage, load: Load): Promise<BilledWork> {
   const { logs = 1, from = [regions[0]], areCalls } = load;
   const shard = await startShard(disk, load);
   const batch = recordOf(1, areCalls ? { headers: [[CALL_HEADER, "h"]] } : {});
@@ -101,7 +101,7 @@ async function startShard(disk: DurableObjectStorage, load: Load): Promise<Bille
   };
   const handlers = load.handlers ? [handler(run, load.hasState ? { state: { count: 0 } } : {})] : [];
   const shard = await BilledShard.start(disk, handlers, load.nodes);
-  const settings = { ...plainSettings, retention: { ...keepAll, records: keptRecords } };
+  const settings = { ...defaultSettings, retention: { ...keepAll, records: keptRecords } };
   const creations = Array.from({ length: logs }, (_, at) => createCommand(`in/${at}`, { settings }));
   if (!load.createsLogs) await runAll(shard, creations);
   return shard;

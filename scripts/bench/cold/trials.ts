@@ -3,7 +3,7 @@ import { cpSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { SignJWT } from "jose";
 import { Timberline } from "../../../src/client/timberline.ts";
-import { shardsIn } from "../../../src/wording/members.ts";
+import { reportedShards } from "../../../src/wording/members.ts";
 import { withDirectory } from "../directory.ts";
 import { storageDirectory } from "../machine.ts";
 import { median } from "../statistics.ts";
@@ -90,7 +90,7 @@ export function storeSleepingCluster(script: string, data: string): Promise<void
     const cluster = new Timberline({ url, token: SECRET }).cluster();
     await cluster.transfer(1);
     await requests.append(url);
-    while (!shardsIn(await cluster.status()).every(({ asleep }) => asleep)) await setTimeout(POLL_MS);
+    while (!reportedShards(await cluster.status()).every(({ asleep }) => asleep)) await setTimeout(POLL_MS);
   });
 }
 

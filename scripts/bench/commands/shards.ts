@@ -1,4 +1,4 @@
-import { untilServed } from "../../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../../src/tools/local/requests.ts";
 import type { Runtime } from "../../../src/tools/local/runtime.ts";
 import { recordsPath, withTimberline } from "../cluster.ts";
 import { applyLoad } from "../load.ts";
@@ -30,7 +30,7 @@ export async function printShards(counts: readonly string[], seconds: number): P
 }
 
 async function measure({ url, pid }: Runtime, seconds: number): Promise<Record<string, string>> {
-  const create = (at: number) => untilServed(new URL(`/v1/logs/log-${at}`, url), { method: "PUT" });
+  const create = (at: number) => fetchUntilOk(new URL(`/v1/logs/log-${at}`, url), { method: "PUT" });
   for (let at = 0; at < LOGS; at += 50)
     await Promise.all(Array.from({ length: 50 }, (_, nth) => create(at + nth)));
   let sent = 0;

@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import getPort from "get-port";
-import { untilServed } from "../../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../../src/tools/local/requests.ts";
 import type { Contender, Server } from "../contender.ts";
 import { RECORD, singleAppends } from "../works.ts";
 import { startProgram } from "./program.ts";
@@ -21,6 +21,6 @@ async function startServer(data: string): Promise<Server> {
   const port = await getPort();
   const program = startProgram(process.execPath, [SERVER, String(port), data]);
   const url = `http://127.0.0.1:${port}`;
-  await untilServed(new URL(STREAM, url), { method: "PUT", headers: { "content-type": contentType } });
+  await fetchUntilOk(new URL(STREAM, url), { method: "PUT", headers: { "content-type": contentType } });
   return { url, pids: () => [program.pid], stop: () => program.end("SIGTERM") };
 }

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import getPort from "get-port";
-import { untilServed } from "../../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../../src/tools/local/requests.ts";
 import type { Contender, Server } from "../contender.ts";
 import { failover } from "../failover.ts";
 import { RECORD, singleAppends, singleReads } from "../works.ts";
@@ -85,7 +85,7 @@ async function leaderOf(members: readonly Member[]): Promise<Member> {
   const { path, ...init } = request("/v3/maintenance/status", {});
   for (;;) {
     for (const member of members) {
-      const { header, leader } = await untilServed<{ header: { member_id: string }; leader?: string }>(
+      const { header, leader } = await fetchUntilOk<{ header: { member_id: string }; leader?: string }>(
         new URL(path, member.url),
         init,
       );

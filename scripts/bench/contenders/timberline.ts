@@ -1,4 +1,4 @@
-import { crashLeader, untilServed } from "../../../src/tools/local/requests.ts";
+import { crashLeader, fetchUntilOk } from "../../../src/tools/local/requests.ts";
 import { LOG, recordsPath, startTimberline } from "../cluster.ts";
 import type { Contender, Server } from "../contender.ts";
 import { failover } from "../failover.ts";
@@ -45,7 +45,7 @@ export const timberline: Contender = {
 };
 
 async function makeLog({ url }: Server, name: string): Promise<string> {
-  await untilServed(new URL(`/v1/logs/${name}`, url), { method: "PUT" });
+  await fetchUntilOk(new URL(`/v1/logs/${name}`, url), { method: "PUT" });
   return recordsPath(name);
 }
 

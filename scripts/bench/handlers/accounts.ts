@@ -1,7 +1,7 @@
 /** Calls to many accounts through the Worker's own client, against a plain Durable Object for each. */
 import { equal } from "node:assert/strict";
 import { Pool } from "undici";
-import { timed } from "../../../src/tools/rehearsal/protocol.ts";
+import { measureMs } from "../../../src/tools/rehearsal/protocol.ts";
 import type { Server } from "../contender.ts";
 import { startWorker } from "../contenders/worker.ts";
 import { withDirectory } from "../directory.ts";
@@ -88,7 +88,7 @@ function depositsAt({ url, pids }: Pick<Server, "url" | "pids">): Deposit {
     };
     const calls = times * ACCOUNTS;
     const beforeUs = await processorUs(pids());
-    const tookMs = await timed(() => inParallel(calls, deposit, callers));
+    const tookMs = await measureMs(() => inParallel(calls, deposit, callers));
     const usedUs = (await processorUs(pids())) - beforeUs;
     await pool.close();
     return { callUs: usedUs / calls, perSecond: (1_000 * calls) / tookMs };

@@ -1,5 +1,5 @@
 import { SLOTS, slotOf } from "../../../src/log/slot.ts";
-import { timed } from "../../../src/tools/rehearsal/protocol.ts";
+import { measureMs } from "../../../src/tools/rehearsal/protocol.ts";
 import { Client } from "../regions/client.ts";
 import { type DistantCluster, LEADER } from "../regions/cluster.ts";
 import type { Row } from "../regions/row.ts";
@@ -30,7 +30,7 @@ async function invoicesPerSecond(cluster: DistantCluster): Promise<number> {
   await handler.pause();
   for (let sent = 0; sent < ORDERS; sent += batch.length) await library.log("orders").append(batch);
   const tookMs = await withInvoices(cluster, LEADER, (invoiced) =>
-    timed(() => Promise.all([handler.resume(), invoiced(ORDERS - 1)])),
+    measureMs(() => Promise.all([handler.resume(), invoiced(ORDERS - 1)])),
   );
   return (1_000 * ORDERS) / tookMs;
 }

@@ -1,5 +1,5 @@
 /** What the strict runtime bills for an order with its invoice. Alarms count as requests. */
-import { steadily } from "../../../src/tools/cli/measure.ts";
+import { runAtFixedRate } from "../../../src/tools/cli/measure.ts";
 import { Platform } from "../../../src/tools/local/requests.ts";
 import { Client } from "../regions/client.ts";
 import { type DistantCluster, LEADER } from "../regions/cluster.ts";
@@ -38,7 +38,9 @@ export async function measureBills({ url }: DistantCluster): Promise<readonly Ro
   };
   await order();
   return [
-    await bill("at five a second", 8, () => steadily(steadyLoad, order).then(() => untilQuiet(platform))),
+    await bill("at five a second", 8, () =>
+      runAtFixedRate(steadyLoad, order).then(() => untilQuiet(platform)),
+    ),
     await bill("alone", 12, async () => {
       for (let sent = 0; sent < LONE_ORDERS; sent += 1) await order().then(() => untilQuiet(platform));
     }),

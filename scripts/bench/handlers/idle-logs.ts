@@ -1,7 +1,7 @@
 /** Whether logs without work slow down a new leader. Each matches the handler's pattern. */
 import { withCluster } from "../../../src/tools/local/cluster.ts";
-import { moveLeadership, Platform, untilServed } from "../../../src/tools/local/requests.ts";
-import { timed } from "../../../src/tools/rehearsal/protocol.ts";
+import { fetchUntilOk, moveLeadership, Platform } from "../../../src/tools/local/requests.ts";
+import { measureMs } from "../../../src/tools/rehearsal/protocol.ts";
 import { untilAsleep } from "../cluster.ts";
 import { withDirectory } from "../directory.ts";
 import { storageDirectory } from "../machine.ts";
@@ -28,7 +28,7 @@ export async function measureIdleLogs(trace: boolean): Promise<readonly [Row & {
 /** Makes empty logs, without distances. To handle an order in each would take several times as long. */
 function seed(data: string, logs: number): Promise<void> {
   return withCluster({ data, entryPoint, vars, nodes: 3, port: 0, strict: false }, async ({ url }) => {
-    await inParallel(logs, (at) => untilServed(new URL(`/v1/logs/orders%2F${at}`, url), { method: "PUT" }));
+    await inParallel(logs, (at) => fetchUntilOk(new URL(`/v1/logs/orders%2F${at}`, url), { method: "PUT" }));
     await untilAsleep(url);
   });
 }
@@ -41,7 +41,7 @@ function firstInvoice(cluster: DistantCluster) {
     const order = async () => invoiced((await log.append({ json: ORDER })).start);
     await order();
     await platform.beginDay();
-    const tookMs = await timed(() => moveLeadership(cluster.url, 2).then(order));
+    const tookMs = await measureMs(() => moveLeadership(cluster.url, 2).then(order));
     await untilAsleep(cluster.url);
     return { tookMs, rowsRead: (await platform.usage()).rowsRead };
   });

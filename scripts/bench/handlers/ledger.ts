@@ -2,9 +2,9 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { pause } from "../../../src/client/pause.ts";
-import { steadily } from "../../../src/tools/cli/measure.ts";
+import { runAtFixedRate } from "../../../src/tools/cli/measure.ts";
 import { moveLeadership } from "../../../src/tools/local/requests.ts";
-import { timed } from "../../../src/tools/rehearsal/protocol.ts";
+import { measureMs } from "../../../src/tools/rehearsal/protocol.ts";
 import { untilAsleep } from "../cluster.ts";
 import { Client } from "../regions/client.ts";
 import { clientRegions, type DistantCluster, LEADER } from "../regions/cluster.ts";
@@ -37,13 +37,13 @@ const book = ({ library }: Client, account: string, amount: number): Promise<unk
 
 async function oneCall(client: Client): Promise<Row> {
   const times: number[] = [];
-  while (times.length < 21) times.push(await timed(() => book(client, "quiet", 1)));
+  while (times.length < 21) times.push(await measureMs(() => book(client, "quiet", 1)));
   return atMost("one call, ms", median(times), 200);
 }
 
 async function withdrawals(client: Client): Promise<Row> {
   await book(client, "shared", 20);
-  const tookMs = await timed(async () => {
+  const tookMs = await measureMs(async () => {
     const balances = await Promise.all(Array.from({ length: 30 }, () => book(client, "shared", -1)));
     equal(balances.filter((balance) => balance !== null).length, 20);
   });
@@ -57,7 +57,7 @@ const DECISIONS = 1_500;
 async function decisions(client: Client): Promise<Row> {
   const round = () => inParallel(DECISIONS, () => book(client, "busy", 1));
   await round();
-  const tookMs = await timed(round);
+  const tookMs = await measureMs(round);
   equal(await book(client, "busy", 0), 2 * DECISIONS);
   return atLeast("calls a second to one account, 64 callers", (1_000 * DECISIONS) / tookMs, 250);
 }
@@ -70,7 +70,7 @@ async function backlog({ library }: Client): Promise<Row> {
   const batch = Array.from({ length: 1_000 }, () => ({ json: 1 }));
   await totals.pause();
   for (let sent = 0; sent < SALES; sent += batch.length) await library.log("sales").append(batch);
-  const tookMs = await timed(async () => {
+  const tookMs = await measureMs(async () => {
     await totals.resume();
     equal(await totals.call("sales", { json: 0 }), SALES / 64);
   });
@@ -80,7 +80,7 @@ async function backlog({ library }: Client): Promise<Row> {
 /** Each region fails and hangs in turn, while calls are in flight. It stays lost until all are answered. */
 async function outages(client: Client, cluster: DistantCluster): Promise<Row> {
   const balances = [await book(client, "a", 0)];
-  const deposit = () => timed(async () => balances.push(await book(client, "a", 1)));
+  const deposit = () => measureMs(async () => balances.push(await book(client, "a", 1)));
   const longest = new Map<string, number>();
   for (const region of clientRegions)
     for (const fault of ["fail", "hang"] as const) {
@@ -88,7 +88,7 @@ async function outages(client: Client, cluster: DistantCluster): Promise<Row> {
       await deposit();
       await moveLeadership(cluster.url, 1);
       const struck = pause(500).then(() => cluster.distance.fault(region, fault));
-      const [times] = await Promise.all([steadily({ rate: 10, seconds: 2 }, deposit), struck]);
+      const [times] = await Promise.all([runAtFixedRate({ rate: 10, seconds: 2 }, deposit), struck]);
       longest.set(`${region} ${fault}s`, Math.round(Math.max(...times)));
       await cluster.distance.heal(region);
     }

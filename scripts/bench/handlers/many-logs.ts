@@ -2,7 +2,7 @@
 import type { RequestListener } from "node:http";
 import { fileURLToPath } from "node:url";
 import type { Timberline } from "../../../src/client/timberline.ts";
-import { timed } from "../../../src/tools/rehearsal/protocol.ts";
+import { measureMs } from "../../../src/tools/rehearsal/protocol.ts";
 import { receiver } from "../reference/workload.ts";
 import { Client } from "../regions/client.ts";
 import { LEADER } from "../regions/cluster.ts";
@@ -32,7 +32,7 @@ const JOBS = 2_000;
 /** The time runs from the first append until the last receipt, so it includes the start of the pool. */
 export function measureSlowJobs(trace: boolean): Promise<readonly Row[]> {
   return withJobs(trace, async (client) => {
-    const tookMs = await timed(async () => {
+    const tookMs = await measureMs(async () => {
       for (let sent = 0; sent < JOBS; sent += 1_000) await client.log("jobs").append(copies(1_000, job));
       await untilRecord(client.log(job.receipts), JOBS - 1);
     });
@@ -49,7 +49,7 @@ export function measureWideBacklog(trace: boolean): Promise<readonly Row[]> {
     const handler = library.handler("invoicing");
     await handler.pause();
     await inParallel(LOGS, (at) => library.log(`orders/${at}`).append({ json: ORDER }));
-    const tookMs = await timed(() =>
+    const tookMs = await measureMs(() =>
       Promise.all([handler.resume(), untilRecord(library.log("invoices"), LOGS - 1)]),
     );
     return [atLeast("a backlog of 2,000 logs with one order each, a second", (1_000 * LOGS) / tookMs, 1_000)];
@@ -79,7 +79,7 @@ export function measureBadLogs(trace: boolean): Promise<readonly Row[]> {
     for (const [trouble, records] of Object.entries(troubles)) {
       await inParallel(BAD_LOGS, (at) => client.log(`lanes/${rows.length}-${at}`).append(records));
       const tookMs: number[] = [];
-      while (tookMs.length < PROBES) tookMs.push(await timed(probe));
+      while (tookMs.length < PROBES) tookMs.push(await measureMs(probe));
       const { deadLetters } = await client.handler("sending").get();
       const what = `a healthy log's job while 50 others ${trouble}, ms`;
       rows.push(atMost(what, Math.max(...tookMs), 3_000, `${deadLetters} dead letters so far`));

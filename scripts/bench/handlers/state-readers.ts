@@ -3,8 +3,8 @@ import { deepEqual, ok } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import type { DeclaredHandler } from "../../../src/client/calls.ts";
 import { EXTENT_ROWS } from "../../../src/store/log-rows.ts";
-import { steadily } from "../../../src/tools/cli/measure.ts";
-import { Distance, Platform, untilServed } from "../../../src/tools/local/requests.ts";
+import { runAtFixedRate } from "../../../src/tools/cli/measure.ts";
+import { Distance, fetchUntilOk, Platform } from "../../../src/tools/local/requests.ts";
 import { Client } from "../regions/client.ts";
 import { clientRegions, type DistantCluster, LEADER } from "../regions/cluster.ts";
 import { until } from "../regions/faults.ts";
@@ -67,7 +67,7 @@ async function bill({ url }: DistantCluster, readers: number) {
   const closeBill = async () => {
     await untilQuiet(platform);
     const usage = await platform.usage();
-    const status = await untilServed<{ commit_index: number }>(new URL("/v1/cluster", url));
+    const status = await fetchUntilOk<{ commit_index: number }>(new URL("/v1/cluster", url));
     await platform.beginDay();
     return { ...usage, index: status.commit_index };
   };
@@ -86,9 +86,9 @@ async function bill({ url }: DistantCluster, readers: number) {
 /** Readers that slow the caller down would shorten their own delay, so that has a row too. */
 async function delays({ url }: DistantCluster): Promise<readonly Row[]> {
   const increment = callerAt(url);
-  const alone = await steadily(load, increment);
+  const alone = await runAtFixedRate(load, increment);
   return withReaders(url, READERS, async (audience) => {
-    const changes = await steadily(load, increment);
+    const changes = await runAtFixedRate(load, increment);
     await untilSeen(audience, changes);
     const delaysMs = audience
       .filter(({ region }) => region === LEADER)

@@ -1,10 +1,10 @@
 /** The time from sending an order until a live reader has its invoice. */
 import { pause } from "../../../src/client/pause.ts";
 import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
-import { steadily } from "../../../src/tools/cli/measure.ts";
+import { runAtFixedRate } from "../../../src/tools/cli/measure.ts";
 import type { RegionFault } from "../../../src/tools/distance/protocol.ts";
 import { moveLeadership } from "../../../src/tools/local/requests.ts";
-import { timed } from "../../../src/tools/rehearsal/protocol.ts";
+import { measureMs } from "../../../src/tools/rehearsal/protocol.ts";
 import { untilAsleep } from "../cluster.ts";
 import { Client } from "../regions/client.ts";
 import { clientRegions, type DistantCluster } from "../regions/cluster.ts";
@@ -26,7 +26,7 @@ export async function measureLatencies(cluster: DistantCluster): Promise<readonl
     const client = new Client(cluster.url, region);
     const tookMs: number[] = [];
     await withInvoices(cluster, region, async (invoiced) => {
-      while (tookMs.length < SAMPLES) tookMs.push(await timed(() => sendOrder(client).then(invoiced)));
+      while (tookMs.length < SAMPLES) tookMs.push(await measureMs(() => sendOrder(client).then(invoiced)));
     });
     const note = `the network alone needs ${networkMs(region)}`;
     rows.push(atMost(`order to invoice in ${region}, ms`, median(tookMs), goalMs, note));
@@ -74,12 +74,12 @@ async function longestMs(
   await clients[0]?.read("invoices");
   await moveLeadership(cluster.url, 1);
   return withInvoices(cluster, region === "enam" ? "wnam" : "enam", async (invoiced) => {
-    const order = (client: Client) => timed(() => sendOrder(client).then(invoiced));
+    const order = (client: Client) => measureMs(() => sendOrder(client).then(invoiced));
     const strike = () => cluster.distance.fault(region, fault);
     await Promise.all(clients.map(order));
     if (isAsleep) await untilAsleep(cluster.url).then(strike);
     let sent = 0;
-    const load = steadily(outageLoad, () => order(clients[sent++ % clients.length] as Client));
+    const load = runAtFixedRate(outageLoad, () => order(clients[sent++ % clients.length] as Client));
     const [tookMs] = await Promise.all([load, isAsleep || pause(LEAD_MS).then(strike)]);
     await cluster.distance.heal(region);
     return Math.max(...tookMs);

@@ -1,7 +1,7 @@
 /** The first request to a cluster whose objects were evicted, and start as slowly as Cloudflare's can. */
 import { setTimeout } from "node:timers/promises";
 import { Platform } from "../../../src/tools/local/requests.ts";
-import { timed } from "../../../src/tools/rehearsal/protocol.ts";
+import { measureMs } from "../../../src/tools/rehearsal/protocol.ts";
 import { Client } from "../regions/client.ts";
 import { clientRegions, type DistantCluster, LEADER } from "../regions/cluster.ts";
 import type { Row } from "../regions/row.ts";
@@ -54,7 +54,7 @@ async function wake({ url, distance, regions }: DistantCluster, region: string, 
   await distance.slowStarts(START_MS);
   for (const one of regions) await distance.restart(one);
   await platform.beginDay();
-  const ms = await timed(() => send(client));
+  const ms = await measureMs(() => send(client));
   await untilQuiet(platform);
   return { ms, ...(await platform.usage()) };
 }

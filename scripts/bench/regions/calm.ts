@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { steadily } from "../../../src/tools/cli/measure.ts";
+import { runAtFixedRate } from "../../../src/tools/cli/measure.ts";
 import { Client } from "./client.ts";
 import { clientRegions, type DistantCluster } from "./cluster.ts";
 import type { Row } from "./row.ts";
@@ -42,7 +42,7 @@ async function callsPerThousand({ url, distance }: DistantCluster, seconds: numb
   ]);
   const before = await distance.calls();
   let sent = 0;
-  await steadily({ rate: RATE * writers.length, seconds }, async () =>
+  await runAtFixedRate({ rate: RATE * writers.length, seconds }, async () =>
     requests[sent++ % requests.length]?.(),
   );
   const after = await distance.calls();

@@ -3,7 +3,7 @@ import { Timberline } from "../../../src/client/timberline.ts";
 import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
 import { type ClusterOptions, withCluster } from "../../../src/tools/local/cluster.ts";
 import { Distance } from "../../../src/tools/local/requests.ts";
-import { shardsIn } from "../../../src/wording/members.ts";
+import { reportedShards } from "../../../src/wording/members.ts";
 import { withDirectory } from "../directory.ts";
 import { storageDirectory } from "../machine.ts";
 
@@ -63,7 +63,7 @@ export function withDistantCluster<T>(
       { data, nodes: regions.length, port: 0, strict: false, ...worker, ...output },
       ({ url, pid, inspectorUrl }) => {
         const admin = new Timberline({ url }).cluster();
-        const status = async () => shardsIn(await admin.status());
+        const status = async () => reportedShards(await admin.status());
         const resetLeaders = async (): Promise<void> => {
           const others = (await status()).filter(({ leader }) => leader !== 1);
           await Promise.all(others.map(({ id }) => admin.transfer(1, { shard: id })));

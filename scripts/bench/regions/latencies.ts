@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { slowestOfBurst } from "../../../src/tools/rehearsal/burst.ts";
-import { timed } from "../../../src/tools/rehearsal/protocol.ts";
+import { measureMs } from "../../../src/tools/rehearsal/protocol.ts";
 import { LOG } from "../cluster.ts";
 import { Client } from "./client.ts";
 import { clientRegions, type DistantCluster, LEADER, shortestMs } from "./cluster.ts";
@@ -21,11 +21,11 @@ interface Latency {
 }
 
 export const latencies: Readonly<Record<string, Latency>> = {
-  append: { title: "append", sample: (client) => timed(() => client.append(LOG)) },
-  read: { title: "quiet linearizable read", sample: (client) => timed(() => client.read(LOG)) },
+  append: { title: "append", sample: (client) => measureMs(() => client.append(LOG)) },
+  read: { title: "quiet linearizable read", sample: (client) => measureMs(() => client.read(LOG)) },
   "first-append": {
     title: "first append to a new log",
-    sample: (client) => timed(() => client.append(randomUUID())),
+    sample: (client) => measureMs(() => client.append(randomUUID())),
   },
   session: {
     title: "slowest of a session's 100 appends",
@@ -38,7 +38,7 @@ export async function localReadMs({ url }: DistantCluster): Promise<number> {
   const client = new Client(url, LEADER);
   await client.create(LOG);
   await client.append(LOG);
-  return shortest(() => timed(() => client.read(LOG, "local")));
+  return shortest(() => measureMs(() => client.read(LOG, "local")));
 }
 
 /** One row for each region of a client. */

@@ -1,4 +1,4 @@
-import type { Work } from "../../../src/tools/cli/cost.ts";
+import type { BilledWork } from "../../../src/tools/cli/cost.ts";
 
 export interface Figure {
   readonly what: string;
@@ -7,7 +7,7 @@ export interface Figure {
   readonly goal: number | undefined;
   readonly detail?: string;
   /** The whole bill of one action, if the value is its rows. */
-  readonly work?: Work;
+  readonly work?: BilledWork;
 }
 
 /** The bills of `test/workerd/bills/goals.ts`, the quickest first. */

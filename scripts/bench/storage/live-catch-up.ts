@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { request } from "undici";
-import { untilServed } from "../../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../../src/tools/local/requests.ts";
 import { LOG, recordsPath } from "../cluster.ts";
 import { connectInspector, exposeGc, inspectorTarget } from "../inspector.ts";
 import { liveMegabytes, peakDuring } from "../live-memory.ts";
@@ -47,7 +47,7 @@ export function measureReturn(isQuick: boolean): Promise<readonly Figure[]> {
 
 async function commitIndexAt({ url }: DistantCluster, node: number): Promise<number> {
   type Members = readonly { readonly id: number; readonly commit_index?: number }[];
-  const { members } = await untilServed<{ readonly members: Members }>(new URL("/v1/cluster", url));
+  const { members } = await fetchUntilOk<{ readonly members: Members }>(new URL("/v1/cluster", url));
   return members.find(({ id }) => id === node)?.commit_index ?? 0;
 }
 
@@ -56,7 +56,7 @@ function withLog<T>(use: (cluster: DistantCluster) => Promise<T>): Promise<T> {
   const entryPoint = fileURLToPath(new URL("../worker/collecting.ts", import.meta.url));
   const worker = { entryPoint, inspect: true, vars: { TIMBERLINE_PLAN: "paid" } };
   return withDistantCluster({ ...setups.three, worker }, false, async (cluster) => {
-    await untilServed(new URL(`/v1/logs/${LOG}`, cluster.url), { method: "PUT" });
+    await fetchUntilOk(new URL(`/v1/logs/${LOG}`, cluster.url), { method: "PUT" });
     return use(cluster);
   });
 }

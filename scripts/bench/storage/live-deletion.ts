@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
-import { untilServed } from "../../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../../src/tools/local/requests.ts";
 import { LOG, recordsPath, withTimberline } from "../cluster.ts";
 import { storageDirectory } from "../machine.ts";
 import type { Figure } from "./figure.ts";
@@ -17,7 +17,7 @@ export function measureDeletion(isQuick: boolean): Promise<readonly Figure[]> {
   const bytes = (isQuick ? 150 : 1_000) * MB;
   return withTimberline(storageDirectory(false), { vars: { TIMBERLINE_PLAN: "paid" } }, async ({ url }) => {
     const logUrl = (log: string): URL => new URL(`/v1/logs/${log}`, url);
-    for (const log of ["large", "busy"]) await untilServed(logUrl(log), { method: "PUT" });
+    for (const log of ["large", "busy"]) await fetchUntilOk(logUrl(log), { method: "PUT" });
     await fill(url, "large", bytes);
     const calmMs = await slowestRead(url, () => fill(url, "busy", WRITTEN_BYTES));
     const deletingMs = await slowestRead(url, async () => {
@@ -37,7 +37,7 @@ async function fill(url: string, log: string, bytes: number): Promise<void> {
     body: randomBytes(MB),
   };
   for (let written = 0; written < bytes; written += MB)
-    await untilServed(new URL(recordsPath(log), url), init);
+    await fetchUntilOk(new URL(recordsPath(log), url), init);
 }
 
 async function slowestRead(url: string, work: () => Promise<void>): Promise<number> {
@@ -45,7 +45,7 @@ async function slowestRead(url: string, work: () => Promise<void>): Promise<numb
   let slowestMs = 0;
   do {
     const began = performance.now();
-    await untilServed(new URL(recordsPath(LOG), url));
+    await fetchUntilOk(new URL(recordsPath(LOG), url));
     slowestMs = Math.max(slowestMs, performance.now() - began);
   } while (!(await Promise.race([done, setTimeout(READ_PAUSE_MS, false)])));
   return slowestMs;

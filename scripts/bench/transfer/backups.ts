@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import { Timberline } from "../../../src/client/timberline.ts";
 import { withCluster } from "../../../src/tools/local/cluster.ts";
 import type { Runtime } from "../../../src/tools/local/runtime.ts";
-import { count } from "../../../src/wording/text.ts";
+import { formatCount } from "../../../src/wording/text.ts";
 import { LOG } from "../cluster.ts";
 import { withDirectory } from "../directory.ts";
 import { processorUs } from "../processor.ts";
@@ -54,7 +54,7 @@ function rowsOf(what: string, trip: RoundTrip): readonly Row[] {
 }
 
 const detailOf = ({ records, fileBytes }: RoundTrip, { seconds, processorSeconds }: Timing): string =>
-  `${count(Math.round(records / seconds), "record")} a second, each with ` +
+  `${formatCount(Math.round(records / seconds), "record")} a second, each with ` +
   `${Math.round((1e6 * processorSeconds) / records)} µs in the cluster ` +
   `and ${Math.round(fileBytes / records)} B in the file`;
 

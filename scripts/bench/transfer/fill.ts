@@ -6,7 +6,7 @@ import { BATCH_RECORDS_MAX } from "../../../src/log/limits.ts";
 import { encodeRecords } from "../../../src/log/records.ts";
 import { type RestoreCommand, type RestoreStep, toSeq } from "../../../src/log/types.ts";
 import { sendSteps } from "../../../src/tools/cli/backup/send-steps.ts";
-import { untilServed } from "../../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../../src/tools/local/requests.ts";
 import { recordsPath } from "../cluster.ts";
 
 export const RECORD_BYTES = 100;
@@ -24,7 +24,7 @@ export function* batchBodies(records: number): Generator<string> {
 }
 
 export async function postLines(url: URL, body: string): Promise<void> {
-  await untilServed(url, { method: "POST", headers: { "content-type": "application/x-ndjson" }, body });
+  await fetchUntilOk(url, { method: "POST", headers: { "content-type": "application/x-ndjson" }, body });
 }
 
 export async function fillInBatches(url: string, log: string, records: number): Promise<void> {

@@ -1,7 +1,7 @@
 /** Compares the cluster's processor time for a body of lines with that for the same records in batches. */
 
 import { Timberline } from "../../../src/client/timberline.ts";
-import { count } from "../../../src/wording/text.ts";
+import { formatCount } from "../../../src/wording/text.ts";
 import { LOG, recordsPath, withTimberline } from "../cluster.ts";
 import { processorUs } from "../processor.ts";
 import { batchBodies, jsonAt, postLines } from "./fill.ts";
@@ -27,7 +27,7 @@ export function ingest({ directory, rounds, scale }: Trial): Promise<readonly Ro
     };
     const asLines = sending(`/v1/logs/${LOG}/ingest`, [lines]);
     const inBatches = sending(recordsPath(LOG), [...batchBodies(length)]);
-    const figure = `processor time of ingesting ${count(length, "line")} / batches on /records`;
+    const figure = `processor time of ingesting ${formatCount(length, "line")} / batches on /records`;
     return [{ figure, goal: "≤ 1.5", ...(await compared(rounds, asLines, inBatches)) }];
   });
 }

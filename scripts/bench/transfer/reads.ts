@@ -1,7 +1,7 @@
 /** Compares the client and the command line with a long read, which has all records in one response. */
 
 import { Timberline } from "../../../src/client/timberline.ts";
-import { count } from "../../../src/wording/text.ts";
+import { formatCount } from "../../../src/wording/text.ts";
 import { LOG, recordsPath, withTimberline } from "../cluster.ts";
 import { fillInBatches } from "./fill.ts";
 import { cliOf, compared, linesFrom, OWN_CHECKOUT, type Row, secondsOf, type Trial } from "./trial.ts";
@@ -19,12 +19,12 @@ export function reads({ directory, rounds, scale }: Trial): Promise<readonly Row
     const curl = timed(all, () => linesFrom(["curl", "-sSf", "-H", `Accept: ${NDJSON}`, longRead(url, all)]));
     return [
       {
-        figure: `read() of ${count(half, "record")} / a long read with JSON.parse`,
+        figure: `read() of ${formatCount(half, "record")} / a long read with JSON.parse`,
         goal: "≤ 2",
         ...(await compared(rounds, client, parsing)),
       },
       {
-        figure: `timberline read of ${count(all, "record")} / curl`,
+        figure: `timberline read of ${formatCount(all, "record")} / curl`,
         goal: "≤ 3",
         ...(await compared(rounds, cli, curl)),
       },

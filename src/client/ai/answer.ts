@@ -5,7 +5,7 @@
 // when the log is closed. Anyone may close it: the writer learns of a stop when its next append is refused,
 // and a viewer closes the log if the writer has died.
 
-import { atIntervals } from "../../isolate/timers.ts";
+import { startInterval } from "../../isolate/timers.ts";
 import { aDuration } from "../arguments.ts";
 import type { LogRecord, RecordInput } from "../codec.ts";
 import { isProblem } from "../errors.ts";
@@ -38,8 +38,8 @@ export interface AnswerOptions {
 
 export const answerRules = { keep: aDuration, linger: aDuration, silence: aDuration, patience: aDuration };
 
-/** `stopped` and `broken` are the AI SDK chunks that end a stopped answer and a failed one. */
-export const stopped = { type: "abort" };
+/** `stoppedChunk` and `broken` are the AI SDK chunks that end a stopped answer and a failed one. */
+export const stoppedChunk = { type: "abort" };
 const broken = { type: "error", errorText: "The answer was interrupted." };
 
 /**
@@ -91,7 +91,7 @@ export class AnswerLog {
 
   /** Describes the log. Returns null if the answer never began, or has expired. */
   state(): Promise<LogDescription | null> {
-    return unlessMissing(this.log.describe());
+    return nullIfLogMissing(this.log.describe());
   }
 
   /** Deletes the log. If that fails, the log stays until it expires or its chat is cleared. */
@@ -99,8 +99,8 @@ export class AnswerLog {
     await this.log.delete().catch(() => {});
   }
 
-  writer(): Writer {
-    return new Writer(this, this.#timing);
+  writer(): AnswerWriter {
+    return new AnswerWriter(this, this.#timing);
   }
 
   /** Appends the last pieces and closes the log, unless the answer has ended or does not exist. */
@@ -121,7 +121,7 @@ export class AnswerLog {
     // The silence may be our own fault, if this reader lags behind a healthy writer. So the log is closed
     // only if it still ends at `next`. If the request fails, the next tick tries again.
     const watch = (next: number) =>
-      atIntervals(this.#timing.silenceMs, () => this.endWith([broken], next).catch(() => {}));
+      startInterval(this.#timing.silenceMs, () => this.endWith([broken], next).catch(() => {}));
     let cancelTimer = watch(from);
     try {
       for await (const record of this.log.tail({ from, signal })) {
@@ -142,7 +142,7 @@ export class AnswerLog {
     const state = await this.state();
     if (state?.closed !== false) return false;
     const records = this.follow(state.tail);
-    await unlessMissing(records.next());
+    await nullIfLogMissing(records.next());
     await records.return();
     return (await this.state())?.closed === false;
   }
@@ -158,7 +158,7 @@ interface Timing {
  * Appends the pieces of an answer in batches, and keep-alives while there are no pieces. Its methods never
  * throw.
  */
-export class Writer {
+export class AnswerWriter {
   readonly #answer: AnswerLog;
   readonly #lost = new AbortController();
   readonly #producer: Producer;
@@ -176,7 +176,7 @@ export class Writer {
       fencingToken: FENCING_TOKEN,
       signal: this.#lost.signal,
     });
-    this.#stopBeats = atIntervals(beatMs, () => {
+    this.#stopBeats = startInterval(beatMs, () => {
       this.#idleBeats += 1;
       if (this.#idleBeats * beatMs > patienceMs)
         this.fail(new Error("The model has sent nothing for too long."));
@@ -249,7 +249,7 @@ export class Writer {
  * Appends a record at exactly `seq`, and returns false if another caller got there first. Racing to create
  * the log would not do: if the winner's response is lost, its retry reports `created: false` too.
  */
-export async function claim(log: Log, seq: number, record: RecordInput): Promise<boolean> {
+export async function tryAppendAt(log: Log, seq: number, record: RecordInput): Promise<boolean> {
   try {
     await log.append(record, { expectedSeq: seq });
     return true;
@@ -260,7 +260,7 @@ export async function claim(log: Log, seq: number, record: RecordInput): Promise
 }
 
 /** Awaits a request about a log, and returns null if the log does not exist. */
-export function unlessMissing<T>(result: Promise<T>): Promise<T | null> {
+export function nullIfLogMissing<T>(result: Promise<T>): Promise<T | null> {
   return result.catch((error: unknown) => {
     if (isProblem(error, "log-not-found")) return null;
     throw error;

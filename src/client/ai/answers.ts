@@ -11,13 +11,20 @@ import type { Timberline } from "../timberline.ts";
 import {
   AnswerLog,
   type AnswerOptions,
+  type AnswerWriter,
   answerRules,
-  claim,
-  stopped,
-  unlessMissing,
-  type Writer,
+  nullIfLogMissing,
+  stoppedChunk,
+  tryAppendAt,
 } from "./answer.ts";
-import { answerEvents, busy, noContent, positionIn, refusing, resumed } from "./responses.ts";
+import {
+  answerEvents,
+  catchBadRequest,
+  chatBusyError,
+  noContent,
+  parseAnswerPosition,
+  resumeAnswer,
+} from "./responses.ts";
 import { beginAnswer, clearChat } from "./turns.ts";
 
 /** How a server writes answers. */
@@ -72,18 +79,18 @@ export class Answers {
    * await answers.start("chats/ann/1", (abortSignal) => askModel(question, abortSignal));
    */
   start(chat: string, ask: AskModel): Promise<Response> {
-    return refusing(async () => {
+    return catchBadRequest(async () => {
       const id = randomId();
       const answer = this.#answer(chat, id);
       const newest = await this.#newest(chat);
-      if (newest?.id && (await this.#answer(chat, newest.id).isRunning())) throw busy();
+      if (newest?.id && (await this.#answer(chat, newest.id).isRunning())) throw chatBusyError();
       // This refuses a name that leaves no room for the id, before the list is created.
       if (newest === null) await answer.state();
       const settings = { contentType: "application/json", ttlS: answer.ttlS };
       const next = newest?.next ?? (await this.#list(chat).create(settings)).earliest;
       await beginAnswer(answer, async () => {
         await answer.create();
-        return claim(this.#list(chat), next, { json: id });
+        return tryAppendAt(this.#list(chat), next, { json: id });
       });
       const work = writeAnswer(answer.writer(), ask);
       this.#options.waitUntil?.(work);
@@ -98,7 +105,9 @@ export class Answers {
    * @example await answers.resume("chats/ann/1", request);
    */
   resume(chat: string, request: Request): Promise<Response> {
-    return refusing(async () => resumed(await this.#named(chat, request), positionIn(request)));
+    return catchBadRequest(async () =>
+      resumeAnswer(await this.#named(chat, request), parseAnswerPosition(request)),
+    );
   }
 
   /**
@@ -107,8 +116,8 @@ export class Answers {
    * @example await answers.stop("chats/ann/1", request);
    */
   stop(chat: string, request: Request): Promise<Response> {
-    return refusing(async () => {
-      await (await this.#named(chat, request))?.endWith([stopped]);
+    return catchBadRequest(async () => {
+      await (await this.#named(chat, request))?.endWith([stoppedChunk]);
       return noContent();
     });
   }
@@ -118,7 +127,7 @@ export class Answers {
    * @example await answers.clear("chats/ann/1");
    */
   clear(chat: string): Promise<Response> {
-    return refusing(async () => {
+    return catchBadRequest(async () => {
       await clearChat(this.#list(chat), () => answerLogs(this.#client, chat));
       return noContent();
     });
@@ -126,13 +135,13 @@ export class Answers {
 
   /** The answer that a request refers to, or null if the chat has none. */
   async #named(chat: string, request: Request): Promise<AnswerLog | null> {
-    const id = positionIn(request).id ?? (await this.#newest(chat))?.id;
+    const id = parseAnswerPosition(request).id ?? (await this.#newest(chat))?.id;
     return id ? this.#answer(chat, id) : null;
   }
 
   /** The last id in the chat's list, which is null after `clear`, and the next position. */
   async #newest(chat: string): Promise<{ readonly id: string | null; readonly next: number } | null> {
-    const page = await unlessMissing(this.#list(chat).page({ from: { last: 1 } }));
+    const page = await nullIfLogMissing(this.#list(chat).page({ from: { last: 1 } }));
     const record = page?.records.at(-1);
     return record === undefined ? null : { id: record.json as string | null, next: record.seq + 1 };
   }
@@ -146,14 +155,14 @@ export class Answers {
   }
 
   #answer(chat: string, id: string): AnswerLog {
-    return answerOf(this.#client, chat, id, this.#options);
+    return answerLogOf(this.#client, chat, id, this.#options);
   }
 }
 
 /** Without the check, all users whose `chat` is missing would share the chat "undefined". */
 const listNameOf = (chat: string): string => `${checkedValue("chat", chat, aName)}/answers`;
 
-export function answerOf(client: Timberline, chat: string, id: string, options: AnswerOptions): AnswerLog {
+export function answerLogOf(client: Timberline, chat: string, id: string, options: AnswerOptions): AnswerLog {
   return new AnswerLog(client.log(`${listNameOf(chat)}/${id}`), options);
 }
 
@@ -165,7 +174,7 @@ export async function* answerLogs(client: Timberline, chat: string): AsyncIterab
 }
 
 /** Writes a model's answer to its end. It never throws. */
-export async function writeAnswer(writer: Writer, ask: AskModel): Promise<void> {
+export async function writeAnswer(writer: AnswerWriter, ask: AskModel): Promise<void> {
   let drainsUntil: number | undefined;
   try {
     for await (const piece of await ask(writer.signal)) {

@@ -7,14 +7,14 @@
 import { randomId } from "../appending.ts";
 import type { Log } from "../log.ts";
 import type { Timberline } from "../timberline.ts";
-import { type AnswerLog, stopped, unlessMissing } from "./answer.ts";
-import { type AnswersOptions, answerLogs, answerOf, type Pieces, writeAnswer } from "./answers.ts";
-import { LAST_PARAMETER, versionOf } from "./events.ts";
-import { valuesIn } from "./fragments.ts";
-import { beginTurn, type ChatHistory, readHistory, tailAfter } from "./history.ts";
-import { type ChatMessage, chunksOf, type Fields, mergeChunk, withoutOpenCalls } from "./messages.ts";
-import { answerEvents, busy, positionIn, resumed } from "./responses.ts";
-import { merged, type Submission } from "./submission.ts";
+import { type AnswerLog, nullIfLogMissing, stoppedChunk } from "./answer.ts";
+import { type AnswersOptions, answerLogOf, answerLogs, type Pieces, writeAnswer } from "./answers.ts";
+import { LAST_PARAMETER, messageVersion } from "./events.ts";
+import { joinFragments } from "./fragments.ts";
+import { beginTurn, type ChatHistory, readHistory, tailIfUnchanged } from "./history.ts";
+import { type ChatMessage, type Fields, mergeChunk, messageToChunks, withoutOpenCalls } from "./messages.ts";
+import { answerEvents, chatBusyError, parseAnswerPosition, resumeAnswer } from "./responses.ts";
+import { mergeSubmission, type Submission } from "./submission.ts";
 import { beginAnswer, clearChat } from "./turns.ts";
 
 /** How a chat's answers are written and read. */
@@ -59,26 +59,26 @@ export class Chat {
   }
 
   async submit(request: Request, sent: Submission, ask: Ask): Promise<Response> {
-    const shown = positionIn(request).id;
+    const shown = parseAnswerPosition(request).id;
     const history = await readHistory(this.#log);
-    if (await this.#newest(history)?.isRunning()) throw busy();
+    if (await this.#newest(history)?.isRunning()) throw chatBusyError();
     const { turn: newest } = history;
     const isCurrent =
       newest === null ||
       (newest.isCurrent && shown === newest.answer) ||
       beganWith(request, history.messages.at(-1));
-    const prompt = merged(await this.#withAnswer(history), sent, isCurrent);
+    const prompt = mergeSubmission(await this.#withAnswer(history), sent, isCurrent);
     const answer = this.#answer(randomId());
     const continued = prompt.at(-1)?.role === "assistant" ? prompt.at(-1) : undefined;
     const message = continued ?? { id: answer.id, role: "assistant", parts: [] };
 
-    const start = await tailAfter(this.#log, history);
-    if (start === null) throw busy();
+    const start = await tailIfUnchanged(this.#log, history);
+    if (start === null) throw chatBusyError();
     const turn = { answer: answer.id, from: 0, previous: newest?.answer, isCurrent };
     await beginAnswer(answer, async () => {
       // No time to live: until the next turn, this log holds the only copy of the answer.
       await answer.create(null);
-      turn.from = await answer.prefill(chunksOf(message));
+      turn.from = await answer.prefill(messageToChunks(message));
       return beginTurn(this.#log, start, history, continued ? prompt : [...prompt, message], turn);
     });
     const writing = writeAnswer(answer.writer(), async function* (abortSignal) {
@@ -94,25 +94,25 @@ export class Chat {
   }
 
   async resume(request: Request): Promise<Response> {
-    const position = positionIn(request);
-    if (position.id !== undefined) return resumed(this.#answer(position.id), position);
+    const position = parseAnswerPosition(request);
+    if (position.id !== undefined) return resumeAnswer(this.#answer(position.id), position);
     const history = await readHistory(this.#log);
     const answer = this.#newest(history);
     const last = lastIn(request);
-    if (last === null) return resumed(answer, position);
+    if (last === null) return resumeAnswer(answer, position);
     // An answer would be out of place in a tab that lacks its question.
-    if (!beganWith(request, history.messages.at(-1))) return resumed(null, position);
+    if (!beganWith(request, history.messages.at(-1))) return resumeAnswer(null, position);
     // The answer may have ended while the tab was loading, so even a finished one is replayed. But skip that
     // if the tab already has all of it, because a replay would run the browser's tools again.
     const hasAll =
-      (await answer?.state())?.closed && last === versionOf((await this.#withAnswer(history)).at(-1));
-    return resumed(hasAll ? null : answer, { ...position, evenIfEnded: true });
+      (await answer?.state())?.closed && last === messageVersion((await this.#withAnswer(history)).at(-1));
+    return resumeAnswer(hasAll ? null : answer, { ...position, evenIfEnded: true });
   }
 
   async stop(request: Request): Promise<void> {
-    const { id } = positionIn(request);
+    const { id } = parseAnswerPosition(request);
     const answer = id === undefined ? this.#newest(await readHistory(this.#log)) : this.#answer(id);
-    await answer?.endWith([interrupted, stopped]);
+    await answer?.endWith([interrupted, stoppedChunk]);
   }
 
   async clear(): Promise<void> {
@@ -123,7 +123,7 @@ export class Chat {
   async #withAnswer({ messages, turn }: ChatHistory): Promise<readonly ChatMessage[]> {
     let message = messages.at(-1);
     if (turn === null || message === undefined) return messages;
-    const chunks = (await unlessMissing(chunksIn(this.#answer(turn.answer).log, turn.from))) ?? [];
+    const chunks = (await nullIfLogMissing(chunksIn(this.#answer(turn.answer).log, turn.from))) ?? [];
     const stream = new ReadableStream({
       start(controller) {
         for (const chunk of chunks) controller.enqueue(chunk);
@@ -141,7 +141,7 @@ export class Chat {
   }
 
   #answer(id: string): AnswerLog {
-    return answerOf(this.#client, this.#name, id, this.#options);
+    return answerLogOf(this.#client, this.#name, id, this.#options);
   }
 }
 
@@ -155,7 +155,7 @@ function beganWith(request: Request, message: ChatMessage | undefined): boolean 
 /** Reads an answer's chunks up to the first error, where the browser would stop too. */
 async function chunksIn(log: Log, from: number): Promise<Fields[]> {
   const chunks: Fields[] = [];
-  for await (const { json } of valuesIn(log.read({ from }))) {
+  for await (const { json } of joinFragments(log.read({ from }))) {
     const chunk = json as Fields | null;
     if (chunk?.type === "error") break;
     if (chunk !== null) mergeChunk(chunks, chunk);

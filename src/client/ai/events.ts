@@ -16,7 +16,10 @@ export const POSITION_PARAMETER = "answer";
 /** With this query parameter, GET and DELETE apply to the chat's messages instead of an answer. */
 export const MESSAGES_PARAMETER = "messages";
 
-/** The query parameter that says which message was last when the browser loaded the chat: see `versionOf`. */
+/**
+ * The query parameter that says which message was last when the browser loaded the chat: see
+ * `messageVersion`.
+ */
 export const LAST_PARAMETER = "last";
 
 /**
@@ -29,7 +32,7 @@ export const SHOWN_IDS_FIELD = "timberlineShownIds";
  * Identifies a message and its content as `ID:HASH` (32-bit FNV-1a), or returns "" if there is none. An
  * answer keeps its id while it grows, so only the hash tells the server whether the browser has all of it.
  */
-export function versionOf(message: ChatMessage | undefined): string {
+export function messageVersion(message: ChatMessage | undefined): string {
   if (message === undefined) return "";
   const text = JSON.stringify([message.parts, message.metadata]);
   let hash = 0x811c9dc5;
@@ -44,7 +47,7 @@ export const LAST_LINE = "data: [DONE]";
  * Turns a generator of strings into a response body. The generator runs only when somebody reads, and its
  * signal aborts when the reader cancels.
  */
-export function bodyOf(
+export function streamingBody(
   begin: (signal: AbortSignal) => AsyncGenerator<string, void, undefined>,
 ): ReadableStream {
   const left = new AbortController();

@@ -33,7 +33,7 @@ export function toFragments(value: unknown): RecordInput[] {
  * Reassembles the values, each with the sequence number of its last record. A value is skipped if its writer
  * was interrupted before the last fragment.
  */
-export async function* valuesIn(
+export async function* joinFragments(
   records: AsyncIterable<LogRecord>,
 ): AsyncGenerator<Pick<LogRecord, "seq" | "json">, void, undefined> {
   let fragments: unknown[] = [];

@@ -5,8 +5,8 @@
 
 import { isProblem } from "../errors.ts";
 import type { Log } from "../log.ts";
-import { claim } from "./answer.ts";
-import { toFragments, valuesIn } from "./fragments.ts";
+import { tryAppendAt } from "./answer.ts";
+import { joinFragments, toFragments } from "./fragments.ts";
 import type { ChatMessage } from "./messages.ts";
 
 /** One call of the model. */
@@ -50,7 +50,7 @@ const GARBAGE_LENGTH = 65_536;
 export async function readHistory(log: Log): Promise<ChatHistory> {
   let history = empty;
   try {
-    for await (const { seq, json } of valuesIn(log.read({ from: "earliest" }))) {
+    for await (const { seq, json } of joinFragments(log.read({ from: "earliest" }))) {
       const { keep, add, turn } = (json as Entry | null) ?? { keep: 0, add: [], turn: null };
       const messages = [...history.messages.slice(0, keep), ...add];
       history = { messages, turn, next: seq + 1, length: history.length + JSON.stringify(json).length };
@@ -76,7 +76,7 @@ export async function beginTurn(
   const changed = messages.findIndex((message, i) => message !== before.messages[i]);
   const keep = compacts ? 0 : changed === -1 ? messages.length : changed;
   const records = toFragments({ keep, add: messages.slice(keep), turn } satisfies Entry);
-  for (const [i, record] of records.entries()) if (!(await claim(log, start + i, record))) return false;
+  for (const [i, record] of records.entries()) if (!(await tryAppendAt(log, start + i, record))) return false;
   // If this fails, the next turn compacts again.
   if (compacts) await log.trim(start).catch(() => {});
   return true;
@@ -86,11 +86,11 @@ export async function beginTurn(
  * Returns the position for the next entry, or null if the log has changed since `history` was read. Fragments
  * that an interrupted writer has left behind don't count as a change.
  */
-export async function tailAfter(log: Log, history: ChatHistory): Promise<number | null> {
+export async function tailIfUnchanged(log: Log, history: ChatHistory): Promise<number | null> {
   const { earliest, tail } = await log.create({ contentType: "application/json" });
   const from = history.next ?? earliest;
   try {
-    if (from < tail) for await (const _ of valuesIn(log.read({ from, until: tail }))) return null;
+    if (from < tail) for await (const _ of joinFragments(log.read({ from, until: tail }))) return null;
   } catch (error) {
     if (isProblem(error, "trimmed")) return null;
     throw error;

@@ -1,5 +1,5 @@
 // Pure functions on the AI SDK's data. A message consists of parts, and is streamed as chunks. The SDK turns
-// chunks into a message, and `chunksOf` does the reverse.
+// chunks into a message, and `messageToChunks` does the reverse.
 
 /** The fields of the AI SDK's `UIMessage` that the route uses. */
 export interface ChatMessage {
@@ -79,7 +79,7 @@ export function withoutOpenCalls(messages: readonly ChatMessage[]): ChatMessage[
  * Returns the chunks that rebuild a message from scratch. An answer that continues a message must begin with
  * them, because a tab that resumes treats the stream as the whole message.
  */
-export function chunksOf({ id, metadata, parts }: ChatMessage): Fields[] {
+export function messageToChunks({ id, metadata, parts }: ChatMessage): Fields[] {
   return [{ type: "start", messageId: id, messageMetadata: metadata }, ...parts.flatMap(chunksOfPart)];
 }
 

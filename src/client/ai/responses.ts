@@ -2,8 +2,8 @@
 
 import { isProblem } from "../errors.ts";
 import type { AnswerLog } from "./answer.ts";
-import { ANSWER_HEADER, bodyOf, LAST_LINE, POSITION_PARAMETER } from "./events.ts";
-import { valuesIn } from "./fragments.ts";
+import { ANSWER_HEADER, LAST_LINE, POSITION_PARAMETER, streamingBody } from "./events.ts";
+import { joinFragments } from "./fragments.ts";
 
 /** An error that becomes a 4xx response. The browser shows its message to the user. */
 export class BadRequestError extends Error {
@@ -15,18 +15,18 @@ export class BadRequestError extends Error {
   }
 }
 
-export const busy = (): BadRequestError =>
+export const chatBusyError = (): BadRequestError =>
   new BadRequestError(409, "Another answer in this chat is still running.");
 const noSuchEvent = (): BadRequestError => new BadRequestError(400, "The event id is not valid.");
 
-export const uncached = { "Cache-Control": "no-store" };
-export const noContent = (): Response => new Response(null, { status: 204, headers: uncached });
+export const noCacheHeaders = { "Cache-Control": "no-store" };
+export const noContent = (): Response => new Response(null, { status: 204, headers: noCacheHeaders });
 
 /**
  * Turns a `BadRequestError` into a response. An invalid log name becomes a 400 too, because a chat's name
  * often comes from the browser.
  */
-export function refusing(respond: () => Promise<Response>): Promise<Response> {
+export function catchBadRequest(respond: () => Promise<Response>): Promise<Response> {
   return respond().catch((error: unknown) => {
     if (error instanceof BadRequestError) return new Response(error.message, { status: error.status });
     if (isProblem(error, "invalid-request")) return new Response(error.problem.detail, { status: 400 });
@@ -42,7 +42,7 @@ export interface AnswerPosition {
   readonly evenIfEnded: boolean;
 }
 
-export function positionIn(request: Request): AnswerPosition {
+export function parseAnswerPosition(request: Request): AnswerPosition {
   const named =
     request.headers.get("Last-Event-ID") ?? new URL(request.url).searchParams.get(POSITION_PARAMETER);
   const found = /^(?:newest|([0-9a-f]{24}):(\d{1,15}))$/.exec(named ?? "newest");
@@ -51,7 +51,7 @@ export function positionIn(request: Request): AnswerPosition {
 }
 
 /** Streams an answer. Responds with 204 if it is missing, or has ended and `evenIfEnded` is false. */
-export async function resumed(
+export async function resumeAnswer(
   answer: AnswerLog | null,
   { from, evenIfEnded }: AnswerPosition,
 ): Promise<Response> {
@@ -74,7 +74,7 @@ export function answerEvents(answer: AnswerLog, from: number): Response {
     // Some servers send the headers only with the first bytes.
     yield `id: ${id}:${from}\n\n`;
     try {
-      for await (const { seq, json } of valuesIn(answer.follow(from, signal)))
+      for await (const { seq, json } of joinFragments(answer.follow(from, signal)))
         yield `id: ${id}:${seq + 1}\n${json === null ? "" : `data: ${jsonLine(json)}\n`}\n`;
       yield `${LAST_LINE}\n\n`;
     } catch (error) {
@@ -82,7 +82,7 @@ export function answerEvents(answer: AnswerLog, from: number): Response {
       if (!isProblem(error, "log-not-found")) throw error;
     }
   }
-  return new Response(bodyOf(events), {
+  return new Response(streamingBody(events), {
     headers: {
       "Content-Type": "text/event-stream; charset=utf-8",
       // These two keep proxies from holding events back.

@@ -8,8 +8,8 @@ import type { Pieces } from "./answers.ts";
 import { Chat, type ChatOptions } from "./chat.ts";
 import { MESSAGES_PARAMETER } from "./events.ts";
 import type { ChatMessage } from "./messages.ts";
-import { BadRequestError, noContent, refusing, uncached } from "./responses.ts";
-import { submissionIn } from "./submission.ts";
+import { BadRequestError, catchBadRequest, noCacheHeaders, noContent } from "./responses.ts";
+import { readSubmission } from "./submission.ts";
 
 /** The argument of your `answer` function. */
 export interface ChatTurn<Message> {
@@ -125,20 +125,20 @@ export function chatRoute<Message extends ChatMessage>(
     const isOfMessages = query.has(MESSAGES_PARAMETER);
     if (request.method === "GET")
       return isOfMessages
-        ? Response.json(await chat.messages(), { headers: uncached })
+        ? Response.json(await chat.messages(), { headers: noCacheHeaders })
         : chat.resume(request);
     if (request.method === "DELETE")
       return (isOfMessages ? chat.clear() : chat.stop(request)).then(noContent);
     if (request.method !== "POST")
       return new Response(null, { status: 405, headers: { Allow: "GET, POST, DELETE" } });
-    const sent = await submissionIn(request);
+    const sent = await readSubmission(request);
     return chat.submit(request, sent, (turn) =>
       options.answer({ ...turn, messages: turn.messages as Message[], owner, id, body: sent.body }),
     );
   }
 
   return {
-    fetch: (request) => refusing(() => respond(request)),
+    fetch: (request) => catchBadRequest(() => respond(request)),
     messages: async (owner, id) => [...(await (await chatOf(owner, id)).messages())] as Message[],
     clear: async (owner, id) => (await chatOf(owner, id)).clear(),
   };

@@ -17,7 +17,7 @@ export interface Submission {
   readonly body: Readonly<Record<string, unknown>>;
 }
 
-export async function submissionIn(request: Request): Promise<Submission> {
+export async function readSubmission(request: Request): Promise<Submission> {
   // This prevents CSRF: a form on another site can send the user's cookies, but not this content type.
   if (!/^application\/json\b/i.test(request.headers.get("Content-Type") ?? ""))
     throw new BadRequestError(415, "The body must have the type application/json.");
@@ -82,7 +82,7 @@ const stale = (): BadRequestError =>
  * @param isCurrent whether the tab has seen all stored messages. If so, it has left messages out on purpose,
  *   for an edit. If not, they may have come from another tab, and must be kept.
  */
-export function merged(
+export function mergeSubmission(
   stored: readonly ChatMessage[],
   { messages: sent, shownIds }: Submission,
   isCurrent: boolean,

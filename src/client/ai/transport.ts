@@ -1,18 +1,18 @@
 // The browser side of a resumable chat. It gives the AI SDK's transport a `fetch` that reconnects from the
 // last event id, so that the SDK sees one unbroken stream, with each event once.
 
-import { byTimer } from "../../isolate/timers.ts";
-import { piecesOf } from "../failure.ts";
+import { startPlainTimer } from "../../isolate/timers.ts";
+import { readTextChunks } from "../failure.ts";
 import { backoffMs, eitherSignal, pause, unlessAborted, whenAborted } from "../pause.ts";
 import {
   ANSWER_HEADER,
-  bodyOf,
   LAST_LINE,
   LAST_PARAMETER,
   MESSAGES_PARAMETER,
+  messageVersion,
   POSITION_PARAMETER,
   SHOWN_IDS_FIELD,
-  versionOf,
+  streamingBody,
 } from "./events.ts";
 import type { ChatMessage } from "./messages.ts";
 
@@ -111,7 +111,7 @@ class Viewer {
   constructor(options: ResumableOptions) {
     this.#options = options;
     const { messages } = options;
-    this.#loaded = messages ? `${LAST_PARAMETER}=${encodeURIComponent(versionOf(messages.at(-1)))}` : "";
+    this.#loaded = messages ? `${LAST_PARAMETER}=${encodeURIComponent(messageVersion(messages.at(-1)))}` : "";
   }
 
   /** The transport's `fetch`. If the response streams an answer, its body survives lost connections. */
@@ -125,7 +125,7 @@ class Viewer {
     const response = await asked;
     if (shown === null) return response;
     const events = (left: AbortSignal) => this.#events(response, shown, eitherSignal(signal, left));
-    return new Response(bodyOf(events), response);
+    return new Response(streamingBody(events), response);
   }
 
   /** The request names the answer, so a late stop does not end the next answer. */
@@ -213,7 +213,9 @@ class Viewer {
   async #send(url: string, init: RequestInit): Promise<Response> {
     const { fetch: send = fetch } = this.#options;
     const ended = new AbortController();
-    const cancelTimer = byTimer(STALL_MS, () => ended.abort(new TypeError("The network request timed out.")));
+    const cancelTimer = startPlainTimer(STALL_MS, () =>
+      ended.abort(new TypeError("The network request timed out.")),
+    );
     try {
       const response = await send(url, { ...init, signal: ended.signal });
       if (init.signal) whenAborted(init.signal, () => ended.abort());
@@ -247,11 +249,11 @@ async function* eventsOf(
   signal: AbortSignal,
 ): AsyncGenerator<string, void, undefined> {
   const stalled = new AbortController();
-  const watch = () => byTimer(STALL_MS, () => stalled.abort());
+  const watch = () => startPlainTimer(STALL_MS, () => stalled.abort());
   let cancelTimer = watch();
   let rest = "";
   try {
-    for await (const piece of piecesOf(body, eitherSignal(signal, stalled.signal))) {
+    for await (const piece of readTextChunks(body, eitherSignal(signal, stalled.signal))) {
       cancelTimer();
       const events = (rest + piece).split("\n\n");
       rest = events.pop() ?? "";

@@ -9,8 +9,8 @@
 
 import { isProblem } from "../errors.ts";
 import type { Log } from "../log.ts";
-import { type AnswerLog, claim, unlessMissing } from "./answer.ts";
-import { BadRequestError, busy } from "./responses.ts";
+import { type AnswerLog, nullIfLogMissing, tryAppendAt } from "./answer.ts";
+import { BadRequestError, chatBusyError } from "./responses.ts";
 
 /**
  * Runs `begin`, which creates the answer's log and tries to enter it in the index. If another question or
@@ -23,25 +23,25 @@ export async function beginAnswer(answer: AnswerLog, begin: () => Promise<boolea
   });
   if (hasBegun) return;
   await answer.discard();
-  throw busy();
+  throw chatBusyError();
 }
 
 /** Empties a chat's index and deletes its answers. If this is interrupted, another call finishes the work. */
 export async function clearChat(index: Log, listAnswers: () => AsyncIterable<Log>): Promise<void> {
   for (;;) {
-    const before = await unlessMissing(index.describe());
+    const before = await nullIfLogMissing(index.describe());
     const answers: Log[] = [];
     for await (const answer of listAnswers()) answers.push(answer);
     if (!(await emptyIfUnchanged(index, before?.tail))) continue;
-    for (const answer of answers) await unlessMissing(answer.delete());
+    for (const answer of answers) await nullIfLogMissing(answer.delete());
     return;
   }
 }
 
 /** `tail` is undefined if the index did not exist. */
 async function emptyIfUnchanged(index: Log, tail: number | undefined): Promise<boolean> {
-  if (tail === undefined) return (await unlessMissing(index.describe())) === null;
-  if (!(await claim(index, tail, { json: null }))) return false;
+  if (tail === undefined) return (await nullIfLogMissing(index.describe())) === null;
+  if (!(await tryAppendAt(index, tail, { json: null }))) return false;
   await index.trim(tail + 1);
   return true;
 }

@@ -3,7 +3,7 @@
 // Invariant: a call is only sent once each earlier one is stored or refused. The log recognizes a late copy
 // of a stored call by its id, and the handler gets the records in the log's order.
 
-import { byTimer } from "../../isolate/timers.ts";
+import { startPlainTimer } from "../../isolate/timers.ts";
 import { type CallOptions, callQueue, type PreparedCall, type QueuedCallOptions } from "../calls.ts";
 import type { Connection } from "../connection.ts";
 import { isProblem, isRefusal, OutcomeUnknownError, TimberlineError } from "../errors.ts";
@@ -84,7 +84,7 @@ class CallQueue {
 async function awaitTurn(turn: Promise<void>, deadline: number, signal?: AbortSignal): Promise<void> {
   let cancelTimer: (() => void) | undefined;
   const late = new Promise<never>((_, reject) => {
-    cancelTimer = byTimer(msUntil(deadline), () => reject(notSent()));
+    cancelTimer = startPlainTimer(msUntil(deadline), () => reject(notSent()));
   });
   await unlessAborted(Promise.race([turn, late]), signal).finally(() => cancelTimer?.());
 }

@@ -5,7 +5,7 @@
 import { useEffect, useMemo, useSyncExternalStore } from "react";
 import type { CallOptions, TypesOf } from "../calls.ts";
 import type { LogRecord, RecordInput } from "../codec.ts";
-import { definitionOf, type LogDefinition } from "../log-definition.ts";
+import { type LogDefinition, toLogDefinition } from "../log-definition.ts";
 import type { Timberline } from "../timberline.ts";
 import { inOrder } from "./call-queue.ts";
 import { noState, stateStore } from "./state-store.ts";
@@ -55,7 +55,7 @@ export function useLog(
   log: string | LogDefinition | null,
   options: ListOptions | FoldOptions<unknown, unknown> = {},
 ): LiveStatus {
-  const definition = log === null ? null : definitionOf(log);
+  const definition = log === null ? null : toLogDefinition(log);
   const mode = "reduce" in options ? "fold" : options.limit;
   // A component creates a new definition and new options on every render. Depending on their identity would
   // reconnect each time.
@@ -103,7 +103,7 @@ export function useHandler(
   handler: string,
   log: string | LogDefinition | null,
 ): LiveHandler {
-  const name = log === null ? null : definitionOf(log).name;
+  const name = log === null ? null : toLogDefinition(log).name;
   const { store, call } = useMemo(() => {
     const call: LiveHandler["call"] = async (record, options) => {
       if (name === null) throw new TypeError("useHandler can't make a call while its log is null.");

@@ -2,7 +2,7 @@
 
 import { backoffMs, pause } from "../pause.ts";
 import type { Timberline } from "../timberline.ts";
-import { asError, forEachUser, isOutage, type LiveStatus } from "./store.ts";
+import { asError, isOutage, type LiveStatus, runForEachLogin } from "./store.ts";
 
 interface Shown extends LiveStatus {
   readonly state: unknown;
@@ -69,7 +69,7 @@ class SharedState {
     this.stop();
     this.#stop = new AbortController();
     const run = (signal: AbortSignal) => this.#run(signal);
-    void forEachUser(this.#client, this.#stop.signal, run, () => this.#show(noState));
+    void runForEachLogin(this.#client, this.#stop.signal, run, () => this.#show(noState));
   }
 
   stop(): void {

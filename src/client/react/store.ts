@@ -1,7 +1,7 @@
 // Connects a live reader to React. It batches changes into about one render per frame, and holds them back
 // while the reader is catching up.
 
-import { byTimer } from "../../isolate/timers.ts";
+import { startPlainTimer } from "../../isolate/timers.ts";
 import { isProblem, TimberlineError } from "../errors.ts";
 import type { Log } from "../log.ts";
 import type { LogDefinition } from "../log-definition.ts";
@@ -56,7 +56,7 @@ export class LogStore<Value extends object> {
       notify();
     };
     if (log !== null)
-      void forEachUser(this.#client, stop.signal, (ended) => this.#run(log, ended, notify), onReset);
+      void runForEachLogin(this.#client, stop.signal, (ended) => this.#run(log, ended, notify), onReset);
     return () => {
       stop.abort();
       // React may hide a component and show it again. The store would not hear of a reset in between.
@@ -80,7 +80,7 @@ export class LogStore<Value extends object> {
       notify();
     };
     const schedule = (): void => {
-      if (!isScheduled) byTimer(RENDER_MS, publish);
+      if (!isScheduled) startPlainTimer(RENDER_MS, publish);
       isScheduled = true;
     };
     const onStatus = (next: LiveStatus["status"], reason?: Error): void => {
@@ -105,7 +105,7 @@ export class LogStore<Value extends object> {
 }
 
 /** Calls `run` now and after each reset of the client, with a signal that also aborts at the next reset. */
-export async function forEachUser(
+export async function runForEachLogin(
   client: Timberline,
   signal: AbortSignal,
   run: (ended: AbortSignal) => Promise<void>,

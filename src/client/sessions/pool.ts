@@ -20,7 +20,7 @@ const BLOCKED_PAUSE_MS_MAX = 30_000;
 const PROBE_DOUBLINGS_MAX = 3;
 
 /** A producer's or live reader's need for a session. */
-export class Claim {
+export class SessionClaim {
   readonly log: string;
   readonly isReader: boolean;
   /** The request that tests for an outage, if the token may not be allowed to read the log's records. */
@@ -50,9 +50,9 @@ export class Claim {
 
 /** The claims that wait for one session. */
 interface Opening {
-  readonly claims: Set<Claim>;
+  readonly claims: Set<SessionClaim>;
   readonly stop: AbortController;
-  state: Claim["state"];
+  state: SessionClaim["state"];
 }
 
 const pools = new WeakMap<Connection, SessionPool>();
@@ -61,7 +61,7 @@ const pools = new WeakMap<Connection, SessionPool>();
  * Returns the connection's pool. In a Worker each caller gets its own, because a socket belongs to the
  * request that opened it, and a client may serve many requests.
  */
-export function poolOf(connection: Connection): SessionPool {
+export function sessionPoolOf(connection: Connection): SessionPool {
   const pool = pools.get(connection) ?? new SessionPool(connection);
   if (!isInWorker()) pools.set(connection, pool);
   return pool;
@@ -71,7 +71,7 @@ export class SessionPool {
   readonly #connection: Connection;
   readonly #heartbeat = new Heartbeat();
   /** The open sessions with their claims, oldest first. */
-  readonly #sessions = new Map<SharedSession, { claims: Set<Claim>; subscriptions: Subscriptions }>();
+  readonly #sessions = new Map<SharedSession, { claims: Set<SessionClaim>; subscriptions: Subscriptions }>();
   /** The first slot of each known shard. */
   readonly #shards = new Set([0]);
   readonly #openings = new Map<number, Opening>();
@@ -81,13 +81,13 @@ export class SessionPool {
   }
 
   /** The caller must release the claim, and make a new one when its session has ended. */
-  claim(log: string, role: "reader" | "producer", probe?: ApiRequest): Claim {
-    const claim = new Claim(log, role === "reader", probe);
+  claim(log: string, role: "reader" | "producer", probe?: ApiRequest): SessionClaim {
+    const claim = new SessionClaim(log, role === "reader", probe);
     this.#place(claim, slotOf(log));
     return claim;
   }
 
-  #place(claim: Claim, slot: number): void {
+  #place(claim: SessionClaim, slot: number): void {
     const shard = Math.max(...[...this.#shards].filter((first) => first <= slot));
     for (const [session, { claims, subscriptions }] of this.#sessions) {
       if (session.welcome.slots.from !== shard || session.refusedLogs.has(claim.log)) continue;
@@ -146,7 +146,7 @@ export class SessionPool {
 
   #opened(shard: number, opening: Opening, log: string, session: SharedSession): void {
     const { from, until } = session.welcome.slots;
-    const claims = new Set<Claim>();
+    const claims = new Set<SessionClaim>();
     this.#openings.delete(shard);
     this.#shards.add(from).add(until);
     this.#sessions.set(session, { claims, subscriptions: new Subscriptions(this.#connection, session) });
@@ -181,14 +181,14 @@ export class SessionPool {
   }
 }
 
-function hold(claim: Claim, claims: Set<Claim>, onEmpty: () => void): void {
+function hold(claim: SessionClaim, claims: Set<SessionClaim>, onEmpty: () => void): void {
   claims.add(claim);
   claim.release = () => {
     if (claims.delete(claim) && claims.size === 0) onEmpty();
   };
 }
 
-function announce(opening: Opening, state: Claim["state"], error?: Error): void {
+function announce(opening: Opening, state: SessionClaim["state"], error?: Error): void {
   opening.state = state;
   for (const claim of opening.claims) {
     claim.state = state;

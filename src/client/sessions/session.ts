@@ -2,7 +2,7 @@
 // closes a session that exceeds its limits, so all their requests go through one queue.
 
 import { parseWithRecords, type WireRecord } from "../codec.ts";
-import { type Problem, problemIn } from "../errors.ts";
+import { type Problem, parseProblem } from "../errors.ts";
 import type { Socket } from "./socket.ts";
 
 /** The node's first message. */
@@ -120,7 +120,7 @@ export class SharedSession {
     if (request === undefined) return;
     this.#inFlight.delete(request.id);
     this.#lengthInFlight -= request.text.length;
-    const problem = problemIn(answer.problem, 0);
+    const problem = parseProblem(answer.problem, 0);
     if (problem?.kind === "moved" || problem?.kind === "forbidden") this.refusedLogs.add(request.log);
     request.onAnswer(answer, problem);
     // A node that is cut off from its peers still answers pings. The next session may reach another node.

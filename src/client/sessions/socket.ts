@@ -1,7 +1,7 @@
 // The WebSocket under a session. It queues incoming messages, and detects a dead connection
 // with pings. It never reconnects: every kind of failure just ends the messages.
 
-import { atIntervals } from "../../isolate/timers.ts";
+import { startInterval } from "../../isolate/timers.ts";
 import { toBase64Url } from "../codec.ts";
 import type { Connection } from "../connection.ts";
 import type { TimberlineOptions } from "../options.ts";
@@ -103,7 +103,7 @@ export class Socket {
     this.#socket = socket;
     this.#signal = signal;
     this.#heartbeat = heartbeat.forSocket();
-    this.#cancelTimer = atIntervals(BEAT_MS, () => this.#beat());
+    this.#cancelTimer = startInterval(BEAT_MS, () => this.#beat());
     socket.addEventListener("message", ({ data }) => this.#receive(data));
     for (const event of ["close", "error"] as const) socket.addEventListener(event, this.#end);
     signal.addEventListener("abort", this.close);

@@ -14,14 +14,14 @@ import { type Connection, logPath } from "../connection.ts";
 import type { Problem } from "../errors.ts";
 import { pause, whenAborted } from "../pause.ts";
 import {
+  fetchWirePage,
   type LiveEnd,
+  type LiveUpdate,
+  type LiveUpdates,
   positionAfter,
   type ResumePoint,
-  type Update,
-  type Updates,
-  wirePage,
 } from "../reading.ts";
-import type { Mailbox, Push, StateTarget } from "../state-mailbox.ts";
+import type { Mailbox, StatePush, StateTarget } from "../state-mailbox.ts";
 import type { NodeMessage, SharedSession } from "./session.ts";
 
 /** How far a reader may fall behind the fastest one of its subscription. */
@@ -35,14 +35,14 @@ const RENEWAL_MS_MAX = 86_400_000;
 
 /** What has arrived for one reader. */
 class Inbox {
-  readonly items: (Update | LiveEnd)[] = [];
+  readonly items: (LiveUpdate | LiveEnd)[] = [];
   bytes = 0;
   subscription: Subscription | undefined;
   /** The reader joined another's subscription, and no record has shown yet that both mean the same log. */
   isGuest = false;
   wake: () => void = () => {};
 
-  add(item: Update | LiveEnd): void {
+  add(item: LiveUpdate | LiveEnd): void {
     this.items.push(item);
     if (typeof item !== "string") this.bytes += item.bytes ?? 0;
     this.wake();
@@ -110,7 +110,7 @@ export class Subscriptions {
     return this.#all.size;
   }
 
-  async *follow(log: string, from: ResumePoint, allowMissing: boolean, signal: AbortSignal): Updates {
+  async *follow(log: string, from: ResumePoint, allowMissing: boolean, signal: AbortSignal): LiveUpdates {
     const [shared] = this.#at(log, from);
     const request = { kind: "follow", from: positionAfter(from), allow_missing: allowMissing };
     const subscription = shared ?? this.#subscribe(log, from, request);
@@ -162,7 +162,7 @@ export class Subscriptions {
   }
 
   /** Yields the next item of an inbox, and grants credit once the reader has handled it. */
-  async *#take(inbox: Inbox): Updates {
+  async *#take(inbox: Inbox): LiveUpdates {
     const item = inbox.items.shift();
     if (item === undefined)
       return await new Promise<void>((resolve) => {
@@ -230,7 +230,7 @@ export class Subscriptions {
   #deliverState(subscription: Subscription, message: NodeMessage): void {
     subscription.credit -= message.bytes;
     subscription.receivedBytes += message.bytes;
-    subscription.state?.mailbox.put(message as Push);
+    subscription.state?.mailbox.put(message as StatePush);
     if (subscription.hasReaders) this.#topUp(subscription, STATE_LOAN_BYTES_MAX);
   }
 
@@ -286,7 +286,7 @@ export class Subscriptions {
       try {
         await pause(Math.min(ttlS * 500, RENEWAL_MS_MAX), signal);
         if (state) await this.#connection.json({ path: state.path, signal });
-        else await wirePage(this.#connection, logPath(log, "records"), { from: "tail", signal });
+        else await fetchWirePage(this.#connection, logPath(log, "records"), { from: "tail", signal });
       } catch {
         // If the log is gone, the node reports that.
       }

@@ -1,13 +1,19 @@
 import type { ClusterStatus, ShardSummary } from "../../client/cluster-status.ts";
 import { replacementText, shardFacts } from "../../wording/health.ts";
-import { NODE_TIMEOUT_MS, ShardChoice, tones, useClusterState, withCode } from "../cluster-state.tsx";
+import {
+  healthClasses,
+  NODE_TIMEOUT_MS,
+  renderBackticks,
+  ShardChoice,
+  useClusterState,
+} from "../cluster-state.tsx";
 import { historyHook, type Polled, type QueryState, useQuery } from "../hooks.ts";
 import { statusPollMs } from "../intervals.ts";
 import { useSession } from "../session.ts";
-import { type Column, clockOf, ErrorNotice, Fact, Table, Time } from "../widgets.tsx";
+import { type Column, ErrorNotice, Fact, formatTimeOfDay, Table, Time } from "../widgets.tsx";
 import { changesBetween } from "./changes.ts";
 import { AddMember } from "./member-actions.tsx";
-import { MembersTable, withRates } from "./members.tsx";
+import { addRateSample, MembersTable } from "./members.tsx";
 import { SplitProgress, SplitShard } from "./splits.tsx";
 import { WorldMap } from "./world-map.tsx";
 
@@ -19,7 +25,7 @@ interface Change {
 /** How many of the newest changes are shown. */
 const CHANGES_MAX = 50;
 const useChanges = historyHook(withChanges);
-const useRates = historyHook(withRates);
+const useRates = historyHook(addRateSample);
 
 /**
  * The cluster's nodes and recent events. With several shards, it lists them all and shows the nodes of the
@@ -47,7 +53,7 @@ export function ClusterView() {
         {whole?.shards === undefined && actions}
       </div>
       <ErrorNotice of={error ?? chosen.error} />
-      {health?.level === "well" && <p class="soft">{withCode(health.text)}</p>}
+      {health?.level === "well" && <p class="soft">{renderBackticks(health.text)}</p>}
       <SplitProgress />
       {whole?.shards && (
         <>
@@ -100,7 +106,7 @@ const shardColumns = (status: ClusterStatus): readonly Column<ShardSummary>[] =>
     title: "State",
     cell(shard) {
       const { level, state } = shardFacts(shard, status);
-      return <span class={tones[level]}>{state}</span>;
+      return <span class={healthClasses[level]}>{state}</span>;
     },
   },
   { title: "Nodes down", cell: (shard) => shardFacts(shard, status).silent || "none" },
@@ -149,7 +155,7 @@ function Changes({ changes, status }: ChangesProps) {
       <ol>
         {changes.map(({ text, at }) => (
           <li key={`${at} ${text}`}>
-            <Time at={at}>{clockOf(at)}</Time> {text}
+            <Time at={at}>{formatTimeOfDay(at)}</Time> {text}
           </li>
         ))}
       </ol>

@@ -1,9 +1,9 @@
 import type { MembersChange } from "../../client/cluster.ts";
 import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
-import { regionsWithin } from "../../protocol/platform/regions.ts";
+import { regionsByJurisdiction } from "../../protocol/platform/regions.ts";
 import { toleranceText } from "../../wording/members.ts";
-import { elsewhere, regionNames } from "../../wording/settings.ts";
-import { count } from "../../wording/text.ts";
+import { fallbackRegions, regionNames } from "../../wording/settings.ts";
+import { formatCount } from "../../wording/text.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { useSession } from "../session.ts";
 import { ChangeButton, type FormValues, Menu } from "../widgets.tsx";
@@ -71,7 +71,8 @@ function useChange({ configuration, shard }: ClusterStatus): (change: MembersCha
 }
 
 function toleranceWith(staying: readonly ClusterMember[], added = 0): string {
-  return `There will be ${count(staying.length + added, "node")}, and ${toleranceText(staying, added)}.`;
+  const nodes = formatCount(staying.length + added, "node");
+  return `There will be ${nodes}, and ${toleranceText(staying, added)}.`;
 }
 
 interface RegionFieldProps {
@@ -85,13 +86,13 @@ interface RegionFieldProps {
 
 function RegionField({ others, proposed }: RegionFieldProps) {
   const jurisdiction = useClusterState().value?.jurisdiction;
-  const regions = jurisdiction ? regionsWithin[jurisdiction] : (Object.keys(regionNames) as Region[]);
-  const used = others.map(({ region }) => elsewhere[region] ?? region);
-  const usable = regions.filter((region) => !(region in elsewhere));
+  const regions = jurisdiction ? regionsByJurisdiction[jurisdiction] : (Object.keys(regionNames) as Region[]);
+  const used = others.map(({ region }) => fallbackRegions[region] ?? region);
+  const usable = regions.filter((region) => !(region in fallbackRegions));
   const groups = {
     "Without a node": usable.filter((region) => !used.includes(region)),
     "With a node: both may fail together": usable.filter((region) => used.includes(region)),
-    "Unsupported: the node starts elsewhere": regions.filter((region) => region in elsewhere),
+    "Unsupported: the node starts elsewhere": regions.filter((region) => region in fallbackRegions),
   };
   return (
     <label>

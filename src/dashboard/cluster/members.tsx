@@ -1,8 +1,8 @@
 import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
-import { ailmentOf, storageShare } from "../../wording/members.ts";
+import { storageUsedFraction, worstProblemOf } from "../../wording/members.ts";
 import { regionNames } from "../../wording/settings.ts";
-import { percent, size } from "../../wording/text.ts";
-import { tones } from "../cluster-state.tsx";
+import { formatBytes, formatPercent } from "../../wording/text.ts";
+import { healthClasses } from "../cluster-state.tsx";
 import type { Polled } from "../hooks.ts";
 import { type Column, Table } from "../widgets.tsx";
 import { MemberActions } from "./member-actions.tsx";
@@ -24,8 +24,13 @@ export function MembersTable({ status, rates }: MembersProps) {
     { title: "Node", isHeader: true, cell: ({ id }) => id },
     { title: "Region", class: "head", cell: regionOf },
     { title: "Role", cell: roleOf },
-    { title: "State", cell: (member) => <span class={stateOf(member).level}>{stateOf(member).text}</span> },
-    { title: "Round trip", class: "number", cell: roundTripOf },
+    {
+      title: "State",
+      cell: (member) => (
+        <span class={describeMemberState(member).level}>{describeMemberState(member).text}</span>
+      ),
+    },
+    { title: "Round trip", class: "number", cell: roundTripText },
     { title: "Behind", class: "number", cell: ({ lag }) => lag?.toLocaleString("en") },
     { title: "Entries per second", class: "number minor", cell: rateOf },
     { title: "Storage", class: "number", cell: storageOf },
@@ -42,8 +47,8 @@ const regionOf = ({ region }: ClusterMember) => (
 
 /** How much storage a node uses, and what share of its limit that is. */
 function storageOf(member: ClusterMember): string | null {
-  const share = storageShare(member);
-  return share === null ? null : `${size(member.storageBytes ?? 0)} (${percent(share)})`;
+  const share = storageUsedFraction(member);
+  return share === null ? null : `${formatBytes(member.storageBytes ?? 0)} (${formatPercent(share)})`;
 }
 
 function roleOf({ role, suffrage, state }: ClusterMember) {
@@ -59,16 +64,16 @@ interface MemberState {
 }
 
 /** A node's round trip to the leader. Undefined for the leader itself, or if it is unknown. */
-export function roundTripOf({ state, roundTripMs }: ClusterMember): string | undefined {
+export function roundTripText({ state, roundTripMs }: ClusterMember): string | undefined {
   if (roundTripMs === undefined || state !== "started") return undefined;
   return roundTripMs < 1 ? "< 1 ms" : `${roundTripMs} ms`;
 }
 
 /** Describes a node's state. If it has several problems, the worst one is shown. */
-export function stateOf(member: ClusterMember): MemberState {
+export function describeMemberState(member: ClusterMember): MemberState {
   const { suffrage, asleep, receivedDamage } = member;
-  const ailment = ailmentOf(member);
-  if (ailment !== null) return { level: tones[ailment.level], text: ailment.text };
+  const ailment = worstProblemOf(member);
+  if (ailment !== null) return { level: healthClasses[ailment.level], text: ailment.text };
   if (suffrage === "learner") return { level: "warning", text: "is catching up" };
   if (suffrage === "outgoing") return { level: "warning", text: "is leaving" };
   if (receivedDamage) return { level: "warning", text: "had damaged entries" };
@@ -82,7 +87,7 @@ type Rates = ReadonlyMap<number, number>;
 const RATES_MAX = 120;
 
 /** Appends a sample: the entries per second that each node wrote between two polls. */
-export function withRates(
+export function addRateSample(
   rates: readonly Rates[],
   before: Polled<ClusterStatus>,
   now: Polled<ClusterStatus>,

@@ -1,6 +1,6 @@
 import type { ClusterStatus } from "../../client/cluster-status.ts";
-import { shardsIn } from "../../wording/members.ts";
-import { progressIn, SPLIT_EXPLANATION } from "../../wording/splits.ts";
+import { reportedShards } from "../../wording/members.ts";
+import { SPLIT_EXPLANATION, splitProgressLines } from "../../wording/splits.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { useSession } from "../session.ts";
 import { ChangeButton } from "../widgets.tsx";
@@ -25,7 +25,7 @@ export function SplitShard({ status }: { readonly status: ClusterStatus }) {
 /** The progress of all splits. Hidden while the status is stale. */
 export function SplitProgress() {
   const { value: status, isCurrent } = useClusterState();
-  const texts = isCurrent && status !== undefined ? progressIn(shardsIn(status)) : [];
+  const texts = isCurrent && status !== undefined ? splitProgressLines(reportedShards(status)) : [];
   if (texts.length === 0) return null;
   return (
     <p role="status" class="notice">

@@ -1,6 +1,6 @@
 import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
-import { locations } from "../../protocol/platform/regions.ts";
-import { roundTripOf, stateOf } from "./members.tsx";
+import { regionLocations } from "../../protocol/platform/regions.ts";
+import { describeMemberState, roundTripText } from "./members.tsx";
 
 /**
  * The land of the earth, from Natural Earth (public domain): a row for each 4° of latitude, from 74° north,
@@ -63,7 +63,7 @@ const APART = 18;
 export function WorldMap({ status: { members, leader } }: { readonly status: ClusterStatus }) {
   const placed = members.map((member, at) => {
     const before = members.slice(0, at).filter(({ region }) => region === member.region).length;
-    const { longitude, latitude } = locations[member.region as Region];
+    const { longitude, latitude } = regionLocations[member.region as Region];
     // Extra nodes in `weur` shift west, because to the east they would overlap `eeur`.
     const aside = before * (member.region === "weur" ? -APART : APART);
     return { member, x: longitude - WEST + STEP + aside, y: NORTH - latitude + STEP };
@@ -79,16 +79,26 @@ export function WorldMap({ status: { members, leader } }: { readonly status: Clu
         placed
           .filter(({ member }) => member !== centre.member)
           .map(({ member, x, y }) => (
-            <line key={member.id} class={stateOf(member).level} x1={centre.x} y1={centre.y} x2={x} y2={y} />
+            <line
+              key={member.id}
+              class={describeMemberState(member).level}
+              x1={centre.x}
+              y1={centre.y}
+              x2={x}
+              y2={y}
+            />
           ))}
       {placed.map(({ member, x, y }) => (
-        <g key={member.id} class={`${member.id === leader ? "leader" : ""} ${stateOf(member).level}`}>
+        <g
+          key={member.id}
+          class={`${member.id === leader ? "leader" : ""} ${describeMemberState(member).level}`}
+        >
           <circle cx={x} cy={y} r={5.5} />
           <text x={x} y={y + 2.6}>
             {member.id}
           </text>
           <text class={isAbove(x, y) ? "way above" : "way"} x={x} y={y + 13}>
-            {roundTripOf(member)}
+            {roundTripText(member)}
           </text>
         </g>
       ))}

@@ -2,7 +2,7 @@ import { useRef } from "preact/hooks";
 import type { DeadLetter, DeadLetterOptions, Handler } from "../../client/handler.ts";
 import type { HandlerSummary } from "../../client/handler-status.ts";
 import { letterRange } from "../../wording/handlers.ts";
-import { count } from "../../wording/text.ts";
+import { formatCount } from "../../wording/text.ts";
 import { useQuery } from "../hooks.ts";
 import { CallerName } from "../logs/caller.tsx";
 import { LogLink } from "../logs/names.tsx";
@@ -63,7 +63,7 @@ export function DeadLetters({ of: { name, status, deadLetters }, onDone }: DeadL
                 </a>{" "}
                 of <LogLink to={letter.log} />{" "}
                 <span class="state">
-                  <Time at={letter.failedAt} />, after {count(letter.attempts, "attempt")}
+                  <Time at={letter.failedAt} />, after {formatCount(letter.attempts, "attempt")}
                 </span>
               </span>
               {buttonsFor(letter)}

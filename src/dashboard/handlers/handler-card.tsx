@@ -1,12 +1,12 @@
 import type { Handler } from "../../client/handler.ts";
 import type { FailedCall, HandlerError, HandlerSummary } from "../../client/handler-status.ts";
 import { errorSummary, heldBackText, slowLogText } from "../../wording/handlers.ts";
-import { span, visibleLines } from "../../wording/text.ts";
-import { withCode } from "../cluster-state.tsx";
+import { formatDuration, sanitizeLines } from "../../wording/text.ts";
+import { renderBackticks } from "../cluster-state.tsx";
 import { LogLink } from "../logs/names.tsx";
 import { handlerHref, recordHref, useSession } from "../session.ts";
 import { ChangeButton, type ConfirmedAction, Fact, ReaderCard, Time } from "../widgets.tsx";
-import { replay, skipFailure } from "./replay.tsx";
+import { replayAction, skipFailureAction } from "./replay.tsx";
 import { StateAndTimers } from "./stored.tsx";
 
 interface HandlerCardProps {
@@ -34,7 +34,7 @@ export function HandlerCard({ of: summary, log, onDone }: HandlerCardProps) {
             </Fact>
           </>
         )}
-        {pattern !== null && <Fact name="Lag age">{span(lagAgeMs)}</Fact>}
+        {pattern !== null && <Fact name="Lag age">{formatDuration(lagAgeMs)}</Fact>}
         <Fact name="Dead letters">
           {deadLetters === 0 ? (
             "none"
@@ -48,8 +48,8 @@ export function HandlerCard({ of: summary, log, onDone }: HandlerCardProps) {
       </dl>
       {slowLog && <p class="state">{slowLogText(slowLog)}.</p>}
       {status === "removed" && <p>It is no longer in the Worker's code.</p>}
-      {blockedBy && <p class="notice bad">{withCode(blockedBy)}</p>}
-      {stranded && <p class="notice bad">{withCode(stranded)}</p>}
+      {blockedBy && <p class="notice bad">{renderBackticks(blockedBy)}</p>}
+      {stranded && <p class="notice bad">{renderBackticks(stranded)}</p>}
       {heldBack && (
         <p class={heldBack.refusesAppends ? "notice bad" : undefined}>It {heldBackText(heldBack)}.</p>
       )}
@@ -105,7 +105,7 @@ export function ErrorText({ of: error }: { readonly of: string }) {
   return (
     <details>
       <summary>{summary}</summary>
-      <pre>{visibleLines(stack)}</pre>
+      <pre>{sanitizeLines(stack)}</pre>
     </details>
   );
 }
@@ -138,8 +138,8 @@ const remove = (handler: Handler): ConfirmedAction => ({
 type Change = (handler: Handler, summary: HandlerSummary, log: string | undefined) => ConfirmedAction | null;
 
 const replayOrSkip: Change = (handler, { hasState, lastError }, log) => {
-  if (!hasState) return replay(handler, log);
-  return log === undefined || log === lastError?.log ? skipFailure(handler, lastError) : null;
+  if (!hasState) return replayAction(handler, log);
+  return log === undefined || log === lastError?.log ? skipFailureAction(handler, lastError) : null;
 };
 
 const changesOf: Readonly<Record<HandlerSummary["status"], readonly Change[]>> = {

@@ -1,7 +1,7 @@
 import type { Handler } from "../../client/handler.ts";
 import type { HandlerLog } from "../../client/handler-status.ts";
 import { errorSummary } from "../../wording/handlers.ts";
-import { span } from "../../wording/text.ts";
+import { formatDuration } from "../../wording/text.ts";
 import { worstFirst } from "../../wording/verdicts/handlers.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { useQuery } from "../hooks.ts";
@@ -12,7 +12,7 @@ import { ChangeButton, type Column, ErrorNotice, Table } from "../widgets.tsx";
 import { DeadLetters } from "./dead-letters.tsx";
 import { HandlerCard } from "./handler-card.tsx";
 import { LagChart } from "./lag.tsx";
-import { skipFailure } from "./replay.tsx";
+import { skipFailureAction } from "./replay.tsx";
 import { States } from "./states.tsx";
 
 const EXAMPLE = `import { handle } from "timberline";
@@ -91,7 +91,7 @@ const logColumns: readonly Column<HandlerLog>[] = [
   { title: "Log", class: "head", cell: ({ name }) => <LogLink to={name} /> },
   { title: "Next record", class: "number", cell: ({ position }) => position.toLocaleString("en") },
   { title: "Lag", class: "number", cell: ({ lag }) => lag.toLocaleString("en") },
-  { title: "Lag age", class: "number", cell: ({ lagAgeMs }) => span(lagAgeMs) },
+  { title: "Lag age", class: "number", cell: ({ lagAgeMs }) => formatDuration(lagAgeMs) },
   {
     title: "Error",
     class: "wraps",
@@ -107,7 +107,7 @@ const logColumns: readonly Column<HandlerLog>[] = [
 const skipColumn = (handler: Handler, onDone: () => void): Column<HandlerLog> => ({
   class: "acts",
   cell({ lastError }) {
-    const change = skipFailure(handler, lastError);
+    const change = skipFailureAction(handler, lastError);
     return change && <ChangeButton change={change} onDone={onDone} />;
   },
 });

@@ -3,10 +3,10 @@ import type { Handler, ReplayOptions } from "../../client/handler.ts";
 import type { HandlerError } from "../../client/handler-status.ts";
 import { replaySize, SKIP_WARNING } from "../../wording/handlers.ts";
 import { useQuery } from "../hooks.ts";
-import { Check, type ConfirmedAction, ErrorNotice, Field } from "../widgets.tsx";
+import { CheckField, type ConfirmedAction, ErrorNotice, Field } from "../widgets.tsx";
 
 /** Replays one log or all of them. It can only be confirmed once the dialog shows the number of records. */
-export const replay = (handler: Handler, log: string | undefined): ConfirmedAction => ({
+export const replayAction = (handler: Handler, log: string | undefined): ConfirmedAction => ({
   name: "Replay",
   says: (
     <>
@@ -23,7 +23,7 @@ export const replay = (handler: Handler, log: string | undefined): ConfirmedActi
 });
 
 /** The only replay that a handler with state allows. Null if there is nothing to skip. */
-export function skipFailure(handler: Handler, error: HandlerError | null): ConfirmedAction | null {
+export function skipFailureAction(handler: Handler, error: HandlerError | null): ConfirmedAction | null {
   if (error === null || error.skipTo === null) return null;
   const { log, seq, skipTo } = error;
   const records = skipTo === seq + 1 ? `record ${seq}` : `the trimmed records ${seq}–${skipTo - 1}`;
@@ -53,7 +53,7 @@ function ReplayFields({ handler, log }: { readonly handler: Handler; readonly lo
   return (
     <>
       <Field {...field} name="from" onInput={({ currentTarget }) => setFrom(currentTarget.value)} />
-      <Check label="Emit the outputs again" name="emit" type="checkbox" />
+      <CheckField label="Emit the outputs again" name="emit" type="checkbox" />
       {value && <input type="hidden" name="counted" value={value.from} />}
       <ErrorNotice of={error} />
       {error === undefined && (

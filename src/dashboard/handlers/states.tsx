@@ -4,7 +4,7 @@ import { useRef, useState } from "preact/hooks";
 import type { Handler } from "../../client/handler.ts";
 import type { ListedState } from "../../client/states.ts";
 import { statePreview, unmigratedText } from "../../wording/handlers.ts";
-import { visibleLines } from "../../wording/text.ts";
+import { sanitizeLines } from "../../wording/text.ts";
 import { useQuery } from "../hooks.ts";
 import { LogLink } from "../logs/names.tsx";
 import { useSession } from "../session.ts";
@@ -91,7 +91,7 @@ function StateCell({ of: { state, unmigrated } }: { readonly of: ListedState }) 
         <summary>
           <code>{statePreview(shown)}</code>
         </summary>
-        <pre>{visibleLines(JSON.stringify(shown, null, 2))}</pre>
+        <pre>{sanitizeLines(JSON.stringify(shown, null, 2))}</pre>
       </details>
       {unmigrated && (
         <p>

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { isProblem } from "../../client/errors.ts";
 import type { PendingOutput, WaitingTimer } from "../../client/handler.ts";
 import { scheduleText, stateCaption } from "../../wording/handlers.ts";
-import { count, visibleLines } from "../../wording/text.ts";
+import { formatCount, sanitizeLines } from "../../wording/text.ts";
 import { useQuery } from "../hooks.ts";
 import { LogLink } from "../logs/names.tsx";
 import { valueText } from "../logs/record-item.tsx";
@@ -49,7 +49,7 @@ function Contents({ handler: name, log }: StoredProps) {
       {stored && (
         <div>
           <p class="state">{stateCaption(stored)}</p>
-          <pre>{visibleLines(JSON.stringify(stored.state, null, 2))}</pre>
+          <pre>{sanitizeLines(JSON.stringify(stored.state, null, 2))}</pre>
         </div>
       )}
       {stored === null && log !== undefined && <p class="state">This handler has no state.</p>}
@@ -96,7 +96,7 @@ export function OutputRecords({ of: { records } }: { readonly of: PendingOutput 
     .slice(0, RECORDS_MAX)
     .map(valueText)
     .map((text) => (text.length > TEXT_MAX ? `${text.slice(0, TEXT_MAX)} …` : text));
-  if (records.length > RECORDS_MAX) lines.push(`… ${count(records.length, "record")} in all`);
+  if (records.length > RECORDS_MAX) lines.push(`… ${formatCount(records.length, "record")} in all`);
   return <pre>{lines.join("\n")}</pre>;
 }
 

@@ -2,7 +2,7 @@
 import { useRef, useState } from "preact/hooks";
 import type { LogRecord } from "../../client/codec.ts";
 import type { RecordActivity } from "../../client/handler-status.ts";
-import { visibleLines } from "../../wording/text.ts";
+import { sanitizeLines } from "../../wording/text.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { useQuery } from "../hooks.ts";
 import { handlerHref, useSession } from "../session.ts";
@@ -66,7 +66,7 @@ export function ActivityDetail({ status, handler, detail }: RecordActivity) {
       <p>
         <a href={handlerHref(handler)}>{handler}</a> {looks[status].sentence}
       </p>
-      {text !== null && <pre>{visibleLines(text)}</pre>}
+      {text !== null && <pre>{sanitizeLines(text)}</pre>}
     </div>
   );
 }

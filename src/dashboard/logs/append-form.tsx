@@ -4,7 +4,7 @@ import type { RecordInput } from "../../client/codec.ts";
 import type { Log } from "../../client/log.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { useSession } from "../session.ts";
-import { Check, ErrorNotice, Field, type FormValues, useSubmit } from "../widgets.tsx";
+import { CheckField, ErrorNotice, Field, type FormValues, useSubmit } from "../widgets.tsx";
 
 export function AppendForm({ log }: { readonly log: Log }) {
   const [outcome, setOutcome] = useState("");
@@ -21,8 +21,8 @@ export function AppendForm({ log }: { readonly log: Log }) {
         <h2 id="append" class="grow">
           Append a record
         </h2>
-        <Check label="JSON" type="radio" name="form" value="json" defaultChecked />
-        <Check label="Text" type="radio" name="form" value="text" />
+        <CheckField label="JSON" type="radio" name="form" value="json" defaultChecked />
+        <CheckField label="Text" type="radio" name="form" value="text" />
       </div>
       <textarea
         name="value"
@@ -40,7 +40,11 @@ export function AppendForm({ log }: { readonly log: Log }) {
           </label>
           <Field label="Only if the next number is" name="expected" inputMode="numeric" pattern="[0-9]+" />
           <Field label="Fencing token" name="fencing" />
-          <Check label="Close the log with this record. This can't be undone." type="checkbox" name="close" />
+          <CheckField
+            label="Close the log with this record. This can't be undone."
+            type="checkbox"
+            name="close"
+          />
         </div>
       </details>
       <ErrorNotice of={error} />

@@ -1,6 +1,6 @@
 import type { LogRecord } from "../../client/codec.ts";
 import { type CallParties, callIn } from "../../handlers/rules/call-header.ts";
-import { visible } from "../../wording/text.ts";
+import { sanitizeText } from "../../wording/text.ts";
 
 type WithHeaders = Pick<LogRecord, "headers">;
 
@@ -15,8 +15,8 @@ export function CallerName({ of, label }: { readonly of: WithHeaders; readonly l
   const caller = partiesOf(of)?.caller;
   if (!caller) return null;
   return (
-    <span class="caller" title={visible(caller)}>
-      {label} <bdi>{visible(caller)}</bdi>
+    <span class="caller" title={sanitizeText(caller)}>
+      {label} <bdi>{sanitizeText(caller)}</bdi>
     </span>
   );
 }

@@ -43,7 +43,7 @@ const budget = { requests: 10, logsOfFolder: 1_000 };
  * Lists the logs and folders under a prefix, without waking the cluster. A search with `contains` lists only
  * logs. `effort` grows when the user clicks "Count more".
  */
-export async function listingOf(
+export async function fetchListing(
   client: Pick<Timberline, "logsPage">,
   filter: LogsOptions,
   effort: number,

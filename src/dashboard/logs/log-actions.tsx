@@ -2,12 +2,19 @@ import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
 import type { Retention } from "../../log/settings.ts";
 import { FORCED_TRIM_WARNING } from "../../wording/handlers.ts";
-import { timeUnits, unitOf } from "../../wording/text.ts";
+import { largestExactUnit, timeUnits } from "../../wording/text.ts";
 import { type Access, logHref } from "../session.ts";
-import { Check, type ConfirmedAction, Field, type FormValues, limitField, limitIn } from "../widgets.tsx";
+import {
+  CheckField,
+  type ConfirmedAction,
+  Field,
+  type FormValues,
+  limitField,
+  parseLimitField,
+} from "../widgets.tsx";
 
 /** The actions on a log that the token allows. */
-export function changesOf(
+export function allowedLogActions(
   log: Log,
   description: LogDescription,
   { allows }: Access,
@@ -56,7 +63,7 @@ const retain = (log: Log, { retention }: LogDescription): ConfirmedAction => ({
     "The log automatically drops its oldest records once they exceed one of these limits. " +
     "Dropped records can't be recovered.",
   fields: <RetentionFields of={retention} />,
-  run: (fields) => log.create({ retention: retentionIn(fields) }),
+  run: (fields) => log.create({ retention: parseRetentionFields(fields) }),
 });
 
 const publish = (log: Log, { public: isPublic }: LogDescription): ConfirmedAction => ({
@@ -73,7 +80,7 @@ const trim = (log: Log, { earliest, tail }: LogDescription): ConfirmedAction => 
   fields: (
     <>
       <Field label="Drop all records before" {...seqField(earliest, tail)} defaultValue={earliest} />
-      <Check label={`Force the trim. ${FORCED_TRIM_WARNING}`} name="force" type="checkbox" />
+      <CheckField label={`Force the trim. ${FORCED_TRIM_WARNING}`} name="force" type="checkbox" />
     </>
   ),
   isFinal: true,
@@ -104,10 +111,10 @@ const remove = (log: Log): ConfirmedAction => ({
 
 const MIB = 2 ** 20;
 
-/** The limits of a log in a form. `retentionIn` reads them. */
+/** The limits of a log in a form. `parseRetentionFields` reads them. */
 export function RetentionFields({ of: retention }: { readonly of?: Retention }) {
   const { ageMs, records, bytes } = retention ?? {};
-  const [, unitMs] = unitOf(ageMs ?? 0);
+  const [, unitMs] = largestExactUnit(ageMs ?? 0);
   return (
     <fieldset class="retention">
       <legend>Retention. Leave a field empty for no limit.</legend>
@@ -128,6 +135,10 @@ export function RetentionFields({ of: retention }: { readonly of?: Retention }) 
   );
 }
 
-export function retentionIn({ age, unit, records, size }: FormValues): Retention {
-  return { ageMs: limitIn(age, Number(unit)), records: limitIn(records), bytes: limitIn(size, MIB) };
+export function parseRetentionFields({ age, unit, records, size }: FormValues): Retention {
+  return {
+    ageMs: parseLimitField(age, Number(unit)),
+    records: parseLimitField(records),
+    bytes: parseLimitField(size, MIB),
+  };
 }

@@ -3,15 +3,15 @@ import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
 import type { Timberline } from "../../client/timberline.ts";
 import { settingRows } from "../../wording/settings.ts";
-import { size } from "../../wording/text.ts";
+import { formatBytes } from "../../wording/text.ts";
 import { type QueryState, useQuery } from "../hooks.ts";
 import { useSession } from "../session.ts";
 import { ErrorNotice, Fact, Menu, Time } from "../widgets.tsx";
 import { AppendForm } from "./append-form.tsx";
-import { changesOf } from "./log-actions.tsx";
+import { allowedLogActions } from "./log-actions.tsx";
 import { LogLink, Title } from "./names.tsx";
 import { ReadersPanel } from "./readers.tsx";
-import { RecordItem, shownOf } from "./record-item.tsx";
+import { RecordItem, toShownRecord } from "./record-item.tsx";
 import { type RecordsView, useRecords } from "./records.ts";
 import { RecordsPane } from "./records-pane.tsx";
 
@@ -44,7 +44,7 @@ function FoundLog({ value, error, refetch, linked }: FoundLogProps) {
   return (
     <>
       <Title name={log.name}>
-        <Menu of={log.name} changes={changesOf(log, description, session)} onDone={refetch} />
+        <Menu of={log.name} changes={allowedLogActions(log, description, session)} onDone={refetch} />
       </Title>
       <ErrorNotice of={error} />
       {linked !== null && linked < value.earliest && (
@@ -90,7 +90,7 @@ function Facts({ of: reading }: { readonly of: RecordsView }) {
       <Fact name="Next number">{log.tail.toLocaleString("en")}</Fact>
       {log.earliest > 0 && <Fact name="Trimmed before">{log.earliest.toLocaleString("en")}</Fact>}
       {log.archived > log.earliest && <Fact name="Archived before">{log.archived.toLocaleString("en")}</Fact>}
-      <Fact name="Size">{size(log.bytes)}</Fact>
+      <Fact name="Size">{formatBytes(log.bytes)}</Fact>
       {log.earliest < log.tail && <LastAppend {...reading} />}
       {settingRows(log).map(([name, text]) => (
         <Fact key={name} name={name}>
@@ -108,7 +108,7 @@ function Facts({ of: reading }: { readonly of: RecordsView }) {
 function SnapshotOf({ log }: { readonly log: Log }) {
   const { value, error } = useQuery(async (signal) => {
     const snapshot = await log.snapshot({ consistency: "local", signal });
-    return snapshot && shownOf({ ...snapshot, seq: snapshot.before, headers: {} });
+    return snapshot && toShownRecord({ ...snapshot, seq: snapshot.before, headers: {} });
   }, log.name);
   if (!value) return <ErrorNotice of={error} />;
   return (

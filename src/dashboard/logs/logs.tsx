@@ -1,12 +1,12 @@
 /** The Logs view, which presents names with slashes as folders that can be searched and sorted. */
 import { useEffect, useRef, useState } from "preact/hooks";
 import { retentionText } from "../../wording/settings.ts";
-import { count, rounded, size } from "../../wording/text.ts";
+import { formatBytes, formatCount, formatRounded } from "../../wording/text.ts";
 import { useQuery } from "../hooks.ts";
-import { logHref, url, useSession } from "../session.ts";
+import { apiUrl, logHref, useSession } from "../session.ts";
 import {
   ChangeButton,
-  Check,
+  CheckField,
   type Column,
   ErrorNotice,
   Fact,
@@ -16,8 +16,8 @@ import {
   Table,
   Time,
 } from "../widgets.tsx";
-import { type Listing, type ListingRow, listingOf } from "./listing.ts";
-import { RetentionFields, retentionIn } from "./log-actions.tsx";
+import { fetchListing, type Listing, type ListingRow } from "./listing.ts";
+import { parseRetentionFields, RetentionFields } from "./log-actions.tsx";
 import { LogDetails } from "./log-view.tsx";
 import { LogLink, Title } from "./names.tsx";
 
@@ -134,7 +134,7 @@ function useListing(folder: string, search: string, effort: number) {
     : { prefix: folder, contains: search };
   const ask = async (signal: AbortSignal): Promise<Found> => {
     const before = last.current;
-    last.current = await listingOf(client, { ...filter, signal }, effort);
+    last.current = await fetchListing(client, { ...filter, signal }, effort);
     return { ...last.current, search, effort, before };
   };
   return useQuery(ask, `${effort} ${search}`, EVERY_MS, isCostly);
@@ -153,7 +153,7 @@ function Totals({ of: total }: { readonly of: ListingRow }) {
     <dl class="totals card">
       <Fact name="Logs">{sum(total, total.logs)}</Fact>
       <Fact name="Records">{sum(total, total.records)}</Fact>
-      <Fact name="Size">{sum(total, size(total.bytes))}</Fact>
+      <Fact name="Size">{sum(total, formatBytes(total.bytes))}</Fact>
       <Fact name="Last activity">{lastActivityOf(total)}</Fact>
     </dl>
   );
@@ -163,7 +163,7 @@ function NoLogs({ search, total }: Found) {
   const { allows } = useSession();
   if (search !== "") return <p class="card empty">No logs match your search.</p>;
   if (!allows("append", total.name)) return <p class="card empty">There are no logs yet.</p>;
-  const target = `--url ${url.href.replace(/\/$/, "")}`;
+  const target = `--url ${apiUrl.href.replace(/\/$/, "")}`;
   return (
     <div class="card stack empty">
       <h2>There are no logs yet.</h2>
@@ -177,7 +177,7 @@ function columnsOf(folder: string, { before, at }: Found): readonly Column<Listi
   const nameOf = (entry: ListingRow) => (
     <span class={entry.log ? "entry" : "entry folder"}>
       <LogLink to={entry.name} within={folder} />
-      {!entry.log && <span class="tag">{sum(entry, count(entry.logs, "log"))}</span>}
+      {!entry.log && <span class="tag">{sum(entry, formatCount(entry.logs, "log"))}</span>}
       {(["fork", "closed", "public"] as const).map(
         (tag) => entry.log?.[tag] && <span class="tag">{tag}</span>,
       )}
@@ -187,14 +187,14 @@ function columnsOf(folder: string, { before, at }: Found): readonly Column<Listi
     const earlier = before?.entries.get(name);
     if (!before || !earlier || earlier.isPartial || isPartial) return "–";
     // The difference can be negative, if this listing came from a node that is lagging.
-    return rounded((Math.max(0, appended - earlier.appended) / (at - before.at)) * 1_000);
+    return formatRounded((Math.max(0, appended - earlier.appended) / (at - before.at)) * 1_000);
   };
   return [
     { title: "Name", class: "head", cell: nameOf },
     { title: "Retention", class: "minor soft", cell: ({ log }) => log && retentionText(log.retention) },
     { title: "Records", class: "number", cell: (entry) => sum(entry, entry.records) },
     { title: "Per second", class: "number minor", cell: rateOf },
-    { title: "Size", class: "number", cell: (entry) => sum(entry, size(entry.bytes)) },
+    { title: "Size", class: "number", cell: (entry) => sum(entry, formatBytes(entry.bytes)) },
     { title: "Last activity", class: "number", cell: lastActivityOf },
   ];
 }
@@ -229,7 +229,7 @@ function NewLog({ prefix }: { readonly prefix: string }) {
     fields: (
       <>
         <Field label="Name" name="name" required defaultValue={prefix} />
-        <Check label="Only JSON values (application/json)" type="checkbox" name="json" defaultChecked />
+        <CheckField label="Only JSON values (application/json)" type="checkbox" name="json" defaultChecked />
         <RetentionFields />
       </>
     ),
@@ -239,7 +239,7 @@ function NewLog({ prefix }: { readonly prefix: string }) {
       // Retention is set in a second request. If the name were already taken, it would trim that log.
       if (!(await log.create(fields.json ? { contentType: "application/json" } : {})).created)
         throw new Error(`There is a log ${name} already. Choose another name.`);
-      await log.create({ retention: retentionIn(fields) });
+      await log.create({ retention: parseRetentionFields(fields) });
       location.hash = logHref(name);
     },
   };

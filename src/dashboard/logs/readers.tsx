@@ -2,8 +2,8 @@ import type { ConsumerState } from "../../client/consumer.ts";
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
 import { matchesGlob } from "../../handlers/rules/pattern.ts";
-import { trimmedText } from "../../wording/settings.ts";
-import { visible } from "../../wording/text.ts";
+import { trimmedConsumersWarning } from "../../wording/settings.ts";
+import { sanitizeText } from "../../wording/text.ts";
 import { worstFirst } from "../../wording/verdicts/handlers.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { HandlerCard } from "../handlers/handler-card.tsx";
@@ -63,7 +63,7 @@ function ConsumerCard({ state, log, onDone }: ConsumerCardProps) {
   const { client, allows } = useSession();
   const { name, position, lease } = state;
   const isLeased = lease !== null && lease.until > Date.now();
-  const trimmed = trimmedText([state], log.earliest);
+  const trimmed = trimmedConsumersWarning([state], log.earliest);
   return (
     <ReaderCard kind="Consumer" name={name} state={trimmed ? "stopped" : isLeased ? "active" : "idle"}>
       <div class="row">
@@ -77,7 +77,7 @@ function ConsumerCard({ state, log, onDone }: ConsumerCardProps) {
       </div>
       {isLeased && (
         <p class="state">
-          The lease of <code>{visible(lease.holder)}</code> ends <Time at={lease.until} />.
+          The lease of <code>{sanitizeText(lease.holder)}</code> ends <Time at={lease.until} />.
         </p>
       )}
       {trimmed && <p class="state bad">{trimmed}</p>}

@@ -2,8 +2,8 @@ import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { LogRecord } from "../../client/codec.ts";
 import type { RecordActivity } from "../../client/handler-status.ts";
 import { CALL_HEADER } from "../../log/limits.ts";
-import { size, visible, visibleLines } from "../../wording/text.ts";
-import { clockOf, Fact, Time } from "../widgets.tsx";
+import { formatBytes, sanitizeLines, sanitizeText } from "../../wording/text.ts";
+import { Fact, formatTimeOfDay, Time } from "../widgets.tsx";
 import { ActivityBadge, ActivityDetail } from "./activity.tsx";
 import { CallerName, partiesOf } from "./caller.tsx";
 import { formatJson } from "./format-json.ts";
@@ -34,7 +34,7 @@ export function RecordItem({ record, isOpen: isOpenAtFirst, href, activity }: Re
           <summary>
             <span class="seq">{record.seq.toLocaleString("en")}</span>
             <Time at={record.timestamp}>
-              {dayOf(new Date(record.timestamp))} {clockOf(record.timestamp)}
+              {dayOf(new Date(record.timestamp))} {formatTimeOfDay(record.timestamp)}
               <span class="minor">.{String(record.timestamp % 1_000).padStart(3, "0")}</span>
             </Time>
             <code>{record.text.slice(0, LINE_MAX)}</code>
@@ -60,7 +60,7 @@ function Whole({ record, href, activity, comesIntoView }: WholeProps) {
   const call = partiesOf(record);
   const { jsonText, text: line } = record;
   const text = useMemo(
-    () => (jsonText === undefined ? line : visibleLines(formatJson(jsonText, "  "))),
+    () => (jsonText === undefined ? line : sanitizeLines(formatJson(jsonText, "  "))),
     [record],
   );
   useLayoutEffect(() => {
@@ -70,15 +70,15 @@ function Whole({ record, href, activity, comesIntoView }: WholeProps) {
     <div class="whole" ref={container}>
       {call && (
         <p class="call">
-          A call to <code>{visible(call.handler)}</code> {call.caller ? "by " : "without a caller"}
-          {call.caller && <code dir="auto">{visible(call.caller)}</code>}
+          A call to <code>{sanitizeText(call.handler)}</code> {call.caller ? "by " : "without a caller"}
+          {call.caller && <code dir="auto">{sanitizeText(call.caller)}</code>}
         </p>
       )}
       {headers.length > 0 && (
         <dl>
           {headers.map(([name, value]) => (
-            <Fact key={name} name={visible(name)}>
-              {visible(value)}
+            <Fact key={name} name={sanitizeText(name)}>
+              {sanitizeText(value)}
             </Fact>
           ))}
         </dl>
@@ -123,7 +123,7 @@ export interface ShownRecord extends LogRecord {
   readonly text: string;
 }
 
-export function shownOf(record: LogRecord): ShownRecord {
+export function toShownRecord(record: LogRecord): ShownRecord {
   const { json, jsonText = JSON.stringify(json) } = record;
   return { ...record, jsonText, text: valueText({ ...record, jsonText }) };
 }
@@ -134,11 +134,11 @@ export function valueText({
   data,
   bytes,
 }: Partial<LogRecord>): string {
-  return visibleLines(data ?? (bytes === undefined ? formatJson(jsonText) : hexOf(bytes)));
+  return sanitizeLines(data ?? (bytes === undefined ? formatJson(jsonText) : hexOf(bytes)));
 }
 
 /** Whether a record's value, headers or number contain `part`, which is in lower case. */
-export function contains({ seq, headers, text }: ShownRecord, part: string): boolean {
+export function recordContains({ seq, headers, text }: ShownRecord, part: string): boolean {
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}`);
   return [String(seq), text, ...lines].some((line) => line.toLowerCase().includes(part));
 }
@@ -147,5 +147,5 @@ function hexOf(bytes: Uint8Array): string {
   const shown = Array.from(bytes.subarray(0, HEX_MAX), (byte) => byte.toString(16).padStart(2, "0")).join(
     " ",
   );
-  return bytes.length > HEX_MAX ? `${shown} … ${size(bytes.length)} in all` : shown;
+  return bytes.length > HEX_MAX ? `${shown} … ${formatBytes(bytes.length)} in all` : shown;
 }

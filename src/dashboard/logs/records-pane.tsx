@@ -1,12 +1,12 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Position } from "../../client/reading.ts";
-import { instantOf } from "../../protocol/http/instant.ts";
-import { count } from "../../wording/text.ts";
+import { parseInstant } from "../../protocol/http/instant.ts";
+import { formatCount } from "../../wording/text.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { recordHref, useSession } from "../session.ts";
-import { Check, ErrorNotice, submitTo } from "../widgets.tsx";
+import { CheckField, ErrorNotice, submitHandler } from "../widgets.tsx";
 import { useActivity } from "./activity.tsx";
-import { contains, RecordItem } from "./record-item.tsx";
+import { RecordItem, recordContains } from "./record-item.tsx";
 import { PAGE_SIZE, type RecordsView } from "./records.ts";
 import { SearchProgress, useSearch } from "./search.tsx";
 
@@ -30,7 +30,7 @@ export function RecordsPane({ reading, linked }: RecordsPaneProps) {
   const view = { ...reading, go };
   const isLive = kind === "live" && result === null;
   const filtered =
-    filter === "" ? records : records.filter((record) => contains(record, filter.toLowerCase()));
+    filter === "" ? records : records.filter((record) => recordContains(record, filter.toLowerCase()));
   const shown = result?.matches ?? filtered;
   const activity = useActivity(description.name, shown, isLive || shown[0]);
   const list = useScrolling(result ? result.matches[0] : records, kind !== "page" && result === null);
@@ -49,7 +49,7 @@ export function RecordsPane({ reading, linked }: RecordsPaneProps) {
         {result === null && <Paging {...view} />}
       </div>
       <div class="row tools">
-        <form id="search" class="filter" onSubmit={submitTo(search.start)}>
+        <form id="search" class="filter" onSubmit={submitHandler(search.start)}>
           <input
             type="search"
             aria-label="Show only the records that contain"
@@ -59,14 +59,14 @@ export function RecordsPane({ reading, linked }: RecordsPaneProps) {
             onInput={({ currentTarget }) => setFilter(currentTarget.value)}
           />
         </form>
-        <Check label="Open all" type="checkbox" checked={isOpen} onChange={() => setOpen(!isOpen)} />
+        <CheckField label="Open all" type="checkbox" checked={isOpen} onChange={() => setOpen(!isOpen)} />
         <GoTo {...view} />
       </div>
       {result && <SearchProgress {...search} result={result} />}
       {result === null && filter !== "" && (
         <div class="row tools found">
           <span class="state" role="status">
-            {shown.length} of {count(records.length, "loaded record")}
+            {shown.length} of {formatCount(records.length, "loaded record")}
           </span>
           <button type="submit" form="search" class="primary">
             Search the whole log
@@ -156,7 +156,7 @@ function GoTo({ go }: RecordsView) {
     input.setCustomValidity(
       positionIn(input.value) === null ? "A number, or a time like 2026-01-31 08:00" : "",
     );
-  const submit = submitTo(({ position = "" }) => go({ kind: "page", from: positionIn(position) ?? 0 }));
+  const submit = submitHandler(({ position = "" }) => go({ kind: "page", from: positionIn(position) ?? 0 }));
   return (
     <form class="row go-to" onSubmit={submit}>
       <input
@@ -177,7 +177,7 @@ function positionIn(text: string): Position | null {
   const number = text.replace(/[\s,]/g, "");
   if (/^\d+$/.test(number)) return Number(number);
   const [, date, clock = "00:00"] = /^([\d-]+)(?:[ T]([\d:]+))?$/.exec(text.trim()) ?? [];
-  const time = instantOf(date === undefined ? text.trim() : `${date}T${clock}Z`);
+  const time = parseInstant(date === undefined ? text.trim() : `${date}T${clock}Z`);
   if (time === null) return null;
   return { time: date === undefined ? time : Date.parse(`${date}T${clock}`) };
 }

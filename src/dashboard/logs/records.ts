@@ -7,7 +7,7 @@ import { isProblem } from "../../client/errors.ts";
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
 import type { Position } from "../../client/reading.ts";
-import { type ShownRecord, shownOf } from "./record-item.tsx";
+import { type ShownRecord, toShownRecord } from "./record-item.tsx";
 
 /** The number of records on a page. The live view also starts with at most this many. */
 export const PAGE_SIZE = 100;
@@ -103,7 +103,7 @@ async function followEnd(log: Log, length: number, signal: AbortSignal, show: Sh
   };
   try {
     for await (const record of log.tail({ from: { last: length }, consistency: "local", signal })) {
-      const shown = shownOf(record);
+      const shown = toShownRecord(record);
       last.push(shown);
       characters += shown.text.length;
       while (last.length > 1 && (last.length > live.records || characters > live.characters))
@@ -129,5 +129,5 @@ async function readViewport(
     if (isProblem(error, "trimmed")) return log.page(options);
     throw error;
   });
-  show({ records: page.records.map(shownOf) });
+  show({ records: page.records.map(toShownRecord) });
 }

@@ -3,9 +3,9 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { isProblem } from "../../client/errors.ts";
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
-import { count } from "../../wording/text.ts";
+import { formatCount } from "../../wording/text.ts";
 import { useSession } from "../session.ts";
-import { contains, type ShownRecord, shownOf } from "./record-item.tsx";
+import { recordContains, type ShownRecord, toShownRecord } from "./record-item.tsx";
 
 /** How many records a search reads in one step. */
 const STEP_SIZE = 1_000;
@@ -78,8 +78,8 @@ async function step(log: Log, text: string, last: Result, signal: AbortSignal): 
   try {
     // A log is read forwards, so each match goes in front of the others of this step.
     for await (const record of log.read({ ...options, from, until: last.before })) {
-      const shown = shownOf(record);
-      if (!contains(shown, text)) continue;
+      const shown = toShownRecord(record);
+      if (!recordContains(shown, text)) continue;
       matches.splice(last.matches.length, 0, shown);
       while (!fits(matches)) dropped = matches.pop();
     }
@@ -105,7 +105,7 @@ export function SearchProgress({ result, stop, resume }: Search & { readonly res
   return (
     <div class="row tools found">
       <span class="state" role="status">
-        {matches.length} found. Searched {searched} {count(tail - earliest, "record")}.
+        {matches.length} found. Searched {searched} {formatCount(tail - earliest, "record")}.
       </span>
       {status !== "done" && (
         <>

@@ -1,8 +1,8 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import UPlot from "uplot";
-import { rounded } from "../../wording/text.ts";
-import { clockOf } from "../widgets.tsx";
-import type { Values } from "./measures.ts";
+import { formatRounded } from "../../wording/text.ts";
+import { formatTimeOfDay } from "../widgets.tsx";
+import type { ChartValues } from "./measures.ts";
 
 /** The shortest time that a chart spans. */
 const SHORTEST_S = 60;
@@ -10,7 +10,7 @@ const SHORTEST_S = 60;
 interface ChartProps {
   readonly name: string;
   /** The value of each line over time. `at` is in seconds since the epoch. */
-  readonly points: readonly { readonly at: number; readonly values: Values }[];
+  readonly points: readonly { readonly at: number; readonly values: ChartValues }[];
 }
 
 /** One measure over the last minutes. All charts show their values at the time under the pointer. */
@@ -70,10 +70,10 @@ function Plot({ lines, points, onPoint }: PlotProps) {
   return <div ref={container} class="plot" aria-hidden="true" />;
 }
 
-const timeOf = (at: number): string => clockOf(at * 1_000);
+const timeOf = (at: number): string => formatTimeOfDay(at * 1_000);
 
 function textOf(value: number | null | undefined): string {
-  return value === null || value === undefined ? "–" : rounded(value);
+  return value === null || value === undefined ? "–" : formatRounded(value);
 }
 
 /** The width of a time label in pixels. Half of the last label overhangs the plot. */

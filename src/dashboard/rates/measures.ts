@@ -1,16 +1,16 @@
 /** Computes the charts of the Rates view from two successive scrapes of `GET /metrics`. */
 
 /** The value of each line of a chart, or null where it is unknown. */
-export type Values = Readonly<Record<string, number | null>>;
+export type ChartValues = Readonly<Record<string, number | null>>;
 
 /** What one chart shows. */
 interface Measure {
   readonly name: string;
-  readonly of: (before: Scrape, now: Scrape, seconds: number) => Values;
+  readonly of: (before: Scrape, now: Scrape, seconds: number) => ChartValues;
 }
 
 /** The charts, in this order. */
-export const measures: readonly Measure[] = [
+export const chartMeasures: readonly Measure[] = [
   { name: "Commit latency (ms)", of: quantiles("append_duration_seconds") },
   { name: "Appends per second", of: rate("append_duration_seconds_count") },
   { name: "Reads per second", of: rate("read_duration_seconds_count") },
@@ -32,7 +32,7 @@ const total = (values: readonly (number | null)[]): number =>
   values.reduce<number>((sum, one) => sum + (one ?? 0), 0);
 
 /** A line for each node, even if it does not answer. */
-function ofNodes(now: Scrape, show: (node: string) => number | null): Values {
+function ofNodes(now: Scrape, show: (node: string) => number | null): ChartValues {
   return Object.fromEntries(now.of("up").map(({ node }) => [`node ${node}`, show(node)]));
 }
 

@@ -3,7 +3,7 @@ import { historyHook, type Polled, useQuery } from "../hooks.ts";
 import { useSession } from "../session.ts";
 import { ErrorNotice } from "../widgets.tsx";
 import { Chart } from "./chart.tsx";
-import { measures, Scrape, type Values } from "./measures.ts";
+import { type ChartValues, chartMeasures, Scrape } from "./measures.ts";
 
 const useSamples = historyHook(withSample);
 
@@ -32,7 +32,7 @@ export function Rates() {
         <code>GET /metrics</code> has more, for Prometheus.
       </p>
       <div class="charts">
-        {measures.map(({ name }, index) => (
+        {chartMeasures.map(({ name }, index) => (
           <Chart
             key={`${shard} ${name}`}
             name={name}
@@ -48,8 +48,8 @@ export function Rates() {
 interface Sample {
   /** Seconds since the epoch. */
   readonly at: number;
-  /** The values in the order of `measures`. Empty if the tab was hidden or the API did not answer. */
-  readonly values: readonly Values[];
+  /** The values in the order of `chartMeasures`. Empty if the tab was hidden or the API did not answer. */
+  readonly values: readonly ChartValues[];
 }
 
 /** How long samples are kept. */
@@ -66,6 +66,6 @@ function withSample(
   const at = now.at / 1_000;
   const elapsedMs = now.at - before.at;
   const values =
-    elapsedMs > GAP_MS ? [] : measures.map(({ of }) => of(before.value, now.value, elapsedMs / 1_000));
+    elapsedMs > GAP_MS ? [] : chartMeasures.map(({ of }) => of(before.value, now.value, elapsedMs / 1_000));
   return [...samples.filter((sample) => sample.at > at - SPAN_S), { at, values }];
 }

@@ -6,12 +6,12 @@ import { ProblemError } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
 import type { CallOutcome } from "../../protocol/transport/layer.ts";
 import type { PageResult } from "../../protocol/transport/requests.ts";
-import { ask, found, notOlderThan, type RequestContext } from "../../routing/context.ts";
-import { json, noLog, queryWith, route } from "../../worker/http/api-route.ts";
+import { notOlderThan, queryLog, type RequestContext, requireLogFound } from "../../routing/context.ts";
+import { jsonResponseDoc, missingLogProblems, queryWithTimeout, route } from "../../worker/http/api-route.ts";
 import { declarations } from "../isolate/declarations.ts";
 import { callIn } from "../rules/call-header.ts";
-import { handles } from "../rules/plan.ts";
-import { inquire, nullIfUnknown } from "./operations.ts";
+import { handlesLog } from "../rules/plan.ts";
+import { nullIfHandlerUnknown, sendReadOnlyOperation } from "./operations.ts";
 
 /** How much of the log one request looks at. */
 const pageLimits = { recordsMax: 250, bytesMax: 1_048_576, waitMs: 0 };
@@ -32,14 +32,14 @@ const recordActivity = z
         "The result as JSON text, the error, or what holds up a pending call. Null if there is none.",
       ),
   })
-  .meta({ ...z.named("RecordActivity"), example });
+  .meta({ ...z.openApiName("RecordActivity"), example });
 
 export const activityOutput = z
   .object({
     records: z.array(recordActivity).describe("The calls and emitted records before `next`, in order."),
     next: z.int().min(0).describe("Where the next page begins. It equals `from` at the end of the log."),
   })
-  .meta({ ...z.named("HandlerActivity"), example: { records: [example], next: 8 } });
+  .meta({ ...z.openApiName("HandlerActivity"), example: { records: [example], next: 8 } });
 
 type RecordActivity = z.infer<typeof recordActivity>;
 
@@ -48,21 +48,21 @@ export const getHandlerActivity = route({
   summary: "List a log's calls with their outcomes, and its emitted records",
   description: `A page covers up to ${pageLimits.recordsMax} records. It may miss the newest ones.`,
   allows: "read",
-  problems: noLog,
-  query: queryWith({
+  problems: missingLogProblems,
+  query: queryWithTimeout({
     log: logName,
     from: naturalParameter()
       .default(0)
       .meta({ description: "The first sequence number. Trimmed records are skipped.", default: 0 }),
   }),
-  responses: { 200: json("One page.", activityOutput) },
+  responses: { 200: jsonResponseDoc("One page.", activityOutput) },
   handle: async ({ c, query, context }) => c.json(await activityIn(await context(), query.log, query.from)),
 });
 
 async function activityIn(ctx: RequestContext, name: string, from: number) {
   const query = { kind: "page", name, from: { at: "seq", seq: from }, until: null, ...pageLimits } as const;
-  const answer = await ask(ctx, query, notOlderThan(0));
-  const page = found(answer, name);
+  const answer = await queryLog(ctx, query, notOlderThan(0));
+  const page = requireLogFound(answer, name);
   const { emitted, calls } = recordsIn(page);
   const records = [...emitted];
   let next = Math.max(from, page.earliest, page.next);
@@ -101,13 +101,13 @@ async function outcomesOf(
   seqs: readonly number[],
 ): Promise<readonly CallOutcome[]> {
   const operation = { kind: "calls", log, incarnation, seqs } as const;
-  const answer = await inquire(ctx, handler, operation).catch(nullIfUnknown);
+  const answer = await sendReadOnlyOperation(ctx, handler, operation).catch(nullIfHandlerUnknown);
   if (answer?.outcomes.length === 0) throw new ProblemError("unavailable", `A split has just moved ${log}.`);
   const declared = declarations().find(({ name }) => name === handler);
   // Either the handler's data was deleted, or a deployment has not reached the leader yet.
   if (answer === null) return seqs.map(() => (declared ? { status: "pending", obstacle: null } : gone));
   // A fork outside the handler's pattern inherits calls, but nothing will ever handle them there.
-  const isOutside = declared !== undefined && !handles(declared, log);
+  const isOutside = declared !== undefined && !handlesLog(declared, log);
   return answer.outcomes.map((outcome) => (isOutside && outcome.status === "pending" ? gone : outcome));
 }
 

@@ -6,8 +6,8 @@ import { fingerprintOf } from "../../log/fingerprint.ts";
 import { HEADERS_MAX } from "../../log/limits.ts";
 import type { RawRecord } from "../../log/records.ts";
 import { decodeText } from "../../protocol/http/parse-json.ts";
-import { ProblemError, shortened } from "../../protocol/http/problem.ts";
-import { packBatch, withinLimits } from "../../protocol/records/append-body.ts";
+import { ProblemError, truncateProblemText } from "../../protocol/http/problem.ts";
+import { checkRecordLimits, packBatch } from "../../protocol/records/append-body.ts";
 import type { SentBatch } from "../../protocol/records/json-batch.ts";
 import { type CallParties, callHeader } from "../rules/call-header.ts";
 
@@ -35,11 +35,11 @@ export async function callBatch(given: RawRecord, parties: CallParties, check: C
   if (given.headers.length === HEADERS_MAX)
     throw new ProblemError("invalid-body", `A call can have at most ${HEADERS_MAX - 1} headers.`);
   const record: RawRecord = { ...given, headers: [...given.headers, callHeader(parties)] };
-  const sent = packBatch(withinLimits([record]));
+  const sent = packBatch(checkRecordLimits([record]));
   const fingerprint = fingerprintOf(sent.records);
   try {
     const value = await check(given);
-    const batch = value === given.value ? sent : packBatch(withinLimits([{ ...record, value }]));
+    const batch = value === given.value ? sent : packBatch(checkRecordLimits([{ ...record, value }]));
     return { ...batch, fingerprint, rejection: null };
   } catch (error) {
     if (!(error instanceof ProblemError)) throw error;
@@ -48,33 +48,33 @@ export async function callBatch(given: RawRecord, parties: CallParties, check: C
 }
 
 /** The value as a client with the schema would append it. For a user's call, see `user-call.ts`. */
-export async function fittedTo(
+export async function encodeBySchema(
   schema: StandardSchemaV1 | undefined,
   { format, value }: RawRecord,
 ): Promise<Uint8Array> {
   if (schema === undefined) return value;
   const text = format === "json" ? decodeText(value) : undefined;
-  const output = await outputOf(schema, text);
+  const output = await parseBySchema(schema, text);
   const stored = text && (await storedText(schema, { text, output, isVerbatim: false }));
   return stored === text ? value : utf8.encode(stored);
 }
 
 /** Runs a schema on its own copy of a value, which it may modify. Throws the problem `invalid-value`. */
-export async function outputOf(
+export async function parseBySchema(
   schema: StandardSchemaV1,
   json: string | undefined,
   advice = "",
 ): Promise<unknown> {
   const validate = async () => schema["~standard"].validate(json && JSON.parse(json));
   const result = await validate().catch(() => ({ issues: [{ message: "The schema threw an error" }] }));
-  if (result.issues !== undefined) throw invalidValue(result.issues, advice);
+  if (result.issues !== undefined) throw invalidValueProblem(result.issues, advice);
   return result.value;
 }
 
-export function invalidValue(all: readonly StandardSchemaV1.Issue[], advice = ""): ProblemError {
+export function invalidValueProblem(all: readonly StandardSchemaV1.Issue[], advice = ""): ProblemError {
   // Libraries add fields of their own, which may repeat the whole input.
   const issues = all.slice(0, ISSUES_MAX).map(({ message, path = [] }) => ({
-    message: shortened(message),
+    message: truncateProblemText(message),
     path: Array.from(path, (part) => (typeof part === "object" ? part.key : part)),
   }));
   const detail = `The value does not fit the schema: ${describeIssues(issues)}${advice}`;

@@ -7,7 +7,7 @@ import { fingerprintOf } from "../../log/fingerprint.ts";
 import { allows, type Grant } from "../../protocol/auth/grant.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { callProducerId } from "../../protocol/http/producer-id.ts";
-import { seesHandlers } from "../wire/exposure.ts";
+import { mayInspectHandlers } from "../wire/exposure.ts";
 
 /**
  * The most characters of a caller's name as a part of a log's name, which leaves 55 for the other parts.
@@ -39,7 +39,7 @@ interface Caller {
 
 /** `named` is the caller that the request asks for. Throws the problem `forbidden`. */
 export function callerOf(grant: Grant, log: string, named: string | undefined): Caller {
-  const isUser = !(seesHandlers(grant) && allows(grant, "append", log));
+  const isUser = !(mayInspectHandlers(grant) && allows(grant, "append", log));
   // Such an administrator could also restore a backup with any caller in it.
   if (named !== undefined && (isUser || !allows(grant, "admin", "")))
     throw new ProblemError("forbidden", 'Naming a caller needs "read", "append" and "admin" on all logs.');

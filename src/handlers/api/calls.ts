@@ -2,7 +2,7 @@
 //
 // A caller only ever finds a result through its call's id and record, never by its position.
 
-import { sortedId } from "../../client/appending.ts";
+import { timeSortedId } from "../../client/appending.ts";
 import type { AppendOutcome } from "../../log/outcome.ts";
 import type { RawRecord } from "../../log/records.ts";
 import { appendCommand } from "../../log/state.ts";
@@ -18,23 +18,23 @@ import { UNREACHABLE_SEQ } from "../../protocol/transport/settling.ts";
 import type { RequestContext } from "../../routing/context.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { refusalWithoutAdmin } from "../../worker/api/logs/append.ts";
-import { json, noWrite, queryWith, route } from "../../worker/http/api-route.ts";
+import { jsonResponseDoc, queryWithTimeout, route, writeProblems } from "../../worker/http/api-route.ts";
 import { readBody } from "../../worker/http/body.ts";
 import { endingWithRequest } from "../../worker/http/request-context.ts";
 import { declarations, type WorkerDeclaration } from "../isolate/declarations.ts";
 import { whyNotCall } from "../isolate/running-handler.ts";
-import { handles } from "../rules/plan.ts";
-import { seesHandlers } from "../wire/exposure.ts";
-import { callBatch, fittedTo } from "./call-record.ts";
+import { handlesLog } from "../rules/plan.ts";
+import { mayInspectHandlers } from "../wire/exposure.ts";
+import { callBatch, encodeBySchema } from "./call-record.ts";
 import { CALLER_RULE, callerOf, isCallerName, producerIdOf, rateOf } from "./caller.ts";
 import { handlerNotFound, handlerParams } from "./operations.ts";
-import { fittedForUser, readUserCall } from "./user-call.ts";
+import { encodeUserValue, readUserCall } from "./user-call.ts";
 
 const DEFAULT_WAIT_MS = 10_000;
 
 export const handlerLogParams = handlerParams.extend({ log: logName });
 
-export const callQuery = queryWith({
+export const callQuery = queryWithTimeout({
   wait: naturalParameter(0, 60_000)
     .default(DEFAULT_WAIT_MS)
     .meta({ description: "The longest wait for the result, in ms.", default: DEFAULT_WAIT_MS }),
@@ -68,7 +68,7 @@ const callOutput = z
     duplicate: z.boolean().describe("Whether an earlier attempt had already stored the record."),
     result: z.unknown().optional().describe("What the function returned. Missing if it returned nothing."),
   })
-  .meta({ ...z.named("CallResult"), example: { seq: 7, duplicate: false, result: { paid: true } } });
+  .meta({ ...z.openApiName("CallResult"), example: { seq: 7, duplicate: false, result: { paid: true } } });
 
 /** `POST /v1/handlers/{handler}/logs/{log}/calls`. */
 export const callHandler = route({
@@ -81,7 +81,7 @@ export const callHandler = route({
     "the token also allows `read` and `append` on all logs.",
   allows: "call",
   problems: [
-    ...noWrite,
+    ...writeProblems,
     "not-found",
     "call-failed",
     "call-pending",
@@ -102,7 +102,7 @@ export const callHandler = route({
   query: callQuery,
   headers: callHeaders,
   content: { required: true, content: { [mediaTypes.json]: { schema: recordInput } } },
-  responses: { 200: json("The handler has applied the record.", callOutput) },
+  responses: { 200: jsonResponseDoc("The handler has applied the record.", callOutput) },
   async handle({ c, params, query, headers, grant, context }) {
     const { raw } = c.req;
     const { text, index } = await performCall({
@@ -154,11 +154,13 @@ export async function performCall({
   const nesting = whyNotCall();
   if (nesting !== null) throw new ProblemError("nested-call", nesting);
 
-  const id = headers["idempotency-key"] ?? sortedId();
+  const id = headers["idempotency-key"] ?? timeSortedId();
   const sent = await (caller.isUser ? readUserCall(exposedHandler(handler, "call"), record) : record());
   const batch = await callBatch(sent, { handler, caller: caller.name }, async (given) => {
     if (!isHandled) throw declaration;
-    return caller.isUser ? fittedForUser(declaration, log, given) : fittedTo(declaration.schema, given);
+    return caller.isUser
+      ? encodeUserValue(declaration, log, given)
+      : encodeBySchema(declaration.schema, given);
   });
   // Suppose that a deposit is applied, its answer is lost, and a stricter schema is deployed. If the repeat
   // were refused, its caller would deposit again. So the log is asked whether it has the record already.
@@ -212,7 +214,7 @@ export function findDeclaration(
   const declaration =
     needed === null ? declarations().find(({ name }) => name === handler) : exposedHandler(handler, needed);
   if (declaration === undefined) return handlerNotFound(handler);
-  if (handles(declaration, log)) return declaration;
+  if (handlesLog(declaration, log)) return declaration;
   return new ProblemError("not-found", `${handler} handles ${declaration.pattern}, and not ${log}.`);
 }
 
@@ -239,7 +241,7 @@ function callProblem(
   grant: Grant,
 ): ProblemError {
   const shown = (label: string, error: string | null): string =>
-    error !== null && seesHandlers(grant) ? ` ${label}: ${error.split("\n", 1)[0]}` : "";
+    error !== null && mayInspectHandlers(grant) ? ` ${label}: ${error.split("\n", 1)[0]}` : "";
   switch (outcome.status) {
     case "failed": {
       const detail =

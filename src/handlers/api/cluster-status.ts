@@ -1,6 +1,6 @@
 import * as z from "../../protocol/http/zod.ts";
 import type { LayerStatus } from "../../worker/api/layer-api.ts";
-import { exposition } from "../../worker/api/service/member-metrics.ts";
+import { formatMetrics } from "../../worker/api/service/member-metrics.ts";
 import { handlerMetrics } from "./metrics.ts";
 import { handlerSummary, knownHandlers } from "./status.ts";
 
@@ -22,7 +22,7 @@ export const handlerStatus = {
   },
 
   metricsOf: (reports, cluster) =>
-    exposition("timberline_handler_", handlerMetrics, knownHandlers(reports), ({ name }) => ({
+    formatMetrics("timberline_handler_", handlerMetrics, knownHandlers(reports), ({ name }) => ({
       cluster,
       handler: name,
     })),

@@ -5,24 +5,24 @@ import { firstSlotOf } from "../../log/slot.ts";
 import { LOOKS_LIKE_SECONDS, looksLikeSeconds } from "../../protocol/http/instant.ts";
 import { logName, naturalParameter } from "../../protocol/http/parameters.ts";
 import * as z from "../../protocol/http/zod.ts";
-import { leftMs, type RequestContext } from "../../routing/context.ts";
+import { type RequestContext, remainingMs } from "../../routing/context.ts";
 import { shardsKnown } from "../../worker/api/cluster/cluster-status.ts";
 import { changeEachShard } from "../../worker/api/cluster/steps.ts";
-import { json, queryWith, route } from "../../worker/http/api-route.ts";
-import { cursorOf, cursorOutput, listQuery } from "../../worker/http/query-and-headers.ts";
+import { jsonResponseDoc, queryWithTimeout, route } from "../../worker/http/api-route.ts";
+import { cursorOutput, encodeListCursor, listQuery } from "../../worker/http/query-and-headers.ts";
 import { declarations } from "../isolate/declarations.ts";
 import type { Replay } from "../rules/state.ts";
 import {
-  countInLog,
+  countReplayInLog,
   describeHandler,
   handlerInUse,
   handlerNotFound,
   handlerParams,
-  inquire,
-  nullIfUnknown,
+  nullIfHandlerUnknown,
   replayInProgress,
   replayWithState,
-  send,
+  sendOperation,
+  sendReadOnlyOperation,
 } from "./operations.ts";
 
 const switchRoute = (kind: "pause" | "resume", summary: string, description: string) =>
@@ -37,8 +37,8 @@ const switchRoute = (kind: "pause" | "resume", summary: string, description: str
       const ctx = await context();
       const { at, isDeclared } = await describeHandler(ctx, handler);
       await changeEachShard(ctx, (shard) => {
-        const sending = send(shard, handler, { kind, at });
-        return isDeclared ? sending : sending.catch(nullIfUnknown);
+        const sending = sendOperation(shard, handler, { kind, at });
+        return isDeclared ? sending : sending.catch(nullIfHandlerUnknown);
       });
       return c.body(null, 204);
     },
@@ -90,7 +90,7 @@ const replayInput = z
     emit: z.boolean().optional().describe("Whether the repeated records emit again. By default they don't."),
   })
   .refine(isRange, rangeRule)
-  .meta({ ...z.named("Replay"), example: { log: "orders", seq: 0 } });
+  .meta({ ...z.openApiName("Replay"), example: { log: "orders", seq: 0 } });
 
 /** `POST /v1/handlers/{handler}/replay`. */
 export const replayHandler = route({
@@ -110,10 +110,12 @@ export const replayHandler = route({
     const from = startOf(body);
     const { at, shards } = await describeHandler(ctx, handler);
     // If one shard refused the replay itself, the others would already have begun. So all are checked first.
-    if (log !== null) await countInLog(ctx, handler, log, from);
+    if (log !== null) await countReplayInLog(ctx, handler, log, from);
     else if (shards.some(({ hasState }) => hasState)) throw replayWithState(handler);
     else if (shards.some(({ isReplaying }) => isReplaying)) throw replayInProgress(handler);
-    await changeEachShard(ctx, (shard) => send(shard, handler, { kind: "replay", log, at, from, emits }));
+    await changeEachShard(ctx, (shard) =>
+      sendOperation(shard, handler, { kind: "replay", log, at, from, emits }),
+    );
     return c.body(null, 204);
   },
 });
@@ -123,7 +125,7 @@ const countOutput = z
     records: z.int().min(0).describe("How many records would be repeated in the logs of this page."),
     cursor: cursorOutput,
   })
-  .meta({ ...z.named("ReplayCount"), example: { records: 600, cursor: null } });
+  .meta({ ...z.openApiName("ReplayCount"), example: { records: 600, cursor: null } });
 
 /**
  * The maximum number of steps of a count in one request. Each is a call to a leader, for a few hundred logs.
@@ -139,11 +141,11 @@ export const countReplay = route({
   allows: "read",
   problems: ["not-found", "log-not-found", "conflict"],
   params: handlerParams,
-  query: queryWith({
+  query: queryWithTimeout({
     ...rangeFields(naturalParameter()),
     cursor: listQuery("logs", countCursor).cursor,
   }).refine(isRange, rangeRule),
-  responses: { 200: json("The count.", countOutput) },
+  responses: { 200: jsonResponseDoc("The count.", countOutput) },
   async handle({ c, params: { handler }, query, context }) {
     const ctx = await context();
     const { isDeclared } = await describeHandler(ctx, handler);
@@ -152,7 +154,7 @@ export const countReplay = route({
     const page =
       query.log === undefined
         ? await countPage(ctx, handler, from, query.cursor)
-        : { records: await countInLog(ctx, handler, query.log, from), cursor: null };
+        : { records: await countReplayInLog(ctx, handler, query.log, from), cursor: null };
     return c.json(page);
   },
 });
@@ -164,7 +166,7 @@ async function countPage(
   from: Replay["from"],
   cursor = "0",
 ): Promise<z.infer<typeof countOutput>> {
-  const spareMs = leftMs(ctx) / 2;
+  const spareMs = remainingMs(ctx) / 2;
   const [firstSlot, lastLog = null] = cursor.split(" ");
   let slot = Number(firstSlot);
   let after = lastLog;
@@ -172,9 +174,14 @@ async function countPage(
   for (let step = 0; ; step += 1) {
     const shard = shardsKnown(ctx).find(({ name }) => firstSlotOf(name) >= slot);
     if (shard === undefined) return { records, cursor: null };
-    if (step === STEPS_MAX || (step > 0 && leftMs(ctx) < spareMs))
-      return { records, cursor: cursorOf(after === null ? `${slot}` : `${slot} ${after}`) };
-    const count = await inquire({ ...ctx, shard }, handler, { kind: "count", log: null, from, after });
+    if (step === STEPS_MAX || (step > 0 && remainingMs(ctx) < spareMs))
+      return { records, cursor: encodeListCursor(after === null ? `${slot}` : `${slot} ${after}`) };
+    const count = await sendReadOnlyOperation({ ...ctx, shard }, handler, {
+      kind: "count",
+      log: null,
+      from,
+      after,
+    });
     records += count.records;
     after = count.next;
     slot = firstSlotOf(shard.name) + (after === null ? 1 : 0);
@@ -183,7 +190,7 @@ async function countPage(
 
 const deletionOutput = z
   .object({ done: z.boolean().describe("False if some state is left. Send the request again.") })
-  .meta({ ...z.named("HandlerDeletion"), example: { done: true } });
+  .meta({ ...z.openApiName("HandlerDeletion"), example: { done: true } });
 
 /** `DELETE /v1/handlers/{handler}`. */
 export const deleteHandler = route({
@@ -193,19 +200,19 @@ export const deleteHandler = route({
   allows: "admin",
   problems: ["not-found", "conflict", "handler-blocked"],
   params: handlerParams,
-  query: queryWith({
+  query: queryWithTimeout({
     uncovered: z.enum(["true", "false"]).default("false").meta({
       description: "For a handler in the code: delete its data only in the logs that it no longer handles.",
       default: "false",
     }),
   }),
-  responses: { 200: json("Some or all of the state is deleted.", deletionOutput) },
+  responses: { 200: jsonResponseDoc("Some or all of the state is deleted.", deletionOutput) },
   async handle({ c, params: { handler }, query, context }) {
     const ctx = await context();
     const { isDeclared } = await describeHandler(ctx, handler);
     const operation = query.uncovered === "true" ? uncoveredDeletion(handler) : ({ kind: "delete" } as const);
     if (isDeclared && operation.kind === "delete") throw handlerInUse(handler);
-    const results = await changeEachShard(ctx, (shard) => send(shard, handler, operation));
+    const results = await changeEachShard(ctx, (shard) => sendOperation(shard, handler, operation));
     return c.json({ done: results.every(({ isDone }) => isDone) });
   },
 });

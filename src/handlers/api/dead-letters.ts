@@ -5,21 +5,21 @@ import { toSeq } from "../../log/types.ts";
 import { logName } from "../../protocol/http/parameters.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
-import { pageBytes } from "../../protocol/records/page-body.ts";
+import { encodePageBody } from "../../protocol/records/page-body.ts";
 import { recordOutput } from "../../protocol/records/schemas.ts";
 import { inEachShard, type RequestContext } from "../../routing/context.ts";
 import { changeEachShard } from "../../worker/api/cluster/steps.ts";
-import { json, queryWith, route } from "../../worker/http/api-route.ts";
+import { jsonResponseDoc, queryWithTimeout, route } from "../../worker/http/api-route.ts";
 import { cursorOutput, listQuery } from "../../worker/http/query-and-headers.ts";
 import { type Letter, letterId } from "../rules/letters.ts";
 import {
-  countInLog,
+  countReplayInLog,
   describeHandler,
   handlerNotFound,
   handlerParams,
-  inquire,
-  nullIfUnknown,
-  send,
+  nullIfHandlerUnknown,
+  sendOperation,
+  sendReadOnlyOperation,
 } from "./operations.ts";
 import { emittedOutput, limitParameter, limitPerShard, mergedPage, outputJson, PAGE_MAX } from "./pages.ts";
 
@@ -34,7 +34,7 @@ const selectionInput = z
     seq: z.int().min(0).optional().describe("Select only the dead letter of this record. Requires `log`."),
   })
   .refine(({ log, seq }) => seq === undefined || log !== undefined, { path: ["seq"], message: "needs log" })
-  .meta({ ...z.named("DeadLetterSelection"), example: { log: "orders" } });
+  .meta({ ...z.openApiName("DeadLetterSelection"), example: { log: "orders" } });
 
 interface LetterPage {
   readonly letters: readonly Letter[];
@@ -61,7 +61,7 @@ async function pageOf(
   } as const;
   const listed = new Map<string, readonly Letter[]>();
   const lists = await inEachShard(ctx, async (there) => {
-    const list = await inquire(there, handler, operation).catch(nullIfUnknown);
+    const list = await sendReadOnlyOperation(there, handler, operation).catch(nullIfHandlerUnknown);
     listed.set(there.shard.name, list?.letters ?? []);
     return { items: list?.letters ?? [], next: list?.next ?? null };
   });
@@ -69,7 +69,7 @@ async function pageOf(
     if (seq !== undefined)
       throw new ProblemError("not-found", `${handler} has no dead letter for record ${seq} of ${log}.`);
     // A mistyped name must not look like a log without letters.
-    if (isDeclared) await countInLog(ctx, handler, log, null);
+    if (isDeclared) await countReplayInLog(ctx, handler, log, null);
   }
   const page = mergedPage(lists, letterId, limit);
   return { letters: page.items, cursor: page.cursor, listed, isDeclared };
@@ -106,11 +106,11 @@ export const letterOutput = z
       .or(z.null())
       .describe("An output of the record that its target log refused. Null if the record itself failed."),
   })
-  .meta({ ...z.named("DeadLetter"), example });
+  .meta({ ...z.openApiName("DeadLetter"), example });
 
 const lettersOutput = z
   .object({ dead_letters: z.array(letterOutput), cursor: cursorOutput })
-  .meta({ ...z.named("DeadLetters"), example: { dead_letters: [example], cursor: null } });
+  .meta({ ...z.openApiName("DeadLetters"), example: { dead_letters: [example], cursor: null } });
 
 /** The record is never parsed, so that its JSON keeps its bytes. */
 function letterJson({
@@ -129,7 +129,7 @@ function letterJson({
   if (record === null || timestamp === null) return `{${fields},"record":null}`;
   const from = toSeq(seq);
   const batches = [{ start: from, count: 1, timestamp, records: record }];
-  const copy = new TextDecoder().decode(pageBytes({ batches, from, next: toSeq(seq + 1) }, "json"));
+  const copy = new TextDecoder().decode(encodePageBody({ batches, from, next: toSeq(seq + 1) }, "json"));
   return `{${fields},"record":${copy}}`;
 }
 
@@ -140,11 +140,11 @@ export const listDeadLetters = route({
   allows: "read",
   problems: ["not-found", "log-not-found"],
   params: handlerParams,
-  query: queryWith({
+  query: queryWithTimeout({
     ...selectionFields,
     limit: limitParameter("letters"),
   }),
-  responses: { 200: json("Dead letters, by log and sequence number.", lettersOutput) },
+  responses: { 200: jsonResponseDoc("Dead letters, by log and sequence number.", lettersOutput) },
   async handle({ c, params: { handler }, query, context }) {
     const { letters, cursor } = await pageOf(await context(), handler, query, query.limit);
     const body = `{"dead_letters":[${letters.map(letterJson).join(",")}],"cursor":${JSON.stringify(cursor)}}`;
@@ -154,7 +154,7 @@ export const listDeadLetters = route({
 
 const selectedOutput = z
   .object({ count: z.int().min(0).describe("How many letters this page had."), cursor: cursorOutput })
-  .meta({ ...z.named("DeadLetterCount"), example: { count: 1, cursor: null } });
+  .meta({ ...z.openApiName("DeadLetterCount"), example: { count: 1, cursor: null } });
 
 const selectionRoute = (kind: "redrive" | "dismiss", summary: string, description: string) =>
   route({
@@ -166,7 +166,7 @@ const selectionRoute = (kind: "redrive" | "dismiss", summary: string, descriptio
     problems: ["not-found", "log-not-found"],
     params: handlerParams,
     body: selectionInput,
-    responses: { 200: json("The leaders have accepted the request.", selectedOutput) },
+    responses: { 200: jsonResponseDoc("The leaders have accepted the request.", selectedOutput) },
     async handle({ c, params: { handler }, body, context }) {
       const ctx = await context();
       const { letters, cursor, listed, isDeclared } = await pageOf(ctx, handler, body, PAGE_MAX);
@@ -175,7 +175,7 @@ const selectionRoute = (kind: "redrive" | "dismiss", summary: string, descriptio
       await changeEachShard(ctx, (there) => {
         // A shard that has split off since we listed the letters may have taken any of the letters with it.
         const ids = (listed.get(there.shard.name) ?? letters).map(letterId).filter((id) => inPage.has(id));
-        return ids.length === 0 ? null : send(there, handler, { kind, ids });
+        return ids.length === 0 ? null : sendOperation(there, handler, { kind, ids });
       });
       return c.json({ count: letters.length, cursor });
     },

@@ -3,14 +3,14 @@
 
 import type { DirectCall } from "../../client/calls.ts";
 import type { BufferedResponse } from "../../client/failure.ts";
-import { everything } from "../../protocol/auth/grant.ts";
+import { adminGrant } from "../../protocol/auth/grant.ts";
 import { mediaTypes } from "../../protocol/http/media-type.ts";
 import { internalProblem, ProblemError, problemParts } from "../../protocol/http/problem.ts";
-import { validated } from "../../protocol/http/validation.ts";
+import { parseRequestPart } from "../../protocol/http/validation.ts";
 import { readRecord } from "../../protocol/records/append-body.ts";
 import type { Api } from "../../routing/context.ts";
 import { ownBody } from "../../worker/http/body.ts";
-import { contextOf, ownSource, type RequestSource } from "../../worker/http/request-context.ts";
+import { createRequestContext, ownSource, type RequestSource } from "../../worker/http/request-context.ts";
 import { beginLogLine, type LogLine } from "../../worker/http/request-log.ts";
 import { callHeaders, callQuery, handlerLogParams, performCall } from "./calls.ts";
 
@@ -25,16 +25,16 @@ export async function serveDirectCall(
   try {
     line = beginLogLine(worker.env);
     const { text, index } = await performCall({
-      grant: everything,
-      query: validated(callQuery, "query", {
+      grant: adminGrant,
+      query: parseRequestPart(callQuery, "query", {
         ...query,
         wait: `${query.wait}`,
         create: query.create?.toString(),
       }),
-      params: validated(handlerLogParams, "path", { handler, log }),
-      headers: validated(callHeaders, "header", { "idempotency-key": idempotencyKey }),
+      params: parseRequestPart(handlerLogParams, "path", { handler, log }),
+      headers: parseRequestPart(callHeaders, "header", { "idempotency-key": idempotencyKey }),
       record: (limit) => readRecord(mediaTypes.json, async (usual) => ownBody(body, limit ?? usual)),
-      context: (timeoutMs) => contextOf(ownSource(worker, line?.traceparent), api, timeoutMs),
+      context: (timeoutMs) => createRequestContext(ownSource(worker, line?.traceparent), api, timeoutMs),
     });
     line?.write({ ...request, status: 200 });
     const get = (name: string) => (name === "Timberline-Index" ? `${index}` : null);

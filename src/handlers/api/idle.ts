@@ -2,8 +2,8 @@ import { naturalParameter } from "../../protocol/http/parameters.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { inEachShard, type RequestContext } from "../../routing/context.ts";
-import { json, queryWith, route } from "../../worker/http/api-route.ts";
-import { askLeader, withoutDoubt } from "./operations.ts";
+import { jsonResponseDoc, queryWithTimeout, route } from "../../worker/http/api-route.ts";
+import { askLeader, treatAsReadOnly } from "./operations.ts";
 
 /** How often one request asks each leader at most, to stay within the Worker's limit on subrequests. */
 const ROUNDS_MAX = 16;
@@ -16,7 +16,7 @@ const idleOutput = z
       .boolean()
       .describe("False if the handlers are still working. Send the request again to keep waiting."),
   })
-  .meta({ ...z.named("HandlersIdle"), example: { idle: true } });
+  .meta({ ...z.openApiName("HandlersIdle"), example: { idle: true } });
 
 /** `GET /v1/handlers-idle`. */
 export const handlersIdle = route({
@@ -26,12 +26,12 @@ export const handlersIdle = route({
     "emitted. Paused handlers and dead letters are ignored. This request wakes all shards.",
   allows: "read",
   problems: ["handler-failed", "handler-blocked"],
-  query: queryWith({
+  query: queryWithTimeout({
     wait: naturalParameter(0, 60_000)
       .default(DEFAULT_WAIT_MS)
       .meta({ description: "The longest wait, in ms.", default: DEFAULT_WAIT_MS }),
   }),
-  responses: { 200: json("Whether the handlers are idle.", idleOutput) },
+  responses: { 200: jsonResponseDoc("Whether the handlers are idle.", idleOutput) },
   async handle({ c, api, query: { wait, timeout_ms }, context }) {
     const ctx = await context(wait + timeout_ms);
     return c.json({ idle: await becomeIdle(ctx, api.world.now() + wait) });
@@ -60,7 +60,7 @@ async function becomeIdle(ctx: RequestContext, until: number): Promise<boolean> 
  */
 async function progressWhenIdle(ctx: RequestContext, until: number): Promise<number | null> {
   const request = { kind: "idle", waitMs: Math.max(0, until - ctx.api.world.now()) } as const;
-  const answer = await withoutDoubt(ctx, askLeader(ctx, request));
+  const answer = await treatAsReadOnly(ctx, askLeader(ctx, request));
   if (answer.state === "blocked") throw new ProblemError("handler-blocked", answer.why);
   if (answer.state !== "failed") return answer.state === "idle" ? answer.progressIndex : null;
   const { name, status, position, failure } = answer.log;

@@ -55,7 +55,7 @@ export async function askLeader<R extends RequestBody>(
 }
 
 /** Asks the leader of the context's shard. Throws its refusal, and the problems of `Router.toLeader`. */
-export async function send<O extends HandlerOperation>(
+export async function sendOperation<O extends HandlerOperation>(
   ctx: RequestContext,
   handler: string,
   operation: O,
@@ -81,15 +81,15 @@ export async function send<O extends HandlerOperation>(
   throw new ProblemError("overtaken", `Another request has changed ${handler} meanwhile.`);
 }
 
-/** Like `send`, for a read-only operation, which never fails with `outcome-unknown`. */
-export function inquire<
+/** Like `sendOperation`, for a read-only operation, which never fails with `outcome-unknown`. */
+export function sendReadOnlyOperation<
   O extends HandlerOperation & { kind: "describe" | "count" | "letters" | "calls" | "timers" | "states" },
 >(ctx: RequestContext, handler: string, operation: O): Promise<HandlerResults[O["kind"]]> {
-  return withoutDoubt(ctx, send(ctx, handler, operation));
+  return treatAsReadOnly(ctx, sendOperation(ctx, handler, operation));
 }
 
 /** Turns `outcome-unknown` into `no-leader`, for a request to the leader that changes nothing. */
-export async function withoutDoubt<T>(ctx: RequestContext, asking: Promise<T>): Promise<T> {
+export async function treatAsReadOnly<T>(ctx: RequestContext, asking: Promise<T>): Promise<T> {
   try {
     return await asking;
   } catch (error) {
@@ -102,7 +102,7 @@ export async function withoutDoubt<T>(ctx: RequestContext, asking: Promise<T>): 
  * A `catch` callback that returns null if a shard does not know the handler, as after an interrupted
  * deletion.
  */
-export function nullIfUnknown(error: unknown): null {
+export function nullIfHandlerUnknown(error: unknown): null {
   if (error instanceof ProblemError && error.kind === "not-found") return null;
   throw error;
 }
@@ -122,7 +122,9 @@ interface Described {
  */
 export async function describeHandler(ctx: RequestContext, handler: string): Promise<Described> {
   const answers = await inEachShard(ctx, async (there) => {
-    const answer = await inquire(there, handler, { kind: "describe" }).catch(nullIfUnknown);
+    const answer = await sendReadOnlyOperation(there, handler, { kind: "describe" }).catch(
+      nullIfHandlerUnknown,
+    );
     return answer && { ...answer, slot: firstSlotOf(there.shard.name) };
   });
   const shards = answers.filter((answer) => answer !== null);
@@ -138,14 +140,14 @@ export async function describeHandler(ctx: RequestContext, handler: string): Pro
  * Counts what a replay of one log would repeat. Throws `log-not-found` unless the handler has the log.
  * Without `from`, it only checks that.
  */
-export async function countInLog(
+export async function countReplayInLog(
   ctx: RequestContext,
   handler: string,
   log: string,
   from: Replay["from"] | null,
 ): Promise<number> {
   const counts = await inEachShard(ctx, (shard) =>
-    inquire(shard, handler, { kind: "count", log, from, after: null }),
+    sendReadOnlyOperation(shard, handler, { kind: "count", log, from, after: null }),
   );
   // A log that a split has just moved may be in two answers. The later shard has its newer state.
   const count = counts.findLast(({ logs }) => logs > 0);

@@ -6,7 +6,7 @@ import { batchJson } from "../../protocol/records/page-body.ts";
 import { recordOutput } from "../../protocol/records/schemas.ts";
 import type { RequestContext } from "../../routing/context.ts";
 import { shardsKnown } from "../../worker/api/cluster/cluster-status.ts";
-import { cursorOf } from "../../worker/http/query-and-headers.ts";
+import { encodeListCursor } from "../../worker/http/query-and-headers.ts";
 import type { Output } from "../rules/state.ts";
 
 /** Limits on the items in a page, and on those read from all shards together. */
@@ -37,7 +37,7 @@ export function mergedPage<Item>(
   const ends = lists.flatMap(({ next }) => next ?? []);
   const [end] = (ids.length > limit ? ends.concat(ids.slice(limit - 1, limit)) : ends).sort();
   const items = ids.filter((id) => end === undefined || id <= end).flatMap((id) => byId.get(id) ?? []);
-  return { items, cursor: end === undefined ? null : cursorOf(end) };
+  return { items, cursor: end === undefined ? null : encodeListCursor(end) };
 }
 
 export const emittedOutput = z
@@ -47,7 +47,7 @@ export const emittedOutput = z
       .array(recordOutput.pick({ headers: true, data: true, json: true, base64: true }))
       .describe("The records, as the handler emitted them."),
   })
-  .meta(z.named("PendingOutput"));
+  .meta(z.openApiName("PendingOutput"));
 
 /** The records are never parsed, so that their JSON keeps its bytes. */
 export const outputJson = ({ log, records }: Output): string =>

@@ -11,14 +11,20 @@ import { isEmitProducerId } from "../../protocol/http/producer-id.ts";
 import { invalidBody } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { inEachShard, type RequestContext } from "../../routing/context.ts";
-import { isBatch, natural, seq, timeSchema, unpacked } from "../../worker/api/backup/restore-values.ts";
+import {
+  isBatch,
+  naturalSchema,
+  seqSchema,
+  timeSchema,
+  unpackBody,
+} from "../../worker/api/backup/restore-values.ts";
 import { RESULT_BYTES_MAX, STATE_BYTES_MAX } from "../rules/app-state.ts";
 import { type RestoredKind, restoredKinds } from "../rules/key-table.ts";
 import { LETTER_COPY_BYTES_MAX } from "../rules/letters.ts";
 import { TIMER_NAMES_MAX, timerNamePattern } from "../rules/named-timers.ts";
 import { STEP_VALUES_MAX } from "../rules/restore.ts";
 import { INTERVAL_MS_MIN } from "../rules/schedule.ts";
-import { type Control, handlerNamePattern, waitReasons } from "../rules/state.ts";
+import { type HandlerControl, handlerNamePattern, waitReasons } from "../rules/state.ts";
 import { wrapRequest } from "../wire/envelope.ts";
 
 const handler = z.string().regex(handlerNamePattern);
@@ -29,7 +35,7 @@ const control = z.strictObject({
   createdAt: timeSchema,
   from: z.number(),
   secrets: z
-    .array(z.tuple([natural.max(SLOTS - 1), z.string().min(1).max(256)]))
+    .array(z.tuple([naturalSchema.max(SLOTS - 1), z.string().min(1).max(256)]))
     .min(1)
     .max(256),
   pattern: pattern.nullable(),
@@ -47,8 +53,8 @@ const retry = z.strictObject({
   reason: z.enum(waitReasons).optional(),
   since: timeSchema,
   at: timeSchema,
-  failures: natural,
-  attempts: natural,
+  failures: naturalSchema,
+  attempts: naturalSchema,
   backoff: z.strictObject({ until: timeSchema, ms: timeSchema }).nullable(),
   resumedAt: timeSchema,
 });
@@ -56,10 +62,10 @@ const retry = z.strictObject({
 const outputFields = {
   log: logName,
   isJson: z.boolean(),
-  seq,
+  seq: seqSchema,
   count: z.int().min(1),
   records: z.instanceof(Uint8Array),
-  schemas: z.array(z.strictObject({ reader: handler, version: natural })).optional(),
+  schemas: z.array(z.strictObject({ reader: handler, version: naturalSchema })).optional(),
 };
 
 const hasBatch = ({ records, count }: Batch): boolean => isBatch(records, count);
@@ -71,7 +77,9 @@ const outbox = z.strictObject({
   decidedAt: timeSchema,
   producer: z.string().refine(isEmitProducerId),
   outputs: z
-    .array(z.strictObject({ ...outputFields, epoch: natural, origin: origin.optional() }).refine(hasBatch))
+    .array(
+      z.strictObject({ ...outputFields, epoch: naturalSchema, origin: origin.optional() }).refine(hasBatch),
+    )
     .max(1_024),
   retry: retry.nullable(),
 });
@@ -86,26 +94,30 @@ function isJson(text: string): boolean {
 }
 
 const json = (lengthMax: number) => z.string().max(lengthMax).refine(isJson);
-const state = z.strictObject({ json: json(STATE_BYTES_MAX), version: natural, fields: z.array(z.string()) });
+const state = z.strictObject({
+  json: json(STATE_BYTES_MAX),
+  version: naturalSchema,
+  fields: z.array(z.string()),
+});
 const bound = z.string().regex(/^[ -~]{1,512}$/);
 
 const cursor = z.strictObject({
-  log: natural,
-  position: seq,
+  log: naturalSchema,
+  position: seqSchema,
   notBefore: z.number(),
-  suspects: z.strictObject({ until: seq, size: z.int().min(1) }).nullable(),
-  lostCalls: natural,
+  suspects: z.strictObject({ until: seqSchema, size: z.int().min(1) }).nullable(),
+  lostCalls: naturalSchema,
   retry: retry.nullable(),
-  replay: z.strictObject({ at: timeSchema, until: seq, emits: z.boolean() }).nullable(),
+  replay: z.strictObject({ at: timeSchema, until: seqSchema, emits: z.boolean() }).nullable(),
   replayedAt: timeSchema,
-  stateStart: seq.nullable(),
+  stateStart: seqSchema.nullable(),
   outbox: outbox.nullable(),
   redrives: z.array(z.strictObject({ after: bound, last: bound })),
 });
 
 const letter = z.strictObject({
   log: logName,
-  seq,
+  seq: seqSchema,
   origin,
   count: z.int().min(1),
   timestamp: timeSchema.nullable(),
@@ -115,7 +127,7 @@ const letter = z.strictObject({
     .nullable(),
   output: output.nullable(),
   error,
-  attempts: natural,
+  attempts: naturalSchema,
   failedAt: timeSchema,
   emits: z.boolean(),
   replayedAt: timeSchema.optional(),
@@ -150,22 +162,22 @@ const listedTimer = z.strictObject({
   generation: z.string().max(64),
   lastTick: dueTime.nullable(),
   timerId: timerId.nullable(),
-  firedSeq: seq.nullable(),
+  firedSeq: seqSchema.nullable(),
 });
 
 const result = z
-  .strictObject({ seq, at: timeSchema, json: json(RESULT_BYTES_MAX).nullable() })
-  .or(z.strictObject({ seq, at: timeSchema, error }));
+  .strictObject({ seq: seqSchema, at: timeSchema, json: json(RESULT_BYTES_MAX).nullable() })
+  .or(z.strictObject({ seq: seqSchema, at: timeSchema, error }));
 
 const accepted = z.strictObject({
-  versions: z.array(z.strictObject({ version: natural, from: seq, until: seq })),
-  firstCall: seq.nullable(),
+  versions: z.array(z.strictObject({ version: naturalSchema, from: seqSchema, until: seqSchema })),
+  firstCall: seqSchema.nullable(),
 });
 
 /** These are not in the table of keys, because only this route may load Zod for them. */
 const valueInputs: Readonly<Record<RestoredKind, z.ZodType>> = {
   accepted,
-  state: z.strictObject({ state, revision: natural }),
+  state: z.strictObject({ state, revision: naturalSchema }),
   names: z.strictObject({ timers: z.array(listedTimer).max(TIMER_NAMES_MAX) }),
   result,
   timer,
@@ -176,7 +188,7 @@ const valueInputs: Readonly<Record<RestoredKind, z.ZodType>> = {
 const VALUE_BYTES_MAX = ENTRY_BYTES_MAX - 100_000;
 
 const isEncoded = (schema: z.ZodType, value: Uint8Array): boolean =>
-  value.length <= VALUE_BYTES_MAX && schema.safeParse(unpacked(value)[0]).success;
+  value.length <= VALUE_BYTES_MAX && schema.safeParse(unpackBody(value)[0]).success;
 
 const DAMAGED = "is damaged or too large";
 
@@ -200,7 +212,7 @@ prepare([stepInput, valueInputs, cursor, controlInput]);
 
 /** Throws the problem `invalid-body`. */
 function parse<Schema extends z.ZodType>(schema: Schema, value: Uint8Array): z.output<Schema> {
-  const parsed = schema.safeParse(unpacked(value)[0], plainMessages);
+  const parsed = schema.safeParse(unpackBody(value)[0], plainMessages);
   if (!parsed.success) throw invalidBody(parsed.error.issues);
   return parsed.data;
 }
@@ -216,7 +228,7 @@ export function restoreShared(ctx: RequestContext, value: Uint8Array): Promise<v
   return restoreControl(ctx, given.handler, given.control);
 }
 
-async function restoreControl(ctx: RequestContext, handler: string, control: Control): Promise<void> {
+async function restoreControl(ctx: RequestContext, handler: string, control: HandlerControl): Promise<void> {
   const request = wrapRequest({ kind: "handler", handler, operation: { kind: "restore", control } });
   await inEachShard(ctx, ({ api, scope, shard }) => api.router.toLeader(scope, shard, request));
 }

@@ -1,7 +1,7 @@
 // What handlers add to the Worker's API.
 
 import type { LayerApi } from "../../worker/api/layer-api.ts";
-import { routesIn } from "../../worker/http/api-app.ts";
+import { moduleRoutes } from "../../worker/http/api-app.ts";
 import * as activity from "./activity.ts";
 import { callHandler } from "./calls.ts";
 import { handlerStatus } from "./cluster-status.ts";
@@ -17,35 +17,35 @@ const HANDLER = "/v1/handlers/{handler}";
 
 /** The routes, in the order of the OpenAPI document. */
 const routes = [
-  routesIn(status, "handlers", {
+  moduleRoutes(status, "handlers", {
     listHandlers: "get /v1/handlers",
     getHandler: `get ${HANDLER}`,
   }),
-  routesIn({ callHandler }, "handlers", {
+  moduleRoutes({ callHandler }, "handlers", {
     callHandler: `post ${HANDLER}/logs/{log}/calls`,
   }),
-  routesIn(states, "handlers", {
+  moduleRoutes(states, "handlers", {
     getHandlerState: `get ${HANDLER}/logs/{log}/state`,
     listStates: `get ${HANDLER}/states`,
     setHandlerState: `put ${HANDLER}/logs/{log}/state`,
   }),
-  routesIn(activity, "handlers", {
+  moduleRoutes(activity, "handlers", {
     getHandlerActivity: "get /v1/handlers-activity",
   }),
-  routesIn(idle, "handlers", { handlersIdle: "get /v1/handlers-idle" }),
-  routesIn(control, "handlers", {
+  moduleRoutes(idle, "handlers", { handlersIdle: "get /v1/handlers-idle" }),
+  moduleRoutes(control, "handlers", {
     pauseHandler: `post ${HANDLER}/pause`,
     resumeHandler: `post ${HANDLER}/resume`,
     countReplay: `get ${HANDLER}/replay`,
     replayHandler: `post ${HANDLER}/replay`,
     deleteHandler: `delete ${HANDLER}`,
   }),
-  routesIn(deadLetters, "handlers", {
+  moduleRoutes(deadLetters, "handlers", {
     listDeadLetters: `get ${HANDLER}/dead-letters`,
     retryDeadLetters: `post ${HANDLER}/dead-letters/retry`,
     dismissDeadLetters: `post ${HANDLER}/dead-letters/dismiss`,
   }),
-  routesIn(timers, "handlers", {
+  moduleRoutes(timers, "handlers", {
     listTimers: `get ${HANDLER}/timers`,
     fireTimers: `post ${HANDLER}/timers/fire`,
   }),

@@ -5,15 +5,15 @@
 // itself: its list of fields may be out of date. Where a session gets a signal, a stream ends, and its
 // reader reconnects to the code that is deployed now.
 
-import { plainSettings } from "../../log/state.ts";
+import { defaultSettings } from "../../log/state.ts";
 import type { Grant } from "../../protocol/auth/grant.ts";
 import { mediaTypes } from "../../protocol/http/media-type.ts";
 import { stateEvent } from "../../protocol/sessions/messages.ts";
 import { ONLY_READER } from "../../protocol/sessions/protocol.ts";
-import { eventStream, type Relayed, relayOptions } from "../../worker/api/logs/follow.ts";
+import { eventStream, type RelayedRequest, relayOptions } from "../../worker/api/logs/follow.ts";
 import { openNearestSocket } from "../../worker/reading/open-socket.ts";
 
-interface FollowedState extends Omit<Relayed, "expiresAt"> {
+interface FollowedState extends Omit<RelayedRequest, "expiresAt"> {
   readonly grant: Grant;
   readonly handler: string;
 }
@@ -29,7 +29,7 @@ export async function followState(
 
   const socket = await open(followed);
   const { expiresAt } = grant;
-  const options = relayOptions({ ...followed, expiresAt }, { ...plainSettings, ttlS: first.ttl_s ?? null });
+  const options = relayOptions({ ...followed, expiresAt }, { ...defaultSettings, ttlS: first.ttl_s ?? null });
   const events = eventStream(socket, { ...options, firstEvent: stateEvent(JSON.stringify(first)) });
   socket.send(
     JSON.stringify({ kind: "follow-state", reader: ONLY_READER, handler, log, after: first.index }),

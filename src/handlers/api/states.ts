@@ -7,29 +7,29 @@ import type { Context } from "hono";
 import { assertAllowed, type Grant } from "../../protocol/auth/grant.ts";
 import { mediaTypes } from "../../protocol/http/media-type.ts";
 import { logName, naturalParameter } from "../../protocol/http/parameters.ts";
-import { ProblemError, shortened } from "../../protocol/http/problem.ts";
+import { ProblemError, truncateProblemText } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { stateFields } from "../../protocol/sessions/state-fields.ts";
-import { execute, inEachShard, type RequestContext } from "../../routing/context.ts";
+import { executeCommand, inEachShard, type RequestContext } from "../../routing/context.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { authenticate } from "../../worker/auth/auth.ts";
 import { credentialInHeader, credentialOfReader } from "../../worker/auth/credential.ts";
-import { json, queryWith, route } from "../../worker/http/api-route.ts";
+import { jsonResponseDoc, queryWithTimeout, route } from "../../worker/http/api-route.ts";
 import { prefersEvents } from "../../worker/http/content-negotiation.ts";
 import { accessTokenQuery, cursorOutput, listQuery } from "../../worker/http/query-and-headers.ts";
 import type { AppEnv } from "../../worker/http/request-context.ts";
 import { declarations, type StateShape, type WorkerDeclaration } from "../isolate/declarations.ts";
 import { STATE_BYTES_MAX, type StoredState } from "../rules/app-state.ts";
-import { seesHandlers, visibleFields, visibleState } from "../wire/exposure.ts";
+import { mayInspectHandlers, visibleFields, visibleState } from "../wire/exposure.ts";
 import type { SetStateRequest, StateOfLog } from "../wire/requests.ts";
 import { findDeclaration, handlerLogParams } from "./calls.ts";
 import {
   askLeader,
   describeHandler,
   handlerParams,
-  inquire,
-  nullIfUnknown,
-  withoutDoubt,
+  nullIfHandlerUnknown,
+  sendReadOnlyOperation,
+  treatAsReadOnly,
 } from "./operations.ts";
 import { limitParameter, limitPerShard, mergedPage } from "./pages.ts";
 import { shapeMismatch } from "./shape-mismatch.ts";
@@ -41,7 +41,7 @@ const stateOutput = z
     ttl_s: z.int().optional().describe("The log's time to live, if it has one."),
   })
   .meta({
-    ...z.named("StateAtPosition"),
+    ...z.openApiName("StateAtPosition"),
     example: { state: { balance: 20 }, position: 8, epoch: 1767225600000, index: 52 },
   });
 
@@ -57,7 +57,7 @@ export const getHandlerState = route({
   security: [{ bearer: ["state"] }, { bearer: ["read"] }],
   problems: ["not-found", "log-not-found", "log-gone", "log-incomplete", "handler-blocked"],
   params: handlerLogParams,
-  query: queryWith({
+  query: queryWithTimeout({
     wait: naturalParameter(0, 30_000)
       .default(0)
       .meta({ description: "The heartbeat interval of an event stream, in ms: at least 1,000." }),
@@ -86,14 +86,14 @@ export const getHandlerState = route({
     const fields = visibleFields(grant, name, declaration.expose.state) ?? [];
     const ctx = await context();
     const request = { kind: "state", handler, name } as const;
-    const answer = await withoutDoubt(ctx, askLeader(ctx, request));
+    const answer = await treatAsReadOnly(ctx, askLeader(ctx, request));
     if (answer.kind === "state-refused") throw refusalProblem(answer.refusal, name);
     const { position, start, epoch, index, ttlS, isRenewalDue } = answer;
-    if (isRenewalDue) await execute(ctx, { kind: "renew", name, touch: true });
+    if (isRenewalDue) await executeCommand(ctx, { kind: "renew", name, touch: true });
 
     const { state, unmigrated } = migrated(answer.state, shape);
     if (unmigrated !== null) {
-      const cause = seesHandlers(grant) ? ` ${unmigrated.error}` : "";
+      const cause = mayInspectHandlers(grant) ? ` ${unmigrated.error}` : "";
       throw new ProblemError("handler-blocked", `The deployed code can't use the state of ${name}.${cause}`);
     }
     const body = {
@@ -111,13 +111,13 @@ export const getHandlerState = route({
 
 async function stateReader(c: Context<AppEnv>): Promise<Grant> {
   const grant = await authenticate(c, prefersEvents(c) ? credentialOfReader(c, true) : credentialInHeader(c));
-  if (!seesHandlers(grant)) assertAllowed(grant, "state", c.req.param("log") ?? "");
+  if (!mayInspectHandlers(grant)) assertAllowed(grant, "state", c.req.param("log") ?? "");
   return grant;
 }
 
 /** Throws `forbidden` and `not-found`. */
 function declarationFor(params: z.output<typeof handlerLogParams>, grant: Grant): WorkerDeclaration {
-  const found = findDeclaration(params, seesHandlers(grant) ? null : "state");
+  const found = findDeclaration(params, mayInspectHandlers(grant) ? null : "state");
   if (found instanceof ProblemError) throw found;
   return found;
 }
@@ -146,17 +146,17 @@ export const listedOutput = z
         version: z.int().describe("Its version."),
         error: z.string().describe("Why the deployed code can't use it."),
       })
-      .meta(z.named("UnmigratedState"))
+      .meta(z.openApiName("UnmigratedState"))
       .or(z.null())
       .describe("Set if the state's migration fails, its version is too new, or its handler was removed."),
   })
-  .meta({ ...z.named("ListedState"), example });
+  .meta({ ...z.openApiName("ListedState"), example });
 
 type Listed = z.infer<typeof listedOutput>;
 
 const statesOutput = z
   .object({ states: z.array(listedOutput), cursor: cursorOutput })
-  .meta({ ...z.named("States"), example: { states: [example], cursor: null } });
+  .meta({ ...z.openApiName("States"), example: { states: [example], cursor: null } });
 
 /** `GET /v1/handlers/{handler}/states`. */
 export const listStates = route({
@@ -167,20 +167,22 @@ export const listStates = route({
   allows: "read",
   problems: ["not-found", "log-not-found", "handler-blocked"],
   params: handlerParams,
-  query: queryWith({
+  query: queryWithTimeout({
     log: logName.optional().meta({ description: "Select only this log's state." }),
     // A page can end at a system log, whose name no client may use.
     cursor: listQuery("states", z.string().regex(/^\S{1,255}$/)).cursor,
     limit: limitParameter("states"),
   }),
-  responses: { 200: json("States, by the names of their logs.", statesOutput) },
+  responses: { 200: jsonResponseDoc("States, by the names of their logs.", statesOutput) },
   async handle({ c, params: { handler }, query: { log, cursor, limit }, context }) {
     const ctx = await context();
     const { shards } = await describeHandler(ctx, handler);
     if (!shards.some(({ hasState }) => hasState)) throw noState(handler);
     const selection = { log: log ?? null, after: cursor ?? null, limit: limitPerShard(ctx, log, limit) };
     const lists = await inEachShard(ctx, async (shard) => {
-      const list = await inquire(shard, handler, { kind: "states", ...selection }).catch(nullIfUnknown);
+      const list = await sendReadOnlyOperation(shard, handler, { kind: "states", ...selection }).catch(
+        nullIfHandlerUnknown,
+      );
       return { items: list?.states ?? [], next: list?.next ?? null };
     });
     const page = mergedPage(lists, (state) => state.log, limit);
@@ -219,11 +221,14 @@ const settingInput = z
     revision: revision.describe("The `revision` from the list of states."),
     force: z.boolean().optional().describe("Set it even if it has a changed type or an unknown field."),
   })
-  .meta({ ...z.named("NewState"), example: { state: { balance: 25 }, revision: example.revision } });
+  .meta({ ...z.openApiName("NewState"), example: { state: { balance: 25 }, revision: example.revision } });
 
 const setOutput = z
   .object({ position: stateOutput.shape.position, revision })
-  .meta({ ...z.named("StateSet"), example: { position: 8, revision: "5f0c1a2b3d4e.12.8-9b1c44e0a7d2" } });
+  .meta({
+    ...z.openApiName("StateSet"),
+    example: { position: 8, revision: "5f0c1a2b3d4e.12.8-9b1c44e0a7d2" },
+  });
 
 /** `PUT /v1/handlers/{handler}/logs/{log}/state`. */
 export const setHandlerState = route({
@@ -246,7 +251,7 @@ export const setHandlerState = route({
   body: settingInput,
   // This leaves room for indentation and escapes.
   bodyBytesMax: 4 * STATE_BYTES_MAX,
-  responses: { 200: json("The new state is committed.", setOutput) },
+  responses: { 200: jsonResponseDoc("The new state is committed.", setOutput) },
   async handle({ c, params, body, grant, context }) {
     // A tenant may have `admin` on its own logs, and must not set its own balance.
     assertAllowed(grant, "admin", "");
@@ -281,11 +286,14 @@ export const setHandlerState = route({
 /** Throws `shape-mismatch`. If the state changes after this read, the leader refuses the revision. */
 async function assertKnownShape(ctx: RequestContext, request: SetStateRequest, shape: StateShape) {
   const { handler, name, state } = request;
-  const answer = await withoutDoubt(ctx, askLeader(ctx, { kind: "state", handler, name } as const));
+  const answer = await treatAsReadOnly(ctx, askLeader(ctx, { kind: "state", handler, name } as const));
   const current = answer.kind === "state" ? migrated(answer.state, shape).state : null;
   const mismatch = shapeMismatch(JSON.parse(state.json), [JSON.parse(shape.initial.json), current ?? {}]);
   if (mismatch !== null)
-    throw new ProblemError("shape-mismatch", `${shortened(mismatch)}. If you mean that, force the change.`);
+    throw new ProblemError(
+      "shape-mismatch",
+      `${truncateProblemText(mismatch)}. If you mean that, force the change.`,
+    );
 }
 
 /**
@@ -309,7 +317,7 @@ function checkedJson(state: unknown, shape: StateShape): string {
   try {
     return shape.toJson(state);
   } catch (error) {
-    throw new ProblemError("invalid-body", shortened((error as Error).message));
+    throw new ProblemError("invalid-body", truncateProblemText((error as Error).message));
   }
 }
 

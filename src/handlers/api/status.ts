@@ -3,10 +3,14 @@
 import { ProblemError } from "../../protocol/http/problem.ts";
 import * as z from "../../protocol/http/zod.ts";
 import type { RequestContext } from "../../routing/context.ts";
-import { type ShardReport, statusOfCluster, withGrace } from "../../worker/api/cluster/cluster-status.ts";
-import { json, route } from "../../worker/http/api-route.ts";
+import {
+  type ShardReport,
+  statusOfCluster,
+  withSlowNodeGrace,
+} from "../../worker/api/cluster/cluster-status.ts";
+import { jsonResponseDoc, route } from "../../worker/http/api-route.ts";
 import { declarations } from "../isolate/declarations.ts";
-import { handlersIn } from "../wire/envelope.ts";
+import { reportedHandlers } from "../wire/envelope.ts";
 import { type HandlerLogStatus, type ShardHandlerStatus, worstHeldFirst } from "../wire/requests.ts";
 import { handlerNotFound, handlerParams } from "./operations.ts";
 
@@ -32,7 +36,7 @@ const errorOutput = z
       .nullable()
       .describe("Where a replay must begin to skip this failure. Null unless a record or a gap causes it."),
   })
-  .meta(z.named("HandlerError"));
+  .meta(z.openApiName("HandlerError"));
 
 const failedCallOutput = z
   .object({
@@ -41,7 +45,7 @@ const failedCallOutput = z
     message: errorOutput.shape.message,
     at: errorOutput.shape.at,
   })
-  .meta(z.named("FailedCall"));
+  .meta(z.openApiName("FailedCall"));
 
 const progressFields = {
   lag: z.int().min(0).describe("How many records are not handled yet."),
@@ -63,7 +67,7 @@ const logOutput = z
     position: z.int().min(0).describe("The next record that the handler gets."),
     ...progressFields,
   })
-  .meta(z.named("HandlerLog"));
+  .meta(z.openApiName("HandlerLog"));
 
 const slowLogOutput = z
   .object({
@@ -71,7 +75,7 @@ const slowLogOutput = z
     lag: progressFields.lag,
     record_ms: z.number().describe("How long the handler recently took for each record of this log."),
   })
-  .meta(z.named("SlowLog"));
+  .meta(z.openApiName("SlowLog"));
 
 const heldBackOutput = z
   .object({
@@ -79,7 +83,7 @@ const heldBackOutput = z
     records: z.int().min(1).describe("How many of its records are past their retention."),
     refuses_appends: z.boolean().describe("Whether that is so much that the log refuses appends."),
   })
-  .meta(z.named("HeldBack"));
+  .meta(z.openApiName("HeldBack"));
 
 const overdueTimerOutput = z
   .object({
@@ -87,7 +91,7 @@ const overdueTimerOutput = z
     target: z.string().describe("The log that the timer appends to."),
     late_ms: z.int().describe("How long ago it was due, or how far ahead a wrong clock has left its series."),
   })
-  .meta(z.named("OverdueTimer"));
+  .meta(z.openApiName("OverdueTimer"));
 
 const summaryFields = {
   name: z.string().describe("The name in the handler's declaration."),
@@ -130,7 +134,7 @@ const summaryFields = {
     .describe("False if the numbers may be too low. A shard has no leader, or has not counted all its logs."),
 };
 
-export const handlerSummary = z.object(summaryFields).meta(z.named("HandlerSummary"));
+export const handlerSummary = z.object(summaryFields).meta(z.openApiName("HandlerSummary"));
 
 const example = {
   name: "invoicing",
@@ -161,13 +165,13 @@ export const handlerOutput = z
     ...summaryFields,
     logs: z.array(logOutput).describe(`Up to ${LISTED_MAX} of the logs that have work, the worst first.`),
   })
-  .meta({ ...z.named("Handler"), example });
+  .meta({ ...z.openApiName("Handler"), example });
 
 export type HandlerOutput = z.infer<typeof handlerOutput>;
 
 /** All handlers that this Worker declares or a leader reports, by name. */
 export function knownHandlers(reports: readonly ShardReport[]): HandlerOutput[] {
-  const reported = reports.flatMap(({ status }) => handlersIn(status.leader) ?? []);
+  const reported = reports.flatMap(({ status }) => reportedHandlers(status.leader) ?? []);
   const names = new Set([...declarations(), ...reported].map(({ name }) => name));
   return [...names].sort().map((name) => statusOf(name, reports));
 }
@@ -178,7 +182,7 @@ function statusOf(name: string, reports: readonly ShardReport[]): HandlerOutput 
   // A shard that is not bootstrapped has no logs, so nothing is missing.
   const leaders = reports.flatMap(({ status }) => (status.emptiness === "new" ? [] : [status.leader]));
   const parts = leaders.flatMap((leader) => {
-    const part = handlersIn(leader)?.find((handler) => handler.name === name);
+    const part = reportedHandlers(leader)?.find((handler) => handler.name === name);
     return leader && part ? { ...part, clock: leader.clock } : [];
   });
   const sources = [...parts, ...declarations()].filter((one) => one.name === name);
@@ -195,7 +199,7 @@ function statusOf(name: string, reports: readonly ShardReport[]): HandlerOutput 
   const [late] = parts.flatMap((part) => part.overdueTimer ?? []).sort((a, b) => b.lateMs - a.lateMs);
   const running = isPaused ? "paused" : (logs[0]?.status ?? "active");
   const progress = blockedBy === null ? running : "blocked";
-  const reporting = leaders.filter((leader) => handlersIn(leader) !== null);
+  const reporting = leaders.filter((leader) => reportedHandlers(leader) !== null);
   const declaring = parts.filter((part) => part.pattern !== null);
   const status = declaring.length < reporting.length ? "missing" : progress;
   const counted = pattern === null ? reporting : declaring.filter((part) => part.isComplete);
@@ -251,18 +255,18 @@ function logOf(log: HandlerLogStatus, clock: number): z.infer<typeof logOutput> 
   return { name, status, position, lag, lag_age_ms: ageOf(waitingSince, clock), last_error: error };
 }
 
-const reportsOf = (ctx: RequestContext) => statusOfCluster(withGrace(ctx));
+const reportsOf = (ctx: RequestContext) => statusOfCluster(withSlowNodeGrace(ctx));
 
 const handlersOutput = z
   .object({ handlers: z.array(handlerOutput) })
-  .meta({ ...z.named("Handlers"), example: { handlers: [example] } });
+  .meta({ ...z.openApiName("Handlers"), example: { handlers: [example] } });
 
 /** `GET /v1/handlers`. */
 export const listHandlers = route({
   summary: "List handlers and their progress",
   description: "This request wakes no shard. All handler routes require a token that covers all logs.",
   allows: "read",
-  responses: { 200: json("The handlers, in the order of their names.", handlersOutput) },
+  responses: { 200: jsonResponseDoc("The handlers, in the order of their names.", handlersOutput) },
   handle: async ({ c, context }) => c.json({ handlers: knownHandlers(await reportsOf(await context())) }),
 });
 
@@ -272,7 +276,7 @@ export const getHandler = route({
   allows: "read",
   problems: ["not-found"],
   params: handlerParams,
-  responses: { 200: json("The handler.", handlerOutput) },
+  responses: { 200: jsonResponseDoc("The handler.", handlerOutput) },
   async handle({ c, params: { handler }, context }) {
     const ctx = await context();
     const reports = await reportsOf(ctx);

@@ -3,18 +3,18 @@
 import { logName } from "../../protocol/http/parameters.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { inEachShard, type RequestContext } from "../../routing/context.ts";
-import { cursorAt, positionsCursor, stepInEachShard } from "../../worker/api/cluster/steps.ts";
-import { json, queryWith, route } from "../../worker/http/api-route.ts";
+import { encodePositionsCursor, positionsCursor, stepInEachShard } from "../../worker/api/cluster/steps.ts";
+import { jsonResponseDoc, queryWithTimeout, route } from "../../worker/http/api-route.ts";
 import { cursorOutput, listQuery } from "../../worker/http/query-and-headers.ts";
 import type { Timer } from "../rules/state.ts";
 import {
-  countInLog,
+  countReplayInLog,
   describeHandler,
   handlerNotFound,
   handlerParams,
-  inquire,
-  nullIfUnknown,
-  send,
+  nullIfHandlerUnknown,
+  sendOperation,
+  sendReadOnlyOperation,
 } from "./operations.ts";
 import { emittedOutput, limitParameter, limitPerShard, mergedPage, outputJson } from "./pages.ts";
 
@@ -40,11 +40,11 @@ export const timerOutput = z
     cron: z.string().nullable().describe("The cron pattern by which the timer repeats, if it has one."),
     output: emittedOutput,
   })
-  .meta({ ...z.named("Timer"), example });
+  .meta({ ...z.openApiName("Timer"), example });
 
 const timersOutput = z
   .object({ timers: z.array(timerOutput), cursor: cursorOutput })
-  .meta({ ...z.named("Timers"), example: { timers: [example], cursor: null } });
+  .meta({ ...z.openApiName("Timers"), example: { timers: [example], cursor: null } });
 
 function timerJson({ log, at, output, name, repeat }: Timer): string {
   const { everyMs, cron } = { everyMs: null, cron: null, ...repeat?.schedule };
@@ -52,7 +52,7 @@ function timerJson({ log, at, output, name, repeat }: Timer): string {
   return `${JSON.stringify(fields).slice(0, -1)},"output":${outputJson(output)}}`;
 }
 
-const timersQuery = queryWith({
+const timersQuery = queryWithTimeout({
   log: ofLog,
   cursor: listQuery("timers", z.string().regex(/^\S+ \d+\.\S+$/)).cursor,
   limit: limitParameter("timers"),
@@ -67,11 +67,13 @@ async function pageOf(
 ) {
   const selection = { log: log ?? null, after: cursor ?? null, limit: limitPerShard(ctx, log, limit) };
   const lists = await inEachShard(ctx, async (shard) => {
-    const list = await inquire(shard, handler, { kind: "timers", ...selection }).catch(nullIfUnknown);
+    const list = await sendReadOnlyOperation(shard, handler, { kind: "timers", ...selection }).catch(
+      nullIfHandlerUnknown,
+    );
     return { items: list?.timers ?? [], next: list?.next ?? null };
   });
   const isEmpty = cursor === undefined && lists.every(({ items }) => items.length === 0);
-  if (isEmpty && isDeclared && log !== undefined) await countInLog(ctx, handler, log, null);
+  if (isEmpty && isDeclared && log !== undefined) await countReplayInLog(ctx, handler, log, null);
   return mergedPage(lists, (timer) => `${timer.log} ${timer.id}`, limit);
 }
 
@@ -83,7 +85,7 @@ export const listTimers = route({
   problems: ["not-found", "log-not-found"],
   params: handlerParams,
   query: timersQuery,
-  responses: { 200: json("Timers, by log and due time.", timersOutput) },
+  responses: { 200: jsonResponseDoc("Timers, by log and due time.", timersOutput) },
   async handle({ c, params: { handler }, query, context }) {
     const ctx = await context();
     const { isDeclared } = await describeHandler(ctx, handler);
@@ -99,11 +101,11 @@ const firingInput = z
     within_ms: z.int().min(0).optional().describe("Select only the timers that are due within this time."),
     cursor: positionsCursor(z.object({ setBy: z.int(), dueBy: z.int(), after: z.string().nullable() })),
   })
-  .meta({ ...z.named("TimerSelection"), example: { within_ms: 86_400_000 } });
+  .meta({ ...z.openApiName("TimerSelection"), example: { within_ms: 86_400_000 } });
 
 const firedOutput = z
   .object({ count: z.int().min(0).describe("How many timers this request made due."), cursor: cursorOutput })
-  .meta({ ...z.named("TimerCount"), example: { count: 1, cursor: null } });
+  .meta({ ...z.openApiName("TimerCount"), example: { count: 1, cursor: null } });
 
 /** `POST /v1/handlers/{handler}/timers/fire`. */
 export const fireTimers = route({
@@ -115,7 +117,7 @@ export const fireTimers = route({
   problems: ["not-found", "log-not-found"],
   params: handlerParams,
   body: firingInput,
-  responses: { 200: json("The timers are due, and fire in the background.", firedOutput) },
+  responses: { 200: jsonResponseDoc("The timers are due, and fire in the background.", firedOutput) },
   async handle({ c, params: { handler }, body: { log, within_ms = Infinity, cursor }, context }) {
     const ctx = await context();
     const { isDeclared, shards } = await describeHandler(ctx, handler);
@@ -126,9 +128,16 @@ export const fireTimers = route({
       return [slot, { setBy: index, dueBy, after: null as string | null }] as const;
     });
     const { results, positions } = await stepInEachShard(ctx, cursor ?? start, async (shard, position) => {
-      const { count, next } = await send(shard, handler, { kind: "fire", log: log ?? null, ...position });
+      const { count, next } = await sendOperation(shard, handler, {
+        kind: "fire",
+        log: log ?? null,
+        ...position,
+      });
       return { count, next: next === null ? null : { ...position, after: next } };
     });
-    return c.json({ count: results.reduce((sum, { count }) => sum + count, 0), cursor: cursorAt(positions) });
+    return c.json({
+      count: results.reduce((sum, { count }) => sum + count, 0),
+      cursor: encodePositionsCursor(positions),
+    });
   },
 });

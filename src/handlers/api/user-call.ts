@@ -2,14 +2,14 @@
 // remains, so padding can't fill a log, and a repeated key can't show two readers different commands.
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { isEqual, stringified } from "../../client/json-text.ts";
+import { isDeepEqual, stringifyStrictly } from "../../client/json-text.ts";
 import type { RawRecord } from "../../log/records.ts";
-import { JSON_DEPTH_MAX, NONE, valueEnd } from "../../protocol/http/json-scanner.ts";
+import { JSON_DEPTH_MAX, SCAN_FAILED, valueEnd } from "../../protocol/http/json-scanner.ts";
 import { decodeText } from "../../protocol/http/parse-json.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { declarations, type WorkerDeclaration } from "../isolate/declarations.ts";
-import { handles } from "../rules/plan.ts";
-import { invalidValue, outputOf } from "./call-record.ts";
+import { handlesLog } from "../rules/plan.ts";
+import { invalidValueProblem, parseBySchema } from "./call-record.ts";
 
 const ADVICE =
   ". A user's call stores the output of expose.call, which each expose.call of the log must accept " +
@@ -30,24 +30,26 @@ export async function readUserCall(
 }
 
 /** Returns the value to store. Throws the problems `invalid-value` and `too-large`. */
-export async function fittedForUser(
+export async function encodeUserValue(
   callee: WorkerDeclaration,
   log: string,
   given: RawRecord,
 ): Promise<Uint8Array> {
   const { call, maxCallBytes } = callee.expose;
   if (call === null || given.format !== "json" || given.headers.length > 0)
-    throw invalidValue([{ message: "A user's call must be a JSON value without headers" }]);
+    throw invalidValueProblem([{ message: "A user's call must be a JSON value without headers" }]);
   const sent = decodeText(given.value);
   if (hasRoundedInteger(sent))
-    throw invalidValue([{ message: "An integer is so large that it would be rounded. Send it as a string" }]);
+    throw invalidValueProblem([
+      { message: "An integer is so large that it would be rounded. Send it as a string" },
+    ]);
 
-  const text = jsonOf(await outputOf(call, sent));
+  const text = jsonOf(await parseBySchema(call, sent));
   const value = text === sent ? given.value : utf8.encode(text);
   if (value.length > maxCallBytes) throw tooLarge("The output of expose.call", callee);
   // A schema that shortens a string can cut a surrogate pair in half, which no record may contain.
-  if (text !== sent && valueEnd(value, 0, JSON_DEPTH_MAX) === NONE) throw notJson();
-  const others = declarations().filter((other) => other !== callee && handles(other, log));
+  if (text !== sent && valueEnd(value, 0, JSON_DEPTH_MAX) === SCAN_FAILED) throw notJson();
+  const others = declarations().filter((other) => other !== callee && handlesLog(other, log));
   await checkStored(text, [callee, ...others]);
   return value;
 }
@@ -67,24 +69,27 @@ async function checkStored(text: string, handlers: readonly WorkerDeclaration[])
   // Accepting is not enough. `z.literal("bid").catch("bid")` accepts "paid", and its handler would get that.
   // It also accepts a missing key, for which the handler's own schema may have another default.
   for (const schema of exposed) {
-    const again = jsonOf(await outputOf(schema, text, ADVICE));
-    if (again !== text && !isEqual(JSON.parse(text), JSON.parse(again)))
-      throw invalidValue([{ message: "An expose.call changes the value that would be stored" }], ADVICE);
+    const again = jsonOf(await parseBySchema(schema, text, ADVICE));
+    if (again !== text && !isDeepEqual(JSON.parse(text), JSON.parse(again)))
+      throw invalidValueProblem(
+        [{ message: "An expose.call changes the value that would be stored" }],
+        ADVICE,
+      );
   }
   // These come last, because their issues would name internal commands.
-  for (const schema of own) if (!exposed.has(schema)) await outputOf(schema, text, ADVICE);
+  for (const schema of own) if (!exposed.has(schema)) await parseBySchema(schema, text, ADVICE);
 }
 
 function jsonOf(output: unknown): string {
   try {
-    return stringified(output);
+    return stringifyStrictly(output);
   } catch {
     throw notJson();
   }
 }
 
 const notJson = (): ProblemError =>
-  invalidValue([{ message: "The output of expose.call can't be stored as JSON" }], ADVICE);
+  invalidValueProblem([{ message: "The output of expose.call can't be stored as JSON" }], ADVICE);
 
 /** `handler` tells a client that a deployment can change this limit: see `settlesEarlierAttempts`. */
 function tooLarge(what: string, { name, expose }: WorkerDeclaration): ProblemError {

@@ -9,22 +9,22 @@ import { decodeWith } from "../../base/packed.ts";
 import { LAYER_LOG, LAYER_PREFIX } from "../../log/limits.ts";
 import type { Incarnation, MetadataEntry } from "../../log/view.ts";
 import { mapKeys } from "../map/map-keys.ts";
-import type { Accepted } from "../rules/accepted.ts";
+import type { AcceptedVersions } from "../rules/accepted.ts";
 import * as codecs from "../rules/codecs.ts";
-import { type KindName, type RestoredKind, restoredKinds, rowOf } from "../rules/key-table.ts";
+import { type KindName, keyKindNamed, type RestoredKind, restoredKinds } from "../rules/key-table.ts";
 import { handlerKeys, keyFor, kindOfKey, sourceKeys } from "../rules/keys.ts";
-import { handles } from "../rules/plan.ts";
+import { handlesLog } from "../rules/plan.ts";
 import { joinCursor } from "../rules/position.ts";
 import type { StepValue } from "../rules/restore.ts";
-import type { Control, Cursor, HandlerProgress } from "../rules/state.ts";
+import type { Cursor, HandlerControl, HandlerProgress } from "../rules/state.ts";
 
 /** By handler. */
-export type Controls = ReadonlyMap<string, Control>;
+export type Controls = ReadonlyMap<string, HandlerControl>;
 
 /** All that one handler has in one log, as of the backup's end. */
 export interface FoundHandler {
   readonly name: string;
-  readonly control: Control;
+  readonly control: HandlerControl;
   readonly passes: Pick<HandlerProgress, "scans" | "replay">;
   /** The log as its shard had it, before a restore adapts its state. */
   readonly incarnation: Incarnation;
@@ -34,9 +34,9 @@ export interface FoundHandler {
 }
 
 /** Throws `BackupError`. */
-export function controlsIn(shard: FoundShard): Controls {
+export function readHandlerControls(shard: FoundShard): Controls {
   const family = handlerKeys.controls();
-  const controls = new Map<string, Control>();
+  const controls = new Map<string, HandlerControl>();
   for (const { key, value } of knownEntries(shard, LAYER_LOG, "")) {
     const name = family.idOf(key);
     if (name !== null) controls.set(name, family.at(name).decode(value));
@@ -45,7 +45,7 @@ export function controlsIn(shard: FoundShard): Controls {
 }
 
 /** The handlers that have anything to do with a log, and more facts for `LayerPart`. Throws `BackupError`. */
-export function foundIn(log: Incarnation, shard: FoundShard, controls: Controls) {
+export function findHandlersOfLog(log: Incarnation, shard: FoundShard, controls: Controls) {
   const handlers = [...controls].flatMap(([name, control]) => handlerOf(log, shard, name, control) ?? []);
 
   // If a salvage lacks a handler's control, only the log's own keys show its state and its position.
@@ -62,7 +62,7 @@ export function foundIn(log: Incarnation, shard: FoundShard, controls: Controls)
 /** What a log has accepted for a handler that has not begun there, as early in a deployment. */
 export interface UnseenHandler {
   readonly name: string;
-  readonly versions: Accepted["versions"];
+  readonly versions: AcceptedVersions["versions"];
 }
 
 function unseenIn(own: readonly KnownEntry[], found: readonly FoundHandler[]): readonly UnseenHandler[] {
@@ -83,7 +83,7 @@ function knownEntries(shard: FoundShard, log: string, prefix: string): readonly 
     const kind = kindOfKey(log, entry.key);
     if (kind === null) throw unknownKey(entry.key);
     // A value that can't be decoded must stop a restore before its first step.
-    decodeWith(rowOf(kind).codec, entry.value);
+    decodeWith(keyKindNamed(kind).codec, entry.value);
     return { ...entry, kind };
   });
 }
@@ -92,7 +92,7 @@ const unknownKey = (key: string): BackupError =>
   new BackupError("newer", `The backup has "${key}" from a newer version of Timberline. Upgrade to read it.`);
 
 function reachedBy({ kind, value }: KnownEntry): number {
-  const { codec, backup } = rowOf(kind);
+  const { codec, backup } = keyKindNamed(kind);
   return typeof backup === "string" ? 0 : (backup.reached?.(decodeWith(codec, value)) ?? 0);
 }
 
@@ -100,7 +100,7 @@ function handlerOf(
   incarnation: Incarnation,
   shard: FoundShard,
   name: string,
-  control: Control,
+  control: HandlerControl,
 ): FoundHandler | null {
   const { id, name: log, deleted } = incarnation;
   const { view } = shard;
@@ -109,7 +109,7 @@ function handlerOf(
   const pending = handlerKeys.pending(name).at(log).get(view)?.value ?? null;
   const values = restoredKinds.flatMap((kind) => valuesOf(kind, shard, name, log));
 
-  const isHandled = !deleted && passes.scans.some((one) => handles(one, log));
+  const isHandled = !deleted && passes.scans.some((one) => handlesLog(one, log));
   if (!isHandled && stored === null && pending === null && values.length === 0) return null;
   return { name, control, passes, incarnation, cursor: joinCursor(id, stored, pending), values };
 }

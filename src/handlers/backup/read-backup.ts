@@ -1,22 +1,22 @@
 /** Reads a backup together with what it has stored about handlers. The command line restores from this. */
 
-import { type Contents, contentsOf } from "../../backup/contents.ts";
+import { type BackupContents, readBackupContents } from "../../backup/contents.ts";
 import type { FoundLog } from "../../backup/found-logs.ts";
 import type { LayerPart, RestoredRecords } from "../../backup/layer.ts";
 import type { Section } from "../../backup/sections.ts";
 import type { Slots } from "../../log/slot.ts";
 import { uncoveredPatterns } from "../rules/admission.ts";
-import type { Control } from "../rules/state.ts";
+import type { HandlerControl } from "../rules/state.ts";
 import {
   type Controls,
-  controlsIn,
   type FoundHandler,
-  foundIn,
+  findHandlersOfLog,
+  readHandlerControls,
   type UnseenHandler,
 } from "./found-handlers.ts";
-import { handlerSteps, soughtTimesOf, versionsStep } from "./steps.ts";
+import { handlerSteps, possibleStartTimes, versionsStep } from "./steps.ts";
 
-export interface Backup extends Contents {
+export interface Backup extends BackupContents {
   /** The newest control of each handler. */
   readonly controls: Controls;
 }
@@ -26,13 +26,13 @@ interface ShardControls {
   readonly controls: Controls;
 }
 
-/** See `contentsOf`. Throws `BackupError`. */
+/** See `readBackupContents`. Throws `BackupError`. */
 export async function readBackup(sections: AsyncIterable<Section>): Promise<Backup> {
   const shards: ShardControls[] = [];
-  const contents = await contentsOf(sections, (shard, slots) => {
-    const controls = controlsIn(shard);
+  const contents = await readBackupContents(sections, (shard, slots) => {
+    const controls = readHandlerControls(shard);
     shards.push({ slots, controls });
-    return (log) => new HandlersPart(foundIn(log, shard, controls));
+    return (log) => new HandlersPart(findHandlersOfLog(log, shard, controls));
   });
 
   // A handler with a suspect state must decide nothing before an operator has checked that state.
@@ -49,7 +49,7 @@ class HandlersPart implements LayerPart {
   readonly reached: number;
   readonly #unseen: readonly UnseenHandler[];
 
-  constructor({ handlers, unseen, hasState, reached }: ReturnType<typeof foundIn>) {
+  constructor({ handlers, unseen, hasState, reached }: ReturnType<typeof findHandlersOfLog>) {
     this.handlers = handlers;
     this.hasState = hasState;
     this.reached = reached;
@@ -57,7 +57,7 @@ class HandlersPart implements LayerPart {
   }
 
   get soughtTimes(): readonly number[] {
-    return this.handlers.flatMap(soughtTimesOf);
+    return this.handlers.flatMap(possibleStartTimes);
   }
 
   *steps(records: RestoredRecords): Generator<Uint8Array> {
@@ -82,8 +82,8 @@ export function suspectHandlers(logs: readonly FoundLog[]): ReadonlySet<string> 
  * Merges each handler's controls into one, because the new cluster may be sharded differently. `shards` must
  * be in slot order.
  */
-function mergedControls(shards: readonly ShardControls[]): Map<string, Control> {
-  const merged = new Map<string, Control>();
+function mergedControls(shards: readonly ShardControls[]): Map<string, HandlerControl> {
+  const merged = new Map<string, HandlerControl>();
   for (const { slots, controls } of shards)
     for (const [handler, control] of controls) {
       const other = merged.get(handler) ?? { ...control, secrets: [] };
@@ -103,8 +103,10 @@ function mergedControls(shards: readonly ShardControls[]): Map<string, Control> 
   return merged;
 }
 
-/** The secrets for a range of slots. The first secret also covers all earlier slots, as in `secretOf`. */
-function secretsWithin({ secrets }: Control, { from, until }: Slots): Control["secrets"] {
+/**
+ * The secrets for a range of slots. The first secret also covers all earlier slots, as in `recordIdSecret`.
+ */
+function secretsWithin({ secrets }: HandlerControl, { from, until }: Slots): HandlerControl["secrets"] {
   const first = secrets.findLastIndex(([slot], at) => slot <= from || at === 0);
   return secrets
     .slice(first)
@@ -113,7 +115,7 @@ function secretsWithin({ secrets }: Control, { from, until }: Slots): Control["s
 }
 
 /** A shard that has slept through a deployment still has an earlier pattern, and data for it. */
-function mergedFormerPatterns(control: Control, other: Control): readonly string[] {
+function mergedFormerPatterns(control: HandlerControl, other: HandlerControl): readonly string[] {
   const own = other.pattern === null ? control.formerPatterns : uncoveredPatterns(control, other.pattern);
   return [...new Set([...own, ...other.formerPatterns])];
 }

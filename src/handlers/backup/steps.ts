@@ -3,14 +3,14 @@
 import type { RestoredRecords } from "../../backup/layer.ts";
 import { decodeWith, encodeWith } from "../../base/packed.ts";
 import * as codecs from "../rules/codecs.ts";
-import { restoreRulesOf, rowOf } from "../rules/key-table.ts";
-import { currentCursor, withoutLog } from "../rules/position.ts";
+import { keyKindNamed, restoreRulesOf } from "../rules/key-table.ts";
+import { currentCursor, cursorAfterLogEnd } from "../rules/position.ts";
 import { handlerStepCodec, STEP_VALUES_MAX, type StepValue } from "../rules/restore.ts";
 import type { Cursor } from "../rules/state.ts";
 import type { FoundHandler, UnseenHandler } from "./found-handlers.ts";
 
 /** The times at which a cursor may have to start, if no pass or replay has reached its log yet. */
-export function soughtTimesOf({ control, passes }: FoundHandler): readonly number[] {
+export function possibleStartTimes({ control, passes }: FoundHandler): readonly number[] {
   const from = passes.replay?.from;
   return from !== undefined && "timestamp" in from ? [control.from, from.timestamp] : [control.from];
 }
@@ -24,7 +24,7 @@ export function* handlerSteps(found: FoundHandler, records: RestoredRecords): Ge
 
   const source = { incarnation, isCopy: extent === "copy" };
   const isTaken = ([kind, bytes]: StepValue): boolean =>
-    restoreRulesOf(kind).backup.takes(decodeWith(rowOf(kind).codec, bytes), source);
+    restoreRulesOf(kind).backup.takes(decodeWith(keyKindNamed(kind).codec, bytes), source);
   const taken = Map.groupBy(found.values.filter(isTaken), ([kind]) => restoreRulesOf(kind).restore.when);
   for (const group of inGroups(taken.get("before-cursor") ?? [])) yield step(group, null);
 
@@ -66,8 +66,8 @@ function cursorAtEnd(cursor: Cursor, { tail, extent }: RestoredRecords, isDelete
   const { position, replay } = cursor;
   const outbox = extent === "copy" ? null : cursor.outbox;
   const kept = { ...cursor, outbox, redrives: extent === "cluster" ? cursor.redrives : [] };
-  if (isDeleted) return withoutLog(kept);
-  if (position > tail) return { ...withoutLog(kept), position: tail };
+  if (isDeleted) return cursorAfterLogEnd(kept);
+  if (position > tail) return { ...cursorAfterLogEnd(kept), position: tail };
   const inside = { ...kept, replay: replay && { ...replay, until: Math.min(replay.until, tail) } };
   return position < tail ? inside : { ...inside, suspects: null, lostCalls: 0 };
 }

@@ -46,7 +46,7 @@ let storage: ContextStorage | undefined;
  * Use this around a job, and again around each call of the function. A new async context for each record
  * would slow a backlog down, so the inner use only has an effect without `AsyncLocalStorage`.
  */
-export function runAs(running: RunningHandler, work: () => unknown): unknown {
+export function runAsHandler(running: RunningHandler, work: () => unknown): unknown {
   storage ??= newStorage();
   return storage.getStore() === running ? work() : storage.run(running, work);
 }

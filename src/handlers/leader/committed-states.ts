@@ -16,9 +16,9 @@ import { mapKeys } from "../map/map-keys.ts";
 import type { StoredState } from "../rules/app-state.ts";
 import type { Declaration } from "../rules/invocation.ts";
 import { handlerKeys, sourceKeys } from "../rules/keys.ts";
-import { handles } from "../rules/plan.ts";
+import { handlesLog } from "../rules/plan.ts";
 import type { LogCursor } from "../rules/state.ts";
-import { handlerView, hasShape, isAgreed, viewsOf } from "../rules/views.ts";
+import { hasCurrentShape, isViewAgreed, viewHashesOf, viewHashOf } from "../rules/views.ts";
 import { type VisibleFields, visibleFields, visibleState } from "../wire/exposure.ts";
 import type { HandlerHost } from "./host.ts";
 
@@ -34,7 +34,7 @@ export class CommittedStates implements LayerStates {
   }
 
   deployment(logs: MapReads): string {
-    return `${handlerKeys.version().get(logs)?.version} ${viewsOf(this.#app.declarations)}`;
+    return `${handlerKeys.version().get(logs)?.version} ${viewHashesOf(this.#app.declarations)}`;
   }
 
   read(logs: MapReads, handler: string, name: string, log: LogId | null): CommittedState {
@@ -43,8 +43,9 @@ export class CommittedStates implements LayerStates {
     const stored = log === null ? null : sourceKeys.state(handler, name).get(logs);
     const cursor = log === null ? null : mapKeys.cursors(log).at(handler).get(logs.map);
     const state = stored?.value.state;
-    const view = declared ? handlerView(declared) : 0;
-    const maySend = declared && state && cursor && isAgreed(newest, view) && isUsable(state, declared, logs);
+    const view = declared ? viewHashOf(declared) : 0;
+    const maySend =
+      declared && state && cursor && isViewAgreed(newest, view) && isUsable(state, declared, logs);
 
     const knownVersion = newest?.version ?? 0;
     const changedAt = stored?.version ?? log ?? 0;
@@ -74,7 +75,7 @@ export class CommittedStates implements LayerStates {
   }
 
   #declaration(handler: string, log: string): Declaration | undefined {
-    return this.#app.declarations.find((one) => one.name === handler && one.hasState && handles(one, log));
+    return this.#app.declarations.find((one) => one.name === handler && one.hasState && handlesLog(one, log));
   }
 }
 
@@ -88,7 +89,7 @@ const fieldsFor = (grant: Grant, declared: Declaration | undefined, log: string)
 function isUsable(state: StoredState, { name, pattern, stateShape }: Declaration, logs: MapReads): boolean {
   const control = handlerKeys.controls().at(name).get(logs)?.value;
   const isAdmitted = control?.pattern === pattern && !control.isDeleted;
-  return isAdmitted && !!stateShape && hasShape(state, stateShape.initial);
+  return isAdmitted && !!stateShape && hasCurrentShape(state, stateShape.initial);
 }
 
 /**

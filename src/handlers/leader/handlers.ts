@@ -10,7 +10,7 @@
  */
 
 import { costMs } from "../../isolate/rate-limiter.ts";
-import { isInForce } from "../../log/metadata.ts";
+import { isLeaseValid } from "../../log/metadata.ts";
 import type { Refusal } from "../../log/outcome.ts";
 import type { Command, ShardIndex } from "../../log/types.ts";
 import type { Incarnation } from "../../log/view.ts";
@@ -25,11 +25,11 @@ import { handlerKeys } from "../rules/keys.ts";
 import { type AnswerBody, isRequestBody, type RequestBody, wrapAnswer } from "../wire/envelope.ts";
 import type { IdleRequest, ShardHandlerStatus } from "../wire/requests.ts";
 import { proposeWithHandlers } from "./cursors/lifecycle.ts";
-import { proposeListing, withChanges } from "./cursors/unprocessed.ts";
+import { proposeWithUnprocessed, withMapChanges } from "./cursors/unprocessed.ts";
 import type { HandlerDeps, HandlerHost } from "./host.ts";
 import { acceptedChanges, whyRolledBack } from "./metadata/accepted.ts";
 import { raiseFences, removeCopies } from "./requests/erasure.ts";
-import { operate } from "./requests/operations.ts";
+import { serveHandlerOperation } from "./requests/operations.ts";
 import { restoreHandler } from "./requests/restore.ts";
 import { readState, setState } from "./requests/states.ts";
 import type { HandlerHints } from "./sleep-hints.ts";
@@ -45,9 +45,9 @@ export class Handlers implements LayerTerm {
   constructor(leader: LeaderTerm, app: HandlerHost, hints: HandlerHints) {
     const propose = (given: NewEntry): ProposeResult => {
       const { store } = this.#current;
-      const proposal = withChanges(given, acceptedChanges(store, given));
+      const proposal = withMapChanges(given, acceptedChanges(store, given));
       return store.handlers.length > 0
-        ? proposeListing(store, proposal, leader.propose)
+        ? proposeWithUnprocessed(store, proposal, leader.propose)
         : leader.propose(proposal);
     };
     this.#deps = { ...leader, app, propose };
@@ -115,7 +115,7 @@ export class Handlers implements LayerTerm {
   #storeDue({ store, dueAt: until }: HandlerTerm): void {
     const now = this.#deps.host.now();
     const stored = store.get(handlerKeys.due());
-    const isUpToDate = stored ? stored.until === until && isInForce(stored, now) : until === Infinity;
+    const isUpToDate = stored ? stored.until === until && isLeaseValid(stored, now) : until === Infinity;
     if (isUpToDate) return;
     if (until === Infinity) store.delete(handlerKeys.due());
     else store.put(handlerKeys.due(), { until, ms: until - now });
@@ -179,7 +179,7 @@ export class Handlers implements LayerTerm {
     const { store, cleanup } = this.#current;
     switch (request.kind) {
       case "handler":
-        return operate(store, cleanup, request);
+        return serveHandlerOperation(store, cleanup, request);
       case "state":
         return readState(store, request);
       case "set-state":

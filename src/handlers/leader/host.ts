@@ -1,7 +1,7 @@
 import type { Outcome } from "../../log/outcome.ts";
 import type { AppendCommand } from "../../log/types.ts";
 import type { LeaderTerm } from "../../node/layer/layer.ts";
-import type { Declaration, Invocation, Report } from "../rules/invocation.ts";
+import type { Declaration, Invocation, RunnerReport } from "../rules/invocation.ts";
 
 /** All that handlers can reach at a leader: its term, and the application. */
 export interface HandlerDeps extends LeaderTerm {
@@ -21,7 +21,7 @@ export interface HandlerHost {
   invoke(
     invocation: Invocation,
     timeoutMs: number,
-    report: (report: Report) => void,
+    report: (report: RunnerReport) => void,
     signal?: AbortSignal,
   ): void;
   /**

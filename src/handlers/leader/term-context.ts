@@ -1,6 +1,6 @@
 import type { HandlerDeps } from "./host.ts";
 import type { HandlerStore } from "./metadata/store.ts";
-import type { Hold } from "./outputs/hold.ts";
+import type { BackupHold } from "./outputs/hold.ts";
 import type { Relay } from "./outputs/relay.ts";
 import type { JobMemory } from "./turns/shares.ts";
 
@@ -9,7 +9,7 @@ export interface TermContext {
   readonly deps: HandlerDeps;
   readonly store: HandlerStore;
   readonly relay: Relay;
-  readonly hold: Hold;
+  readonly hold: BackupHold;
   readonly memory: JobMemory;
   /** Aborts when the term ends. */
   readonly signal: AbortSignal;

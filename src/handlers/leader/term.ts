@@ -3,7 +3,7 @@ import type { HandlerDeps } from "./host.ts";
 import { expireResults } from "./metadata/app-state.ts";
 import { Cleanup } from "./metadata/cleanup.ts";
 import { HandlerStore, type StoreHints } from "./metadata/store.ts";
-import { Hold } from "./outputs/hold.ts";
+import { BackupHold } from "./outputs/hold.ts";
 import { OverdueTimers, type PostponedTimers } from "./outputs/overdue-timers.ts";
 import { Relay } from "./outputs/relay.ts";
 import { Timers } from "./outputs/timers.ts";
@@ -32,7 +32,7 @@ export class HandlerTerm implements TermContext {
   readonly deps: HandlerDeps;
   readonly store: HandlerStore;
   readonly relay = new Relay(this);
-  readonly hold: Hold;
+  readonly hold: BackupHold;
   readonly memory = new JobMemory();
   readonly #controller = new AbortController();
   readonly signal = this.#controller.signal;
@@ -52,7 +52,7 @@ export class HandlerTerm implements TermContext {
   constructor(deps: HandlerDeps, hints?: TermHints) {
     this.deps = deps;
     this.store = new HandlerStore(deps, hints?.store);
-    this.hold = new Hold(this.store);
+    this.hold = new BackupHold(this.store);
     this.#overdue = new OverdueTimers(this.store, hints?.postponed);
     this.reporter = new Reporter(this.store, this.#overdue);
     this.cleanup = new Cleanup(this.store);

@@ -3,14 +3,14 @@
  * lists, in which two fields could be swapped unnoticed.
  */
 
-import { type GoldenRow, golden, misreadAmong } from "../../base/golden-row.ts";
+import { findMisreadRows, type GoldenRow, goldenRow } from "../../base/golden-row.ts";
 import { pack, toBytes, unpack } from "../../base/packed.ts";
 import type { TypedKey } from "../../log/state-machine/typed-keys.ts";
 import { toIndex } from "../../raft/types.ts";
 import { handlerBytes } from "./golden-bytes.ts";
 import { mapKeys } from "./map-keys.ts";
 
-export const misreadHandlerRows = (): readonly string[] => misreadAmong(handlerRows(), handlerBytes);
+export const misreadHandlerRows = (): readonly string[] => findMisreadRows(handlerRows(), handlerBytes);
 
 export function handlerRows(): Readonly<Record<string, GoldenRow>> {
   const cause = { error: "e", reason: "version" } as const;
@@ -29,5 +29,5 @@ export function handlerRows(): Readonly<Record<string, GoldenRow>> {
 /** The bytes include the key, which is a part of the format too. */
 function goldenKey<T>(typed: TypedKey<T>, value: NoInfer<T>): GoldenRow {
   const encode = (one: T): Uint8Array => pack([typed.key, typed.put(one).value]);
-  return golden(encode, (bytes) => typed.decode(toBytes(unpack(bytes)[1])), value);
+  return goldenRow(encode, (bytes) => typed.decode(toBytes(unpack(bytes)[1])), value);
 }

@@ -6,13 +6,13 @@
 import type { MapChange } from "../../base/map-change.ts";
 import { LAYER_LOG } from "../../log/limits.ts";
 import type { LayerKeys } from "../../log/state-machine/layer-keys.ts";
-import { layerPrefixOf, nothing, schema } from "../../log/state-machine/schema.ts";
+import { layerPrefixOf, nullCodec, schema } from "../../log/state-machine/schema.ts";
 import { escapedText, KeyFamily, prefixRange } from "../../log/state-machine/typed-keys.ts";
 import type { LogId, SetMetadataEntry } from "../../log/types.ts";
 import type { MapView } from "../../store/map/keys.ts";
 import * as codecs from "../rules/codecs.ts";
-import { keyTable, rowOf } from "../rules/key-table.ts";
-import { kindOfKey, logOfKey, outputsIn, parseLogKey } from "../rules/keys.ts";
+import { keyKindNamed, keyTable } from "../rules/key-table.ts";
+import { kindOfKey, logOfKey, parseLogKey, pendingOutputsIn } from "../rules/keys.ts";
 
 /** The two indexes follow from the other keys, and change with them. So they need no row in the table. */
 export const mapKeys = {
@@ -22,7 +22,7 @@ export const mapKeys = {
    * The index from a log to the outputs that wait for it: its name, a space, and a key of `LAYER_LOG`.
    * Without it, erasing one customer would have to read the timers of all.
    */
-  waitingOutputs: () => new KeyFamily("o/", escapedText, nothing),
+  waitingOutputs: () => new KeyFamily("o/", escapedText, nullCodec),
   /** The index of the logs that have new records for a handler: see `../leader/cursors/unprocessed.ts`. */
   unprocessed: (handler: string) => new KeyFamily(`w/${handler}/`, escapedText, codecs.unprocessed),
 } as const;
@@ -32,7 +32,7 @@ export const layerKeys: LayerKeys = { payerOf, indexChanges };
 
 function payerOf(name: string, key: string): string | null {
   const kind = kindOfKey(name, key);
-  if (kind === null || rowOf(kind).usage === "free") return null;
+  if (kind === null || keyKindNamed(kind).usage === "free") return null;
   return name === LAYER_LOG ? logOfKey(key) : name;
 }
 
@@ -41,7 +41,7 @@ function* indexChanges({ log, key, value }: SetMetadataEntry, latest: MapView): 
   if (parsed === null) return;
 
   const targetsIn = (bytes: Uint8Array | null = null): ReadonlySet<string> => {
-    const targets = bytes === null ? [] : outputsIn(parsed, bytes).map((output) => output.log);
+    const targets = bytes === null ? [] : pendingOutputsIn(parsed, bytes).map((output) => output.log);
     return new Set(targets.filter((target) => target !== parsed.log));
   };
   const before = targetsIn(schema.metadata(log).at(key).get(latest)?.value);

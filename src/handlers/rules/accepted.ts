@@ -7,7 +7,7 @@
 import type { SchemaVersion } from "../../log/types.ts";
 import { matchesGlob } from "./pattern.ts";
 
-export interface Accepted {
+export interface AcceptedVersions {
   /** At most one range for each version above 0. */
   readonly versions: readonly VersionRange[];
   /**
@@ -24,7 +24,7 @@ export interface VersionRange {
   readonly until: number;
 }
 
-export const nothingAccepted: Accepted = { versions: [], firstCall: null };
+export const nothingAccepted: AcceptedVersions = { versions: [], firstCall: null };
 
 interface VersionedHandler {
   readonly name: string;
@@ -33,33 +33,36 @@ interface VersionedHandler {
 }
 
 /** What code with these handlers says about the records that it accepts or emits. */
-export function schemasOf(handlers: readonly VersionedHandler[]): readonly SchemaVersion[] {
+export function schemaVersionsOf(handlers: readonly VersionedHandler[]): readonly SchemaVersion[] {
   const versioned = handlers.filter(({ version }) => version > 0);
   return versioned.map(({ name, version, pattern }) => ({ reader: name, version, pattern }));
 }
 
 /** The schemas that apply to one log, without their patterns. */
-export function schemasIn(log: string, schemas: readonly SchemaVersion[]): readonly SchemaVersion[] {
+export function schemaVersionsForLog(
+  log: string,
+  schemas: readonly SchemaVersion[],
+): readonly SchemaVersion[] {
   const matching = schemas.filter(({ pattern }) => pattern === undefined || matchesGlob(pattern, log));
   return matching.map(({ reader, version }) => ({ reader, version }));
 }
 
-export function withRange(accepted: Accepted, added: VersionRange): Accepted {
+export function withVersionRange(accepted: AcceptedVersions, added: VersionRange): AcceptedVersions {
   const { from } = accepted.versions.find(({ version }) => version === added.version) ?? added;
   const others = accepted.versions.filter(({ version }) => version !== added.version);
   return { ...accepted, versions: [...others, { ...added, from: Math.min(from, added.from) }] };
 }
 
 /** Drops the ranges that have no record from `seq` on. */
-export function withoutRangesBefore(accepted: Accepted, seq: number): Accepted {
+export function withoutRangesBefore(accepted: AcceptedVersions, seq: number): AcceptedVersions {
   return { ...accepted, versions: accepted.versions.filter(({ until }) => until > seq) };
 }
 
-export const mayApplyCall = ({ firstCall }: Accepted, seq: number): boolean =>
+export const mayApplyCall = ({ firstCall }: AcceptedVersions, seq: number): boolean =>
   firstCall !== null && firstCall <= seq;
 
 /** The lowest version that may handle all records from `from` up to `until`. */
-export function versionNeeded({ versions }: Accepted, from: number, until: number): number {
+export function versionNeeded({ versions }: AcceptedVersions, from: number, until: number): number {
   const overlapping = versions.filter((range) => range.from < until && from < range.until);
   return Math.max(0, ...overlapping.map(({ version }) => version));
 }

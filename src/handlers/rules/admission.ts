@@ -7,11 +7,11 @@
  * same holds if `booking` stays, and only leaves some of its logs to `seats` (decision 63).
  */
 import type { Declaration } from "./invocation.ts";
-import { hasPath } from "./pattern.ts";
-import { handles } from "./plan.ts";
-import type { Control } from "./state.ts";
+import { somePathMatches } from "./pattern.ts";
+import { handlesLog } from "./plan.ts";
+import type { HandlerControl } from "./state.ts";
 
-type Patterns = Pick<Control, "pattern" | "formerPatterns">;
+type Patterns = Pick<HandlerControl, "pattern" | "formerPatterns">;
 
 /** A handler with a control. `declared` is undefined if it is no longer in the code. */
 export interface KnownHandler {
@@ -25,19 +25,19 @@ export const storedPatterns = ({ pattern, formerPatterns }: Patterns): readonly 
   pattern === null ? formerPatterns : [...formerPatterns, pattern];
 
 export const mayHaveData = (control: Patterns, log: string): boolean =>
-  storedPatterns(control).some((pattern) => handles({ pattern }, log));
+  storedPatterns(control).some((pattern) => handlesLog({ pattern }, log));
 
 /** The stored patterns that match logs which `declared` does not. */
 export const uncoveredPatterns = (control: Patterns, declared: string | null): readonly string[] =>
   storedPatterns(control).filter(
-    (one) => declared === null || (one !== declared && hasPath([one], [declared])),
+    (one) => declared === null || (one !== declared && somePathMatches([one], [declared])),
   );
 
 /** Whether a pattern has logs that another handler has left, apart from those in `known`. */
-export function takesOver(pattern: string, known: readonly string[], other: KnownHandler): boolean {
+export function takesOverLogs(pattern: string, known: readonly string[], other: KnownHandler): boolean {
   const outside = other.declared ? [...known, other.declared.pattern] : known;
   return storedPatterns(other.control).some(
-    (one) => !outside.includes(one) && hasPath([pattern, one], outside),
+    (one) => !outside.includes(one) && somePathMatches([pattern, one], outside),
   );
 }
 
@@ -54,7 +54,7 @@ export function whyNotAdmitted(
   all: readonly KnownHandler[],
 ): string | null {
   const known = all.flatMap((one) => (one.name === name ? storedPatterns(one.control) : []));
-  const old = all.find((other) => takesOver(pattern, known, other));
+  const old = all.find((other) => takesOverLogs(pattern, known, other));
   if (old === undefined) return null;
 
   const cause = old.declared
@@ -69,7 +69,10 @@ export function whyNotAdmitted(
 }
 
 /** Code that was rolled back to before `state` would move past records without applying them. */
-export function whyStateless({ name, hasState }: Declaration, control: Control | undefined): string | null {
+export function whyStateless(
+  { name, hasState }: Declaration,
+  control: HandlerControl | undefined,
+): string | null {
   if (hasState || !control?.hasState) return null;
   return `The handler ${name} has stored state, but its code has no state option. Deploy that option again.`;
 }

@@ -56,5 +56,5 @@ export const isCallTo = (handler: string, batch: Uint8Array): boolean => calleeO
  * A failure stays as long as its record does. Its caller was told that the command had no effect, so a
  * replay must skip it even a year later.
  */
-export const mustKeep = (result: CallResult, earliest: number, now: number): boolean =>
+export const mustKeepResult = (result: CallResult, earliest: number, now: number): boolean =>
   now < result.at + RESULT_MEMORY_MS || ("error" in result && result.seq >= earliest);

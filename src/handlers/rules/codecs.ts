@@ -1,12 +1,11 @@
 /** How the values of handlers are stored. They are backed up too, so a change here changes both formats. */
 
 import {
-  eitherObject,
-  listOf,
+  listCodec,
   nullable,
-  objectOf,
+  objectCodec,
   optional,
-  pairOf,
+  pairCodec,
   toBoolean,
   toBytes,
   toNatural,
@@ -14,42 +13,43 @@ import {
   toRaftIndex,
   toText,
   tuple,
+  unionCodec,
 } from "../../base/packed.ts";
 import type { ShardIndex } from "../../log/types.ts";
-import type { Accepted, VersionRange } from "./accepted.ts";
+import type { AcceptedVersions, VersionRange } from "./accepted.ts";
 import type { AppState, CallResult, StoredState } from "./app-state.ts";
 import type { Letter } from "./letters.ts";
 import type { TimerName, TimerNames } from "./named-timers.ts";
 import type {
-  Control,
   Cursor,
   Delay,
+  HandlerControl,
   HandlerProgress,
   KeyCounts,
   LogCursor,
+  LogScan,
   NewestVersion,
   Outbox,
   Output,
-  Pending,
+  PendingWork,
   Repeat,
   Replay,
   RetryState,
   RunningReplay,
-  Scan,
   SkippedTicks,
   Timer,
   UnprocessedRecords,
   WaitReason,
 } from "./state.ts";
 
-export const delay = objectOf<Delay>({ until: toNumber, ms: toNumber });
-export const fences = listOf(objectOf<ShardIndex>({ slot: toNatural, index: toRaftIndex }));
-export const newestVersion = objectOf<NewestVersion>({
+export const delay = objectCodec<Delay>({ until: toNumber, ms: toNumber });
+export const fences = listCodec(objectCodec<ShardIndex>({ slot: toNatural, index: toRaftIndex }));
+export const newestVersion = objectCodec<NewestVersion>({
   version: toNumber,
   seenAt: toNumber,
-  views: optional(listOf(toNatural)),
+  views: optional(listCodec(toNatural)),
   dispute: optional(
-    objectOf<NonNullable<NewestVersion["dispute"]>>({ views: listOf(toNatural), at: toNumber }),
+    objectCodec<NonNullable<NewestVersion["dispute"]>>({ views: listCodec(toNatural), at: toNumber }),
   ),
 });
 
@@ -60,14 +60,14 @@ const outputFields = {
   isJson: toBoolean,
   seq: toNatural,
   origin: optional(toText),
-  schemas: optional(listOf(objectOf({ reader: toText, version: toNatural }))),
+  schemas: optional(listCodec(objectCodec({ reader: toText, version: toNatural }))),
 };
-const output = objectOf<Output>(outputFields);
+const output = objectCodec<Output>(outputFields);
 
-const schedule = eitherObject("cron", objectOf({ cron: toText }), objectOf({ everyMs: toNatural }));
-const skipped = optional(objectOf<SkippedTicks>({ from: toNumber, until: toNumber }));
+const schedule = unionCodec("cron", objectCodec({ cron: toText }), objectCodec({ everyMs: toNatural }));
+const skipped = optional(objectCodec<SkippedTicks>({ from: toNumber, until: toNumber }));
 
-export const timer = objectOf<Timer>({
+export const timer = objectCodec<Timer>({
   handler: toText,
   log: toText,
   createdAt: toNumber,
@@ -75,10 +75,10 @@ export const timer = objectOf<Timer>({
   at: toNumber,
   output,
   name: optional(toText),
-  repeat: optional(objectOf<Repeat>({ schedule, tick: toNumber, skipped })),
+  repeat: optional(objectCodec<Repeat>({ schedule, tick: toNumber, skipped })),
 });
 
-const timerName = objectOf<TimerName>({
+const timerName = objectCodec<TimerName>({
   name: toText,
   generation: toText,
   lastTick: nullable(toNumber),
@@ -86,9 +86,9 @@ const timerName = objectOf<TimerName>({
   firedSeq: nullable(toNatural),
 });
 
-export const timerNames = objectOf<TimerNames>({ timers: listOf(timerName) });
+export const timerNames = objectCodec<TimerNames>({ timers: listCodec(timerName) });
 
-export const letter = objectOf<Letter>({
+export const letter = objectCodec<Letter>({
   log: toText,
   seq: toNatural,
   origin: toText,
@@ -103,35 +103,35 @@ export const letter = objectOf<Letter>({
   replayedAt: optional(toNumber),
 });
 
-export const accepted = objectOf<Accepted>({
-  versions: listOf(objectOf<VersionRange>({ version: toNatural, from: toNatural, until: toNatural })),
+export const accepted = objectCodec<AcceptedVersions>({
+  versions: listCodec(objectCodec<VersionRange>({ version: toNatural, from: toNatural, until: toNatural })),
   firstCall: nullable(toNatural),
 });
 
-export const appState = objectOf<AppState>({
-  state: objectOf<StoredState>({ json: toText, version: toNatural, fields: listOf(toText) }),
+export const appState = objectCodec<AppState>({
+  state: objectCodec<StoredState>({ json: toText, version: toNatural, fields: listCodec(toText) }),
   revision: toNatural,
 });
 
-const returned = objectOf<Extract<CallResult, { json: unknown }>>({
+const returned = objectCodec<Extract<CallResult, { json: unknown }>>({
   seq: toNatural,
   at: toNumber,
   json: nullable(toText),
 });
-const failed = objectOf<Extract<CallResult, { error: unknown }>>({
+const failed = objectCodec<Extract<CallResult, { error: unknown }>>({
   seq: toNatural,
   at: toNumber,
   error: toText,
 });
 
-export const callResult = eitherObject("error", failed, returned);
+export const callResult = unionCodec("error", failed, returned);
 
-export const control = objectOf<Control>({
+export const control = objectCodec<HandlerControl>({
   createdAt: toNumber,
   from: toNumber,
-  secrets: listOf(pairOf(toNatural, toText)),
+  secrets: listCodec(pairCodec(toNatural, toText)),
   pattern: nullable(toText),
-  formerPatterns: listOf(toText),
+  formerPatterns: listCodec(toText),
   hasState: toBoolean,
   isPaused: toBoolean,
   resumedAt: toNumber,
@@ -142,15 +142,15 @@ export const control = objectOf<Control>({
 const scanFields = { pattern: toText, after: nullable(toText) };
 const pendingCounts = { failing: toNatural, stopped: toNatural, replaying: toNatural };
 
-const replayStart = eitherObject("seq", objectOf({ seq: toNatural }), objectOf({ timestamp: toNumber }));
+const replayStart = unionCodec("seq", objectCodec({ seq: toNatural }), objectCodec({ timestamp: toNumber }));
 
-export const progress = objectOf<HandlerProgress>({
+export const progress = objectCodec<HandlerProgress>({
   nonce: toText,
-  scans: listOf(objectOf<Scan>(scanFields)),
+  scans: listCodec(objectCodec<LogScan>(scanFields)),
   replay: nullable(
-    objectOf<Replay & Scan>({ ...scanFields, at: toNumber, from: replayStart, emits: toBoolean }),
+    objectCodec<Replay & LogScan>({ ...scanFields, at: toNumber, from: replayStart, emits: toBoolean }),
   ),
-  counts: objectOf<KeyCounts>({
+  counts: objectCodec<KeyCounts>({
     ...pendingCounts,
     letters: toNatural,
     timers: toNatural,
@@ -158,11 +158,11 @@ export const progress = objectOf<HandlerProgress>({
   }),
   stateVersion: toNatural,
   hasNamedTimers: optional(toBoolean),
-  lastFailedCall: optional(objectOf({ log: toRaftIndex, seq: toNatural, at: toNumber })),
+  lastFailedCall: optional(objectCodec({ log: toRaftIndex, seq: toNatural, at: toNumber })),
   slots: toNatural,
 });
 
-const retryState = objectOf<RetryState>({
+const retryState = objectCodec<RetryState>({
   error: toText,
   reason: optional((field) => toText(field) as WaitReason),
   since: toNumber,
@@ -173,31 +173,31 @@ const retryState = objectOf<RetryState>({
   resumedAt: toNumber,
 });
 
-const outbox = objectOf<Outbox>({
+const outbox = objectCodec<Outbox>({
   decidedAt: toNumber,
   producer: toText,
-  outputs: listOf(objectOf<Outbox["outputs"][number]>({ ...outputFields, epoch: toNatural })),
+  outputs: listCodec(objectCodec<Outbox["outputs"][number]>({ ...outputFields, epoch: toNatural })),
   retry: nullable(retryState),
 });
 
 const obligationFields = {
   outbox: nullable(outbox),
-  redrives: listOf(objectOf<Cursor["redrives"][number]>({ after: toText, last: toText })),
+  redrives: listCodec(objectCodec<Cursor["redrives"][number]>({ after: toText, last: toText })),
 };
 
-export const pending = objectOf<Pending>({
+export const pending = objectCodec<PendingWork>({
   ...obligationFields,
   due: toText,
-  counts: objectOf(pendingCounts),
+  counts: objectCodec(pendingCounts),
 });
 
 const logCursorFields = {
   position: toNatural,
   notBefore: toNumber,
-  suspects: nullable(objectOf<NonNullable<Cursor["suspects"]>>({ until: toNatural, size: toNatural })),
+  suspects: nullable(objectCodec<NonNullable<Cursor["suspects"]>>({ until: toNatural, size: toNatural })),
   lostCalls: toNatural,
   retry: nullable(retryState),
-  replay: nullable(objectOf<RunningReplay>({ at: toNumber, until: toNatural, emits: toBoolean })),
+  replay: nullable(objectCodec<RunningReplay>({ at: toNumber, until: toNatural, emits: toBoolean })),
   replayedAt: toNumber,
   stateStart: nullable(toNatural),
 };
@@ -206,7 +206,7 @@ const logCursorFields = {
 export const logCursor = tuple<LogCursor>(logCursorFields);
 
 /** A cursor in a step of a restore. */
-export const cursor = objectOf<Cursor>({ ...logCursorFields, ...obligationFields, log: toNatural });
+export const cursor = objectCodec<Cursor>({ ...logCursorFields, ...obligationFields, log: toNatural });
 
 export const unprocessed = tuple<UnprocessedRecords>({
   start: toNatural,

@@ -16,7 +16,7 @@ export const isFenced = (sender: ShardIndex, view: LogView): boolean =>
   storedFences(view).some(({ slot, index }) => slot === sender.slot && sender.index < index);
 
 /** Merges new fences with the stored ones. A late request lowers none. */
-export function raisedFences(fences: readonly ShardIndex[], view: LogView): readonly ShardIndex[] {
+export function mergeFences(fences: readonly ShardIndex[], view: LogView): readonly ShardIndex[] {
   const ascending = [...storedFences(view), ...fences].sort((a, b) => a.index - b.index);
   return [...new Map(ascending.map((fence) => [fence.slot, fence])).values()];
 }

@@ -5,7 +5,7 @@
  */
 
 import type { StoredBatch } from "../../log/types.ts";
-import type { Accepted } from "./accepted.ts";
+import type { AcceptedVersions } from "./accepted.ts";
 import type { StoredState } from "./app-state.ts";
 import type { LiveTimer } from "./named-timers.ts";
 import type { Output, Timer } from "./state.ts";
@@ -41,19 +41,19 @@ export interface Declaration {
  * A leader's request to a runner, with work from several logs.
  *
  * A runner never queues. It starts the jobs in order, and one that waits for I/O takes a connection. Once no
- * connection is free, it declines the rest. Then it sends its first `Report`, even an empty one, and a
+ * connection is free, it declines the rest. Then it sends its first `RunnerReport`, even an empty one, and a
  * further one whenever waiting jobs end. Each job is reported once.
  */
 export interface Invocation {
   readonly handler: string;
   /** Which runner of the handler's pool, from 0. */
   readonly runner: number;
-  readonly expected: Expectation;
+  readonly expected: ExpectedCode;
   readonly jobs: readonly Job[];
 }
 
 /** What the leader expects of a runner's code (decision 48). */
-export interface Expectation extends Pick<Declaration, "pattern" | "hasState"> {
+export interface ExpectedCode extends Pick<Declaration, "pattern" | "hasState"> {
   /** The newest version that has written to the shard, or 0, and the time since its first write. */
   readonly version: number;
   readonly knownForMs: number;
@@ -69,7 +69,7 @@ export interface Job {
   /** How often the first record has failed so far. */
   readonly attempts: number;
   /** Says which records need newer code, and which calls need an operator. */
-  readonly accepted: Accepted;
+  readonly accepted: AcceptedVersions;
   /** False if the records are being replayed and their outputs are to be dropped. */
   readonly emits: boolean;
   /** The job ends with the run that brings its outputs and timers to this many records. */
@@ -84,21 +84,21 @@ export interface Job {
   readonly state: StoredState | null;
   /** The log's named timers, if it has any. */
   readonly liveTimers?: readonly LiveTimer[];
-  /** The leader's time, if a new series can't go by its record's timestamp alone. See `openingTick`. */
+  /** The leader's time, if a new series can't go by its record's timestamp alone. See `firstTickOfSeries`. */
   readonly ticksAfter?: number;
 }
 
 /** Copies a job's records out of the page or message that they lie in, which it would keep in memory. */
-export const detached = (job: Job): Job => ({
+export const copyJobRecords = (job: Job): Job => ({
   ...job,
   batches: job.batches.map((batch) => ({ ...batch, records: new Uint8Array(batch.records) })),
 });
 
 /** The results of some jobs, each with the job's index in its invocation. */
-export type Report = readonly (readonly [job: number, result: JobResult])[];
+export type RunnerReport = readonly (readonly [job: number, result: JobResult])[];
 
 export type JobResult =
-  | Handled
+  | JobProgress
   /** The runner had no room to start the job. Another runner can take it. */
   | { readonly kind: "declined" }
   /** The handler got no record, because the runner is unreachable or runs another version of the code. */
@@ -107,7 +107,7 @@ export type JobResult =
   | { readonly kind: "lost" };
 
 /** How far the runner got. It may stop after any record, to keep jobs short. */
-export interface Handled {
+export interface JobProgress {
   readonly kind: "handled";
   /** The records before this one are done, skipped or omitted. */
   readonly next: number;
@@ -143,7 +143,7 @@ export interface RecordFailure {
    * - `state`: this code can't migrate the log's state, so the function did not run.
    * - `version`: the record or the state needs newer code.
    * - `rollout`: the record may be meant for code that is being deployed.
-   * - `old-call`: only an operator may apply the record. See `Accepted.firstCall`.
+   * - `old-call`: only an operator may apply the record. See `AcceptedVersions.firstCall`.
    */
   readonly cause: "record" | "permanent" | "batch" | "cluster" | "state" | "version" | "rollout" | "old-call";
   /** The retry delay that the error asked for, if any. */
@@ -168,4 +168,4 @@ export const TIME_SLICE_MS = 250;
 export const SLICE_STATE_BYTES = 1_048_576;
 
 /** How long the leader waits for an invocation. Its last record may start at the very end of the slice. */
-export const invocationMs = ({ timeoutMs }: Declaration): number => TIME_SLICE_MS + timeoutMs + 5_000;
+export const invocationTimeoutMs = ({ timeoutMs }: Declaration): number => TIME_SLICE_MS + timeoutMs + 5_000;

@@ -6,21 +6,21 @@
  * name is a part of its keys, so a change here is a change of the format.
  */
 
-import { sortable } from "../../base/sortable.ts";
+import { sortableNumber } from "../../base/sortable.ts";
 import type { ShardIndex } from "../../log/types.ts";
-import type { Accepted } from "./accepted.ts";
+import type { AcceptedVersions } from "./accepted.ts";
 import type { AppState, CallResult } from "./app-state.ts";
 import * as codecs from "./codecs.ts";
 import type { AnyKeyKind, BackedUpLog, KeyKind, RestoreRules } from "./key-kind.ts";
 import { type Letter, letterId } from "./letters.ts";
 import type { TimerNames } from "./named-timers.ts";
 import {
-  type Control,
   type Delay,
+  type HandlerControl,
   type HandlerProgress,
   type LogCursor,
   type NewestVersion,
-  type Pending,
+  type PendingWork,
   type Timer,
   timerId,
 } from "./state.ts";
@@ -60,7 +60,7 @@ export const keyTable = {
     ...shared,
     backup: "as-control",
     restore: "as-control",
-  } satisfies KeyKind<Control, "as-control">,
+  } satisfies KeyKind<HandlerControl, "as-control">,
 
   /** It is not restored itself, but its passes decide the cursors of the logs that they have not reached. */
   progress: {
@@ -92,7 +92,7 @@ export const keyTable = {
     usage: "free",
     backup: { takes: (_, { incarnation }) => !incarnation.deleted },
     restore: { when: "with-cursor", idOf: () => null },
-  } satisfies KeyKind<Accepted>,
+  } satisfies KeyKind<AcceptedVersions>,
 
   state: {
     codec: codecs.appState,
@@ -128,7 +128,7 @@ export const keyTable = {
     // Suppose that a salvage lacks the page with a log's tail and its last record, but has that record's
     // result. If the log ended before the record, the next call would get its position, and so its result.
     backup: { takes: () => true, reached: ({ seq }) => seq + 1 },
-    restore: { when: "before-cursor", idOf: ({ seq }) => sortable(seq) },
+    restore: { when: "before-cursor", idOf: ({ seq }) => sortableNumber(seq) },
   } satisfies KeyKind<CallResult>,
 
   pending: {
@@ -140,7 +140,7 @@ export const keyTable = {
     usage: "charged",
     backup: "as-cursor",
     restore: "as-cursor",
-  } satisfies KeyKind<Pending, "as-cursor">,
+  } satisfies KeyKind<PendingWork, "as-cursor">,
 
   timer: {
     codec: codecs.timer,
@@ -197,7 +197,7 @@ export type OutlivingKind = NamesWith<{ owner: "log"; deletion: "keeps" }>;
 export type RestoredKind = NamesWith<{ restore: object }>;
 
 /** A row, for code that treats all kinds alike. An incomplete row fails to compile here. */
-export const rowOf = (name: KindName): AnyKeyKind => keyTable[name];
+export const keyKindNamed = (name: KindName): AnyKeyKind => keyTable[name];
 
 export const restoreRulesOf = (name: RestoredKind): RestoreRules<object> => keyTable[name];
 
@@ -205,9 +205,10 @@ export const kindNames = Object.keys(keyTable) as readonly KindName[];
 
 /** The kinds that outlive their logs, so that an erasure and a split have to look for them. */
 export const outlivingKinds = kindNames.filter(
-  (name): name is OutlivingKind => rowOf(name).split === "moves" && rowOf(name).deletion === "keeps",
+  (name): name is OutlivingKind =>
+    keyKindNamed(name).split === "moves" && keyKindNamed(name).deletion === "keeps",
 );
 
 export const restoredKinds = kindNames.filter(
-  (name): name is RestoredKind => typeof rowOf(name).restore === "object",
+  (name): name is RestoredKind => typeof keyKindNamed(name).restore === "object",
 );

@@ -11,15 +11,15 @@
  */
 
 import { type Codec, decodeWith, encodeWith } from "../../base/packed.ts";
-import { sortable } from "../../base/sortable.ts";
+import { sortableNumber } from "../../base/sortable.ts";
 import { LAYER_LOG, LAYER_PREFIX } from "../../log/limits.ts";
 import type { LogView } from "../../log/view.ts";
 import {
   type KindName,
+  keyKindNamed,
   kindNames,
   type OutlivingKind,
   outlivingKinds,
-  rowOf,
   type ValueOf,
 } from "./key-table.ts";
 import type { Output } from "./state.ts";
@@ -47,7 +47,8 @@ export const sourceKeys = {
   /** The results of calls. The newest lies next to the state, so the two usually share a page. */
   results: (handler: string, log: string) => familyFor("result", handler, log),
   /** Each is in the index by due time, which is how it expires. */
-  result: (handler: string, log: string, seq: number) => familyFor("result", handler, log).at(sortable(seq)),
+  result: (handler: string, log: string, seq: number) =>
+    familyFor("result", handler, log).at(sortableNumber(seq)),
   state: (handler: string, log: string) => keyFor("state", handler, log),
 } as const;
 
@@ -115,7 +116,7 @@ export function keyFor<Name extends KindName>(
   handler = "",
   log = "",
 ): MetadataKey<ValueOf<Name>> {
-  const { owner, deletion } = rowOf(name);
+  const { owner, deletion } = keyKindNamed(name);
   if (owner === "shard") return storedKey(name, LAYER_LOG, name);
   if (deletion === "removes") return storedKey(name, log, sourcePrefix(handler) + name);
   return familyFor(name, handler).at(owner === "handler" ? handler : log);
@@ -127,7 +128,7 @@ export function familyFor<Name extends KindName>(
   handler = "",
   log = "",
 ): MetadataFamily<ValueOf<Name>> {
-  const { owner, deletion } = rowOf(name);
+  const { owner, deletion } = keyKindNamed(name);
   if (deletion === "removes")
     return new MetadataFamily(log, `${sourcePrefix(handler)}${name} `, codecOf(name));
   return new MetadataFamily(LAYER_LOG, owner === "log" ? `${name} ${handler} ` : `${name} `, codecOf(name));
@@ -142,7 +143,7 @@ export function storedKey<Name extends KindName>(
   return new MetadataKey(log, key, codecOf(name));
 }
 
-const codecOf = <Name extends KindName>(name: Name) => rowOf(name).codec as Codec<ValueOf<Name>>;
+const codecOf = <Name extends KindName>(name: Name) => keyKindNamed(name).codec as Codec<ValueOf<Name>>;
 
 /** Begins a handler's keys in a source log. */
 export const sourcePrefix = (handler: string): string => `${LAYER_PREFIX}${handler} `;
@@ -151,7 +152,7 @@ export const sourcePrefix = (handler: string): string => `${LAYER_PREFIX}${handl
 export function kindOfKey(log: string, key: string): KindName | null {
   const [first, second] = key.split(" ", 2);
   const [word, deletion] = log === LAYER_LOG ? [first, "keeps"] : [second, "removes"];
-  return kindNames.find((name) => name === word && rowOf(name).deletion === deletion) ?? null;
+  return kindNames.find((name) => name === word && keyKindNamed(name).deletion === deletion) ?? null;
 }
 
 /** The parts of a key that outlives its log. */
@@ -177,7 +178,7 @@ export function parseLogKey(key: string): LogKey | null {
 export const logOfKey = (key: string): string => parseLogKey(key)?.log ?? "";
 
 /** The outputs that wait in a key's value. */
-export function outputsIn({ kind }: LogKey, value: Uint8Array): readonly Output[] {
-  const { codec, erasure } = rowOf(kind);
+export function pendingOutputsIn({ kind }: LogKey, value: Uint8Array): readonly Output[] {
+  const { codec, erasure } = keyKindNamed(kind);
   return typeof erasure === "string" ? [] : erasure.outputsIn(decodeWith(codec, value));
 }

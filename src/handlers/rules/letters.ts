@@ -1,5 +1,5 @@
 /** Dead letters and their ids. */
-import { sortable } from "../../base/sortable.ts";
+import { sortableNumber } from "../../base/sortable.ts";
 import type { Output, Timer } from "./state.ts";
 
 /**
@@ -41,7 +41,7 @@ export const emissionOf = ({ emits, replayedAt }: Emission): Emission =>
  * The letter that replaces an open one. Suppose that a record becomes a dead letter, and fails again in a
  * replay. The outputs of its first run were never stored, so a retry must still emit them, with their ids.
  */
-export function reopened(before: Letter | null, letter: Letter): Letter {
+export function reopenLetter(before: Letter | null, letter: Letter): Letter {
   const { replayedAt: _, ...rest } = letter;
   return before?.emits ? { ...rest, ...emissionOf(before) } : letter;
 }
@@ -51,7 +51,7 @@ export const LETTER_COPY_BYTES_MAX = 8_192;
 
 /** The prefix of the ids of a log's letters, or of those for the record `seq`. */
 export const letterPrefix = (log: string, seq?: number): string =>
-  seq === undefined ? `${log} ` : `${log} ${sortable(seq)} `;
+  seq === undefined ? `${log} ` : `${log} ${sortableNumber(seq)} `;
 
 /** An id includes the timestamp, because a position can be used again after an older backup is restored. */
 export const letterId = ({ log, seq, origin, timestamp }: Letter): string =>
@@ -62,7 +62,7 @@ export const logOfLetter = (id: string): string => id.slice(0, id.indexOf(" "));
 /** A letter to open or update. Null closes it. */
 export type LetterChange = readonly [id: string, letter: Letter | null];
 
-export const opening = (letter: Letter): LetterChange => [letterId(letter), letter];
+export const openLetterChange = (letter: Letter): LetterChange => [letterId(letter), letter];
 
 const withoutRecord = { count: 1, timestamp: null, record: null, output: null, attempts: 0, emits: false };
 
@@ -85,10 +85,10 @@ export function gapLetter(
  * The origin of a timer's letter, which includes the timer's id. Suppose that another shard has stored the
  * record, its answer is lost, and the clock jumps by a week. The letter's retry must have the same producer.
  */
-export const timerOrigin = ({ output, id }: Timer): string => `~${sortable(output.seq)}.timer.${id}`;
+export const timerOrigin = ({ output, id }: Timer): string => `~${sortableNumber(output.seq)}.timer.${id}`;
 
 /** The id in an origin from `timerOrigin`, or null for any other. */
-export const timerIdIn = (origin: string): string | null => origin.split(".timer.")[1] ?? null;
+export const parseTimerOrigin = (origin: string): string | null => origin.split(".timer.")[1] ?? null;
 
 /** This letter has no output. A retry could only append it to a new log, whose state never set that timer. */
 export function expiredTimerLetter(timer: Timer, error: string, failedAt: number): Letter {
@@ -97,7 +97,7 @@ export function expiredTimerLetter(timer: Timer, error: string, failedAt: number
     ...withoutRecord,
     log,
     seq: output.seq,
-    origin: `~${sortable(output.seq)}.${timer.id}`,
+    origin: `~${sortableNumber(output.seq)}.${timer.id}`,
     error,
     failedAt,
   };

@@ -63,14 +63,14 @@ export interface TimerTag extends Pick<LiveTimer, "name" | "generation"> {
   readonly wasSkipped: boolean;
 }
 
-export const taggedId = (id: string, { name, generation }: LiveTimer): string =>
+export const addTimerTag = (id: string, { name, generation }: LiveTimer): string =>
   `${id}#${name}#${generation}`;
 
 /** The part of an `outputId` from which handlers derive ids. A generation can differ after a restore. */
-export const untaggedId = (outputId: string): string => outputId.replace(/#.*/, "");
+export const stripTimerTag = (outputId: string): string => outputId.replace(/#.*/, "");
 
 /** Returns null for any other output. */
-export function tagOf(outputId = ""): TimerTag | null {
+export function parseTimerTag(outputId = ""): TimerTag | null {
   const [id = "", name, generation, skipped] = outputId.split("#");
   if (name === undefined || generation === undefined) return null;
   const tick = id.includes("@") ? Number.parseInt(id, 10) : null;
@@ -95,14 +95,17 @@ export const isSameTimer = (a: Generation, b: Generation): boolean =>
  * Whether the handler gets a record of its own timer. Suppose that it begins again in an old log. It sets
  * each timer again, which then repeats a tick that the log already has. So a tick must also be new.
  */
-export function isLive(tag: TimerTag, timers: readonly LiveTimer[]): boolean {
+export function isTimerLive(tag: TimerTag, timers: readonly LiveTimer[]): boolean {
   const timer = timers.find((one) => isSameTimer(one, tag));
   if (timer === undefined) return false;
   return timer.lastTick === null ? tag.tick === null : tag.wasSkipped || (tag.tick ?? 0) > timer.lastTick;
 }
 
 /** The timers once a live record is handled. One that does not repeat gives up its name. */
-export function afterHandling({ name, tick }: TimerTag, timers: readonly LiveTimer[]): readonly LiveTimer[] {
+export function timersAfterHandling(
+  { name, tick }: TimerTag,
+  timers: readonly LiveTimer[],
+): readonly LiveTimer[] {
   if (tick === null) return timers.filter((one) => one.name !== name);
   return timers.map((one) =>
     one.name === name ? { ...one, lastTick: Math.max(one.lastTick ?? 0, tick) } : one,
@@ -110,5 +113,5 @@ export function afterHandling({ name, tick }: TimerTag, timers: readonly LiveTim
 }
 
 /** The timer for the retry of a dead letter, which may be a tick that later ones have overtaken. */
-export const forRetry = (timer: LiveTimer): LiveTimer =>
+export const timerForRetry = (timer: LiveTimer): LiveTimer =>
   timer.lastTick === null ? timer : { ...timer, lastTick: 0 };

@@ -32,13 +32,21 @@ export function outboxProducer(handler: string, nonce: string, source: Incarnati
  * keeping a counter for every target. Epochs are derived from the Raft index, which keeps growing across
  * elections and splits.
  */
-export function outboxOf(outputs: readonly Output[], producer: string, index: number, now: number): Outbox {
+export function createOutbox(
+  outputs: readonly Output[],
+  producer: string,
+  index: number,
+  now: number,
+): Outbox {
   const numbered = outputs.map((output, at) => ({ ...output, epoch: index * EPOCHS_PER_OUTBOX + at }));
   return { decidedAt: now, producer, outputs: numbered, retry: null };
 }
 
 /** The append that delivers an output. A log that it creates is untyped, as later outputs may not be JSON. */
-export function appendOf(output: Output, producer: { id: string; epoch: number } | null): AppendCommand {
+export function outputAppendCommand(
+  output: Output,
+  producer: { id: string; epoch: number } | null,
+): AppendCommand {
   return appendCommand(output.log, output, {
     producer: producer && { ...producer, seq: 0 },
     contentType: output.isJson ? JSON_TYPE : null,
@@ -48,12 +56,12 @@ export function appendOf(output: Output, producer: { id: string; epoch: number }
 }
 
 /** An output that is `refused` becomes a dead letter. One that is `delayed` is sent again. */
-export type Verdict =
+export type DeliveryOutcome =
   | { readonly kind: "stored" }
   | { readonly kind: "refused" | "delayed"; readonly why: string };
 
 /** Interprets the answer to an append. A string says why there is no outcome. */
-export function verdictOn(answer: Outcome | string): Verdict {
+export function deliveryOutcomeOf(answer: Outcome | string): DeliveryOutcome {
   if (typeof answer === "string") return { kind: "delayed", why: answer };
   if (answer.kind !== "refused") return { kind: "stored" };
   const { reason: why } = answer.refusal;
@@ -82,5 +90,5 @@ export function verdictOn(answer: Outcome | string): Verdict {
  * down for a week before recording that. By then the target may have trimmed the records and forgotten their
  * producer. The check leaves a margin of one day.
  */
-export const mayBeForgotten = (decidedAt: number, now: number): boolean =>
+export const mayDeliverTwice = (decidedAt: number, now: number): boolean =>
   now - decidedAt > PRODUCER_MEMORY_MS * (6 / 7);

@@ -34,7 +34,7 @@ export function matchesGlob(pattern: string, path: string): boolean {
  * This runs the patterns side by side as automata (the subset construction). A pattern's state is the set of
  * its segments that could come next. Segments that no pattern names all behave alike, so "" stands for them.
  */
-export function hasPath(inside: readonly string[], outside: readonly string[]): boolean {
+export function somePathMatches(inside: readonly string[], outside: readonly string[]): boolean {
   const patterns = [...inside, ...outside].map((pattern) => pattern.split("/"));
   const alphabet = new Set(["", ...patterns.flat().filter((segment) => !isWild(segment))]);
   const first = patterns.map((wanted) => ({ wanted, positions: pastGlobstars(wanted, [0]) }));

@@ -5,13 +5,13 @@
  * A handler only gets committed records, and gets them in order. If records that it should have handled were
  * trimmed, the plan reports a gap instead of skipping them silently.
  */
-import { isInForce } from "../../log/metadata.ts";
+import { isLeaseValid } from "../../log/metadata.ts";
 import { slotOfLog } from "../../log/slot.ts";
 import type { Incarnation } from "../../log/view.ts";
 import { PARKED } from "./due.ts";
 import type { Declaration } from "./invocation.ts";
 import { matchesGlob } from "./pattern.ts";
-import type { Control, Cursor, Delay, RetryState } from "./state.ts";
+import type { Cursor, Delay, HandlerControl, RetryState } from "./state.ts";
 
 export type PlannedStep =
   | { readonly kind: "idle" | "deliver" | "redrive" | "seek" | "end-replay" | "gap" }
@@ -19,14 +19,14 @@ export type PlannedStep =
   | { readonly kind: "invoke"; readonly until: number };
 
 /** The records that a handler can get now. */
-export interface Available {
+export interface AvailableRecords {
   readonly earliest: number;
   /** 0 if the log is deleted, is being restored, or no longer matches the pattern. */
   readonly tail: number;
 }
 
 /** Whether a handler gets the records of a log. The names of system logs begin with `_`. */
-export const handles = ({ pattern }: Pick<Declaration, "pattern">, log: string): boolean =>
+export const handlesLog = ({ pattern }: Pick<Declaration, "pattern">, log: string): boolean =>
   !log.startsWith("_") && matchesGlob(pattern, log);
 
 /**
@@ -36,11 +36,11 @@ export const handles = ({ pattern }: Pick<Declaration, "pattern">, log: string):
  */
 const DEPLOYMENT_MS = 60_000;
 
-/** See `Control.from`. */
+/** See `HandlerControl.from`. */
 export const startTime = ({ from }: Declaration, createdAt: number): number =>
   from === "tail" ? createdAt : (from ?? 0);
 
-export function firstControl(handler: Declaration, secret: string, now: number): Control {
+export function initialControl(handler: Declaration, secret: string, now: number): HandlerControl {
   const createdAt = Math.max(0, now - DEPLOYMENT_MS);
   return {
     createdAt,
@@ -56,15 +56,17 @@ export function firstControl(handler: Declaration, secret: string, now: number):
 }
 
 /** The secret from which the ids of a log's records are derived. */
-export function secretOf(control: Control, incarnation: Incarnation): string {
+export function recordIdSecret(control: HandlerControl, incarnation: Incarnation): string {
   const slot = slotOfLog(incarnation);
   // The first secret also covers all earlier slots.
   return control.secrets.findLast(([first], at) => first <= slot || at === 0)?.[1] ?? "";
 }
 
 /** A retry state, unless an operator has resumed the handler since. */
-export const unlessResumed = (retry: RetryState | null, { resumedAt }: Control): RetryState | null =>
-  retry?.resumedAt === resumedAt ? retry : null;
+export const retryUnlessResumed = (
+  retry: RetryState | null,
+  { resumedAt }: HandlerControl,
+): RetryState | null => (retry?.resumedAt === resumedAt ? retry : null);
 
 /** The failure that holds a log up, if any. */
 export const blockingRetry = ({ outbox, retry }: Cursor): RetryState | null => outbox?.retry ?? retry;
@@ -80,18 +82,23 @@ export function hasWork({ position, replay, outbox, redrives }: Cursor, tail: nu
 }
 
 /** How long the work in a log must wait, or null. Outputs are delivered even while the handler is paused. */
-export function waitOf(cursor: Cursor, control: Control): Delay | null {
-  if (cursor.outbox !== null) return unlessResumed(cursor.outbox.retry, control)?.backoff ?? null;
+export function cursorDelay(cursor: Cursor, control: HandlerControl): Delay | null {
+  if (cursor.outbox !== null) return retryUnlessResumed(cursor.outbox.retry, control)?.backoff ?? null;
   if (control.isPaused) return PARKED;
-  const retry = cursor.redrives.length > 0 ? null : unlessResumed(cursor.retry, control);
+  const retry = cursor.redrives.length > 0 ? null : retryUnlessResumed(cursor.retry, control);
   return retry && (retry.backoff ?? PARKED);
 }
 
-export function nextStep(cursor: Cursor, control: Control, records: Available, now: number): PlannedStep {
+export function nextStep(
+  cursor: Cursor,
+  control: HandlerControl,
+  records: AvailableRecords,
+  now: number,
+): PlannedStep {
   const { position, notBefore, suspects, replay } = cursor;
   if (!hasWork(cursor, records.tail)) return { kind: "idle" };
-  const delay = waitOf(cursor, control);
-  if (delay !== null && isInForce(delay, now)) return { kind: "wait", delay };
+  const delay = cursorDelay(cursor, control);
+  if (delay !== null && isLeaseValid(delay, now)) return { kind: "wait", delay };
   if (cursor.outbox !== null) return { kind: "deliver" };
   if (cursor.redrives.length > 0) return { kind: "redrive" };
   if (replay !== null && position >= replay.until) return { kind: "end-replay" };

@@ -1,23 +1,23 @@
 /** Where a handler is in one log: at its cursor, at its first record, or where a replay has moved it. */
 
 import { isImported } from "../../log/epochs.ts";
-import { isIncomplete } from "../../log/state.ts";
+import { isBeingRestored } from "../../log/state.ts";
 import type { Incarnation } from "../../log/view.ts";
-import { handles } from "./plan.ts";
+import { handlesLog } from "./plan.ts";
 import {
   blankCursor,
-  type Control,
   type Cursor,
+  type HandlerControl,
   type HandlerProgress,
   type LogCursor,
-  type Pending,
+  type LogScan,
+  type PendingWork,
   type Replay,
-  type Scan,
 } from "./state.ts";
 
 /** One log, as a handler sees it. */
 export interface HandlerSource {
-  readonly control: Control;
+  readonly control: HandlerControl;
   /** The newest incarnation of the log's name, deleted or not. */
   readonly incarnation: Incarnation;
   readonly tail: number;
@@ -28,12 +28,12 @@ export interface HandlerSource {
 type Passes = Pick<HandlerProgress, "scans" | "replay">;
 
 /** Whether a handler can get records from this incarnation. */
-export const isReadable = (log: Incarnation): boolean => !log.deleted && !isIncomplete(log);
+export const isReadable = (log: Incarnation): boolean => !log.deleted && !isBeingRestored(log);
 
-const hasScanned = ({ after }: Scan, name: string): boolean => after === null || name <= after;
+const hasScanned = ({ after }: LogScan, name: string): boolean => after === null || name <= after;
 
 /** Joins what is stored for the incarnation `log` and for its name. */
-export function joinCursor(log: number, stored: LogCursor | null, pending: Pending | null): Cursor {
+export function joinCursor(log: number, stored: LogCursor | null, pending: PendingWork | null): Cursor {
   const { outbox, redrives } = pending ?? blankCursor;
   return stored === null ? { ...blankCursor, outbox, redrives } : { ...stored, log, outbox, redrives };
 }
@@ -42,14 +42,15 @@ export function joinCursor(log: number, stored: LogCursor | null, pending: Pendi
  * Where a handler starts in a log that it has not seen before. It is owed all records of a log that is new
  * enough, and reports those that are already trimmed. A `from` of 0 means the earliest record that still
  * exists, so such a handler doesn't report what was lost before it was created. A state would lack those
- * records, so a handler with state always meets the gap: see `afterGap`.
+ * records, so a handler with state always meets the gap: see `effectsOfGap`.
  */
 function firstPosition(source: HandlerSource, { scans }: Passes): Pick<Cursor, "position" | "notBefore"> {
   const { name, state } = source.incarnation;
   const { from, createdAt, hasState } = source.control;
   if (hasState && isImported(state)) return { position: state.start, notBefore: 0 };
   // A pass gives a cursor to each log that it finds. So this one is newer, whatever a slow clock says.
-  const isNew = state.restored === null && scans.some((one) => handles(one, name) && hasScanned(one, name));
+  const isNew =
+    state.restored === null && scans.some((one) => handlesLog(one, name) && hasScanned(one, name));
   const isOwedWhole = isNew || state.createdAt >= (from || (hasState ? 0 : createdAt));
   return isOwedWhole ? { position: state.start, notBefore: 0 } : startOf({ timestamp: from }, source);
 }
@@ -64,25 +65,29 @@ function startOf(from: Replay["from"], source: HandlerSource): Pick<Cursor, "pos
 }
 
 /** What is left of a cursor when its log has ended. */
-export const withoutLog = ({ outbox, redrives }: Cursor): Cursor => ({ ...blankCursor, outbox, redrives });
+export const cursorAfterLogEnd = ({ outbox, redrives }: Cursor): Cursor => ({
+  ...blankCursor,
+  outbox,
+  redrives,
+});
 
 /** Whether a replay of all logs has still to scan this one. */
 const awaitsReplay = ({ replay }: Passes, name: string): boolean =>
-  replay !== null && !hasScanned(replay, name) && handles(replay, name);
+  replay !== null && !hasScanned(replay, name) && handlesLog(replay, name);
 
 /** A log's cursor, for its current incarnation and with any pending replay. Returns `stored` if it can. */
 export function currentCursor(stored: Cursor, source: HandlerSource, passes: Passes): Cursor {
   const { id, name } = source.incarnation;
   if (!isReadable(source.incarnation)) return stored;
   const cursor =
-    stored.log === id ? stored : { ...withoutLog(stored), log: id, ...firstPosition(source, passes) };
+    stored.log === id ? stored : { ...cursorAfterLogEnd(stored), log: id, ...firstPosition(source, passes) };
   if (awaitsStart(cursor, source)) return withoutReplay(cursor);
   if (source.control.hasState) return withStateStart(withoutReplay(cursor));
   const { replay } = passes;
   if (replay === null || cursor.replayedAt >= replay.at || !awaitsReplay(passes, name)) return cursor;
   // A replay of all logs only moves back. It must not skip the backlog of a log that is behind.
-  const movesBack = repeatedBy(replay.from, cursor, source) > 0;
-  return movesBack ? replayed(cursor, replay, source) : { ...cursor, replayedAt: replay.at };
+  const movesBack = countReplayed(replay.from, cursor, source) > 0;
+  return movesBack ? cursorAfterReplay(cursor, replay, source) : { ...cursor, replayedAt: replay.at };
 }
 
 /**
@@ -111,21 +116,22 @@ const withStateStart = (cursor: Cursor): Cursor =>
 /** A handler can gain state during a replay. That ends the replay, or only some old records would count. */
 function withoutReplay(cursor: Cursor): Cursor {
   if (cursor.replay === null) return cursor;
-  return { ...withoutLog(cursor), log: cursor.log, position: reachedBy(cursor) };
+  return { ...cursorAfterLogEnd(cursor), log: cursor.log, position: firstUnseenSeq(cursor) };
 }
 
 /** The first record that the handler has never got. */
-export const reachedBy = ({ position, replay }: Cursor): number => Math.max(position, replay?.until ?? 0);
+export const firstUnseenSeq = ({ position, replay }: Cursor): number =>
+  Math.max(position, replay?.until ?? 0);
 
 /** How many records a replay would repeat. */
-export const repeatedBy = (from: Replay["from"], { position }: Cursor, source: HandlerSource): number =>
+export const countReplayed = (from: Replay["from"], { position }: Cursor, source: HandlerSource): number =>
   Math.max(0, position - startOf(from, source).position);
 
 /**
  * The position just after what a log fails at: one record, or a gap. Null if neither fails. If a log waits
  * for a migration or a runner, a skip would lose a good record, and repair nothing.
  */
-export function afterFailure(cursor: Cursor, source: HandlerSource): number | null {
+export function positionAfterFailure(cursor: Cursor, source: HandlerSource): number | null {
   if (awaitsStart(cursor, source)) return null;
   const { position, retry } = cursor;
   const isAtFault = retry !== null && (retry.attempts > 0 || retry.backoff === null);
@@ -134,14 +140,18 @@ export function afterFailure(cursor: Cursor, source: HandlerSource): number | nu
 
 /** Whether a move passes just what a log fails at. A running state allows this and `appliesOldCall`. */
 export const skipsFailure = (from: Replay["from"], cursor: Cursor, source: HandlerSource): boolean =>
-  "seq" in from && from.seq === afterFailure(cursor, source);
+  "seq" in from && from.seq === positionAfterFailure(cursor, source);
 
-/** Whether an operator asks for the call at which a log has stopped: see `Accepted.firstCall`. */
+/** Whether an operator asks for the call at which a log has stopped: see `AcceptedVersions.firstCall`. */
 export const appliesOldCall = (from: Replay["from"], { position, retry }: Cursor): boolean =>
   "seq" in from && from.seq === position && retry?.reason === "old-call";
 
 /** Moves a cursor back, or forward past some records. Only a move forward is allowed during a replay. */
-export function replayed(cursor: Cursor, { at, from, emits }: Replay, source: HandlerSource): Cursor {
+export function cursorAfterReplay(
+  cursor: Cursor,
+  { at, from, emits }: Replay,
+  source: HandlerSource,
+): Cursor {
   const start = startOf(from, source);
   const until = cursor.position;
   const replay = start.position < until ? { at, until, emits } : cursor.replay;

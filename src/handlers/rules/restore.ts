@@ -8,16 +8,16 @@
 
 import {
   CodecError,
-  listOf,
+  listCodec,
   nullable,
-  objectOf,
-  pairOf,
+  objectCodec,
+  pairCodec,
   toBoolean,
   toBytes,
   toText,
 } from "../../base/packed.ts";
 import { type RestoredKind, restoredKinds } from "./key-table.ts";
-import type { Control } from "./state.ts";
+import type { HandlerControl } from "./state.ts";
 
 /** The value of a `LayerStep`: some of what one handler had in the log. */
 export interface HandlerStep {
@@ -35,10 +35,10 @@ export type StepValue = readonly [kind: RestoredKind, value: Uint8Array];
 /** Each value of a step may become an entry, and they all form one transaction. */
 export const STEP_VALUES_MAX = 100;
 
-export const handlerStepCodec = objectOf<HandlerStep>({
+export const handlerStepCodec = objectCodec<HandlerStep>({
   handler: toText,
   hasTargets: toBoolean,
-  values: listOf(pairOf(toRestoredKind, toBytes)),
+  values: listCodec(pairCodec(toRestoredKind, toBytes)),
   cursor: nullable(toBytes),
 });
 
@@ -52,17 +52,21 @@ function toRestoredKind(field: unknown): RestoredKind {
  * The control to write at the beginning or the end of a restore. The end has the higher stamp, so a repeated
  * beginning can't pause the handler again.
  */
-export function controlAt(phase: "begin" | "end", control: Control): Control {
+export function controlForRestorePhase(phase: "begin" | "end", control: HandlerControl): HandlerControl {
   if (phase === "begin") return { ...control, isPaused: true, changedAt: control.changedAt + 1 };
   // The logs with a backlog were parked during the pause, and only a resume brings them back.
   return { ...control, resumedAt: control.changedAt + 2, changedAt: control.changedAt + 2 };
 }
 
 /** Equal secrets mean that two controls have the same origin, so their stamps can be compared. */
-export const hasSameOrigin = (a: Control, b: Control): boolean => String(a.secrets) === String(b.secrets);
+export const hasSameOrigin = (a: HandlerControl, b: HandlerControl): boolean =>
+  String(a.secrets) === String(b.secrets);
 
 /** The control to store, or null to keep the current one. An operator's pause outlasts the restore. */
-export function restoredControl(present: Control | undefined, given: Control): Control | null {
+export function restoredControl(
+  present: HandlerControl | undefined,
+  given: HandlerControl,
+): HandlerControl | null {
   if (present === undefined) return given;
   if (hasSameOrigin(present, given)) return present.changedAt < given.changedAt ? given : null;
   if (!present.isPaused) return given;

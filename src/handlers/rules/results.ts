@@ -5,11 +5,11 @@
  * in one transaction (`handlers/leader/turns/commit.ts`).
  */
 
-import { sortable } from "../../base/sortable.ts";
+import { sortableNumber } from "../../base/sortable.ts";
 import { sliceBatch } from "../../log/records.ts";
 import type { Incarnation } from "../../log/view.ts";
 import { type CallResult, isCallTo } from "./app-state.ts";
-import type { Declaration, Handled, Job, RecordFailure } from "./invocation.ts";
+import type { Declaration, Job, JobProgress, RecordFailure } from "./invocation.ts";
 import {
   emissionOf,
   gapError,
@@ -18,15 +18,15 @@ import {
   type Letter,
   type LetterChange,
   letterId,
-  opening,
+  openLetterChange,
 } from "./letters.ts";
-import { handles } from "./plan.ts";
-import type { Control, Cursor, RetryState } from "./state.ts";
+import { handlesLog } from "./plan.ts";
+import type { Cursor, HandlerControl, RetryState } from "./state.ts";
 
 /** A handler and its source log, plus what the leader knows when a result arrives. */
 export interface ResultContext {
   readonly handler: Declaration;
-  readonly control: Control;
+  readonly control: HandlerControl;
   readonly incarnation: Incarnation;
   /** The leader's clock, in ms since the epoch. */
   readonly now: number;
@@ -35,18 +35,25 @@ export interface ResultContext {
 }
 
 /** What is committed together for one log. */
-export interface JobEffects extends Pick<Handled, "outputs" | "timers" | "liveTimers" | "state"> {
+export interface JobEffects extends Pick<JobProgress, "outputs" | "timers" | "liveTimers" | "state"> {
   readonly cursor: Cursor;
   readonly letters: readonly LetterChange[];
   readonly results: readonly CallResult[];
 }
 
 /** The effects of a step that changes nothing but the cursor. */
-export function onlyCursor(cursor: Cursor): JobEffects {
+export function cursorOnlyEffects(cursor: Cursor): JobEffects {
   return { cursor, outputs: [], timers: [], letters: [], state: null, results: [] };
 }
 
-export const isOnlyCursor = ({ outputs, timers, liveTimers, letters, state, results }: JobEffects): boolean =>
+export const changesOnlyCursor = ({
+  outputs,
+  timers,
+  liveTimers,
+  letters,
+  state,
+  results,
+}: JobEffects): boolean =>
   liveTimers === undefined &&
   state === null &&
   outputs.length + timers.length + letters.length + results.length === 0;
@@ -57,7 +64,11 @@ const BACKOFF_MS_MAX = 3_600_000;
  * The state after one more failure. The delay doubles up to 60 times the first one. After that it grows
  * with the length of the outage, so that a log that fails for days wakes its shard only once an hour.
  */
-export function failedAgain(before: RetryState | null, error: string, context: ResultContext): RetryState {
+export function retryAfterFailure(
+  before: RetryState | null,
+  error: string,
+  context: ResultContext,
+): RetryState {
   const { handler, control, now, random } = context;
   // A wait for a timer has no failures, and stays in an idle cursor. Days later, it is not this outage.
   const { since = now, failures = 0, attempts = 0 } = before?.failures ? before : {};
@@ -79,9 +90,13 @@ export function outageDelayMs(outageMs: number, random: number): number {
  * The state after a runner or another shard could not be reached. This uses up no attempt, and ignores the
  * handler's `retryDelay`, which is meant for its own failures and may be an hour.
  */
-export function unreachedAgain(before: RetryState | null, error: string, context: ResultContext): RetryState {
+export function retryAfterOutage(
+  before: RetryState | null,
+  error: string,
+  context: ResultContext,
+): RetryState {
   const { now, random } = context;
-  const failed = failedAgain(before, error, context);
+  const failed = retryAfterFailure(before, error, context);
   const ms = outageDelayMs(now - failed.since, random());
   return { ...failed, backoff: { until: now + ms, ms } };
 }
@@ -92,7 +107,12 @@ function movedTo(cursor: Cursor, position: number): Cursor {
   return { ...cursor, position, suspects, retry: null };
 }
 
-export function afterJob(before: Cursor, job: Job, handled: Handled, context: ResultContext): JobEffects {
+export function effectsOfJob(
+  before: Cursor,
+  job: Job,
+  handled: JobProgress,
+  context: ResultContext,
+): JobEffects {
   const { next, outputs, timers, liveTimers, state, failure } = handled;
   const givenUp = [...handled.skipped];
   let cursor = { ...movedTo(before, next), lostCalls: 0 };
@@ -107,11 +127,11 @@ export function afterJob(before: Cursor, job: Job, handled: Handled, context: Re
   );
   const letters = givenUp
     .filter((one) => !failedCalls.includes(one))
-    .map(({ seq, error }) => opening(letterOf(job, seq, error, context)));
+    .map(({ seq, error }) => openLetterChange(letterOf(job, seq, error, context)));
   if (replay !== null) {
     // Suppose that each tick of a monthly timer sets the next. A replay would begin one more series for each.
-    const outward = timers.filter(({ output }) => !handles(context.handler, output.log));
-    return { ...onlyCursor(cursor), outputs, timers: outward, letters };
+    const outward = timers.filter(({ output }) => !handlesLog(context.handler, output.log));
+    return { ...cursorOnlyEffects(cursor), outputs, timers: outward, letters };
   }
   const results = [...handled.results, ...failedCalls]
     .map((result) => ({ ...result, at: context.now }))
@@ -126,9 +146,9 @@ function afterFailure(cursor: Cursor, job: Job, failure: RecordFailure, context:
   const { error, cause, delayMs } = failure;
   // Each later record would fail in the same way. If that used up attempts, all would become dead letters.
   if (cause === "state" || cause === "version" || cause === "rollout")
-    return { ...cursor, retry: { ...unreachedAgain(cursor.retry, error, context), reason: cause } };
+    return { ...cursor, retry: { ...retryAfterOutage(cursor.retry, error, context), reason: cause } };
   const { retryDelayMs, maxRetries } = context.handler;
-  const failed = failedAgain(cursor.retry, error, context);
+  const failed = retryAfterFailure(cursor.retry, error, context);
   if (cause === "old-call") return { ...cursor, retry: { ...failed, reason: cause, backoff: null } };
   // Suppose that a handler takes its delay from a `Retry-After` header that is missing, and so asks for 0.
   // That would use up all retries at once, so `retryDelayMs` is the minimum. A failed batch needs no minimum,
@@ -152,9 +172,9 @@ function afterFailure(cursor: Cursor, job: Job, failure: RecordFailure, context:
 }
 
 /** The fields that the dead letters of a log's records share. */
-export const placeOf = ({ name, state }: Incarnation, seq: number, failedAt: number) => ({
+export const letterBaseFields = ({ name, state }: Incarnation, seq: number, failedAt: number) => ({
   log: name,
-  origin: sortable(state.createdAt),
+  origin: sortableNumber(state.createdAt),
   seq,
   failedAt,
 });
@@ -164,23 +184,26 @@ export const placeOf = ({ name, state }: Incarnation, seq: number, failedAt: num
  * be equal, because a fork that is restored without its source dates from its first inherited record.
  */
 export const isLetterOf = ({ origin }: Letter, { state }: Incarnation): boolean =>
-  origin >= sortable(state.createdAt);
+  origin >= sortableNumber(state.createdAt);
 
 /** Moves past records that are trimmed. The whole gap gets a single dead letter. */
 export function skipGap(before: Cursor, incarnation: Incarnation, until: number, now: number): JobEffects {
-  const letter = gapLetter(placeOf(incarnation, before.position, now), until, "were trimmed");
-  return { ...onlyCursor(movedTo(before, until)), letters: [opening(letter)] };
+  const letter = gapLetter(letterBaseFields(incarnation, before.position, now), until, "were trimmed");
+  return { ...cursorOnlyEffects(movedTo(before, until)), letters: [openLetterChange(letter)] };
 }
 
 /** Makes a log wait for an operator. */
 export const stopLog = (before: Cursor, error: string, context: ResultContext): JobEffects =>
-  onlyCursor({ ...before, retry: { ...failedAgain(before.retry, error, context), backoff: null } });
+  cursorOnlyEffects({
+    ...before,
+    retry: { ...retryAfterFailure(before.retry, error, context), backoff: null },
+  });
 
 /**
  * Handles records that were trimmed. A state would lack them, so it only goes on if someone has said so. An
  * explicit `from` does that for the start of a log. A forced trim moves the cursor itself, and leaves no gap.
  */
-export function afterGap(before: Cursor, context: ResultContext): JobEffects {
+export function effectsOfGap(before: Cursor, context: ResultContext): JobEffects {
   const { handler, incarnation, control, now } = context;
   const { start, earliest, createdAt } = incarnation.state;
   const stop = (advice: string): JobEffects =>
@@ -191,7 +214,7 @@ export function afterGap(before: Cursor, context: ResultContext): JobEffects {
     if (before.position > start) return stop(howToSkip);
     if (handler.from === null)
       return stop('To begin the state without them, set from: "earliest", and resume the handler.');
-    if (createdAt < control.createdAt) return onlyCursor(movedTo(begun, earliest));
+    if (createdAt < control.createdAt) return cursorOnlyEffects(movedTo(begun, earliest));
   }
   return handler.onFailure === "stop" ? stop(howToSkip) : skipGap(begun, incarnation, earliest, now);
 }
@@ -215,36 +238,43 @@ const CRASH_RETRIES_MIN = 10;
 /** Counts a call that may have been lost. `job` has the records that the call probably carried. */
 export function afterLostRpc(before: Cursor, job: Job, context: ResultContext): JobEffects {
   const lostCalls = before.lostCalls + 1;
-  if (lostCalls < LOST_RPCS_SUSPECT) return onlyCursor({ ...before, lostCalls });
+  if (lostCalls < LOST_RPCS_SUSPECT) return cursorOnlyEffects({ ...before, lostCalls });
   const suspects = { until: Math.max(before.suspects?.until ?? 0, endOfJob(job)), size: 1 };
   const suspect = { ...before, lostCalls, suspects };
-  if (lostCalls < LOST_RPCS_MAX) return onlyCursor(suspect);
+  if (lostCalls < LOST_RPCS_MAX) return cursorOnlyEffects(suspect);
   const nothing = { outputs: [], timers: [], state: null, results: [], skipped: [] };
   const failure = { error: CRASHED, cause: "record", delayMs: null } as const;
   const result = { kind: "handled", next: before.position, ...nothing, failure } as const;
   const handler = { ...context.handler, maxRetries: Math.max(context.handler.maxRetries, CRASH_RETRIES_MIN) };
-  const effects = afterJob(suspect, job, result, { ...context, handler });
-  // `afterJob` resets `lostCalls`. Keep the count while we are still at the same record, so that each further
-  // lost call is another failed attempt.
-  return effects.cursor.position === before.position ? onlyCursor({ ...effects.cursor, lostCalls }) : effects;
+  const effects = effectsOfJob(suspect, job, result, { ...context, handler });
+  // `effectsOfJob` resets `lostCalls`. Keep the count while we are still at the same record, so that each
+  // further lost call is another failed attempt.
+  return effects.cursor.position === before.position
+    ? cursorOnlyEffects({ ...effects.cursor, lostCalls })
+    : effects;
 }
 
 export type RedriveResult =
-  | Pick<Handled, "outputs" | "timers" | "liveTimers" | "state">
+  | Pick<JobProgress, "outputs" | "timers" | "liveTimers" | "state">
   | { readonly error: string };
 
 /**
  * Handles the result of a redrive, which is an operator's retry of a dead letter. A success closes the
  * letter. Otherwise it stays open, with the new error.
  */
-export function afterRedrive(before: Cursor, letter: Letter, result: RedriveResult, now: number): JobEffects {
+export function effectsOfRedrive(
+  before: Cursor,
+  letter: Letter,
+  result: RedriveResult,
+  now: number,
+): JobEffects {
   const id = letterId(letter);
   // `redrives` is a queue of id ranges. Move the first range past this letter, and drop it once it is empty.
   const redrives = before.redrives.map((range, at) => (at === 0 ? { ...range, after: id } : range));
   const cursor = { ...before, lostCalls: 0, redrives: redrives.filter(({ after, last }) => after < last) };
   if ("error" in result) {
     const failed = { ...letter, error: result.error, attempts: letter.attempts + 1, failedAt: now };
-    return { ...onlyCursor(cursor), letters: [opening(failed)] };
+    return { ...cursorOnlyEffects(cursor), letters: [openLetterChange(failed)] };
   }
   const { outputs, timers, liveTimers, state } = result;
   return {
@@ -271,7 +301,7 @@ function recordAt({ log, batches }: Job, seq: number) {
 function letterOf(job: Job, seq: number, error: string, { incarnation, now }: ResultContext): Letter {
   const { records, timestamp } = recordAt(job, seq);
   return {
-    ...placeOf(incarnation, seq, now),
+    ...letterBaseFields(incarnation, seq, now),
     count: 1,
     timestamp,
     record: records.length <= LETTER_COPY_BYTES_MAX ? records : null,

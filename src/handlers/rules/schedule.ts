@@ -72,7 +72,7 @@ export const isFarAhead = (timestamp: number, now: number): boolean => timestamp
  *
  * The runner's clock has no say. If it were behind, a tick that sets its timer again would repeat in a loop.
  */
-export function openingTick(schedule: Schedule, timestamp: number, after = timestamp): number {
+export function firstTickOfSeries(schedule: Schedule, timestamp: number, after = timestamp): number {
   const tick = firstTick(schedule, Math.ceil(isFarAhead(timestamp, after) ? after : timestamp));
   return tick > after ? tick : ticksAt(schedule, tick, after).next;
 }

@@ -27,7 +27,7 @@ export interface SeriesStep {
 }
 
 /** What happens if a series fires at `now`. Throws like `firstTick`. */
-export function stepAt({ at, repeat }: Series, now: number): SeriesStep {
+export function seriesStepAt({ at, repeat }: Series, now: number): SeriesStep {
   const { schedule, skipped } = repeat;
   if (skipped && Math.max(at, skipped.from) < skipped.until && now < repeat.tick) {
     const { tick, next } = ticksAt(schedule, skipped.from, Math.min(now, skipped.until - 1));
@@ -47,7 +47,7 @@ function goingOnAt(from: number, until: number, repeat: Repeat): Series {
 }
 
 /** When a series is due if the clock has come back to `now`. Null if it has no skipped tick left to fire. */
-export function dueAfterLeap({ skipped }: Repeat, now: number): number | null {
+export function dueAfterClockLeap({ skipped }: Repeat, now: number): number | null {
   const at = Math.max(now, skipped?.from ?? now);
   return skipped && at < skipped.until ? at : null;
 }
@@ -56,7 +56,7 @@ export function dueAfterLeap({ skipped }: Repeat, now: number): number | null {
  * The series that replaces `old`. Suppose that each tick sets its timer again. With the same schedule, the
  * new series must still know which ticks a leap has skipped, and which it has fired early.
  */
-export function replacing(old: Repeat, series: Series, now: number): Series {
+export function replaceSeries(old: Repeat, series: Series, now: number): Series {
   const { skipped } = old;
   const { schedule, tick } = series.repeat;
   if (!skipped || JSON.stringify(schedule) !== JSON.stringify(old.schedule)) return series;

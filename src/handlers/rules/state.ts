@@ -1,5 +1,5 @@
 /**
- * What a shard stores about its handlers (decisions 36 and 43). Each handler has one `Control` and one
+ * What a shard stores about its handlers (decisions 36 and 43). Each handler has one `HandlerControl` and one
  * `HandlerProgress`, and a `Cursor` in each log. `key-table.ts` lists all kinds.
  *
  * Times are in ms since the epoch. A *stamp* is an increasing number that orders the changes that operators
@@ -12,7 +12,7 @@ import type { Batch, LogId, SchemaVersion } from "../../log/types.ts";
 export const handlerNamePattern = /^[A-Za-z0-9][\w.-]{0,63}$/;
 
 /** The settings that apply to all logs of a handler. Each shard has its own copy, which operators change. */
-export interface Control {
+export interface HandlerControl {
   /** The handler should get every record of the logs that were created since this time. */
   readonly createdAt: number;
   /** The time at which the handler starts in a log that is new to it. 0 means the earliest record. */
@@ -45,9 +45,9 @@ export interface HandlerProgress {
   /** A random part of producer ids. Epochs are Raft indexes, and start over in a restored cluster. */
   readonly nonce: string;
   /** A pass for each pattern that the handler has had. The last one has the pattern that is in force. */
-  readonly scans: readonly Scan[];
+  readonly scans: readonly LogScan[];
   /** The last replay that an operator asked for. */
-  readonly replay: (Replay & Scan) | null;
+  readonly replay: (Replay & LogScan) | null;
   readonly counts: KeyCounts;
   /** The highest version of any state that was stored. */
   readonly stateVersion: number;
@@ -63,7 +63,7 @@ export interface HandlerProgress {
 }
 
 /** A pass over the logs of a pattern, in the order of their names. */
-export interface Scan {
+export interface LogScan {
   readonly pattern: string;
   /** The last name that was scanned: empty at the start, and null once the pass is complete. */
   readonly after: string | null;
@@ -73,7 +73,7 @@ export interface Scan {
 export interface KeyCounts {
   readonly letters: number;
   readonly timers: number;
-  /** The logs that are `Pending`. The next three numbers are parts of this one. */
+  /** The logs that are `PendingWork`. The next three numbers are parts of this one. */
   readonly waiting: number;
   readonly failing: number;
   readonly stopped: number;
@@ -151,7 +151,7 @@ export const blankCursor: Cursor = {
 };
 
 /** Stored for a name whose work has to wait, or is more than reading on. */
-export interface Pending extends Obligations {
+export interface PendingWork extends Obligations {
   /** Its key in the index by due time (`due.ts`). */
   readonly due: string;
   /** What it adds to `KeyCounts`. The cursor can't tell, because a split takes that away. */
@@ -180,7 +180,7 @@ export interface RetryState {
   readonly attempts: number;
   /** Null if the handler has stopped in this log, and waits for an operator. */
   readonly backoff: Delay | null;
-  /** `Control.resumedAt` at the time of the failure. */
+  /** `HandlerControl.resumedAt` at the time of the failure. */
   readonly resumedAt: number;
 }
 
@@ -203,7 +203,7 @@ export const waitReasons = [
 
 export type WaitReason = (typeof waitReasons)[number];
 
-/** A wait. It carries its length, so that a wrong clock can't make it much longer: see `isInForce`. */
+/** A wait. It carries its length, so that a wrong clock can't make it much longer: see `isLeaseValid`. */
 export interface Delay {
   readonly until: number;
   readonly ms: number;

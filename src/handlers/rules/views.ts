@@ -17,15 +17,15 @@ export const DISPUTE_MS = 60_000;
 const MODULUS = 2 ** 44 - 17;
 
 /** Only the application chooses the input, so a polynomial hash will do. SHA-256 would slow a cold start. */
-export function handlerView({ name, pattern, version, stateShape, expose }: Declaration): number {
+export function viewHashOf({ name, pattern, version, stateShape, expose }: Declaration): number {
   const text = JSON.stringify([name, pattern, version, stateShape?.initial.fields, expose?.state]);
   let hash = 0;
   for (let at = 0; at < text.length; at += 1) hash = (hash * 257 + text.charCodeAt(at)) % MODULUS;
   return hash;
 }
 
-export const viewsOf = (handlers: readonly Declaration[]): readonly number[] =>
-  handlers.filter(({ hasState }) => hasState).map(handlerView);
+export const viewHashesOf = (handlers: readonly Declaration[]): readonly number[] =>
+  handlers.filter(({ hasState }) => hasState).map(viewHashOf);
 
 /** The code that has sent a request. Runners, sessions, streams and other shards send no views. */
 interface Code {
@@ -34,7 +34,11 @@ interface Code {
 }
 
 /** What a shard knows after a request from `code`. Returns `known` itself if there is nothing to store. */
-export function afterRequest(known: NewestVersion, { version, views }: Code, now: number): NewestVersion {
+export function versionAfterRequest(
+  known: NewestVersion,
+  { version, views }: Code,
+  now: number,
+): NewestVersion {
   if (version > known.version) return { version, seenAt: now, ...(views && { views }) };
   if (views === undefined) return known;
   if (version < known.version) return afterOlderCode(known, views, now);
@@ -57,13 +61,13 @@ function afterOlderCode(known: NewestVersion, views: readonly number[], now: num
 }
 
 /** Whether all code that a shard knows of has this view. Without `version_metadata`, it knows of none. */
-export function isAgreed(known: NewestVersion | null, view: number): boolean {
+export function isViewAgreed(known: NewestVersion | null, view: number): boolean {
   if (known === null) return true;
   return known.views?.includes(view) === true && !known.dispute?.views.includes(view);
 }
 
 /** Whether a stored state needs neither a migration nor a new field. */
-export function hasShape(stored: StoredState, initial: StoredState): boolean {
+export function hasCurrentShape(stored: StoredState, initial: StoredState): boolean {
   const fields = new Set(stored.fields);
   return stored.version === initial.version && initial.fields.every((field) => fields.has(field));
 }

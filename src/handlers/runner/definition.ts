@@ -18,7 +18,7 @@ import {
   notNull,
 } from "../../client/arguments.ts";
 import type { LogRecord, RecordInput } from "../../client/codec.ts";
-import { type LogDefinition, type LogFamily, paramIn } from "../../client/log-definition.ts";
+import { type LogDefinition, type LogFamily, parseParamName } from "../../client/log-definition.ts";
 import { type Duration, toMs } from "../../client/options.ts";
 import { BATCH_RECORDS_MAX } from "../../log/limits.ts";
 import { LOOKS_LIKE_SECONDS, looksLikeSeconds } from "../../protocol/http/instant.ts";
@@ -26,7 +26,7 @@ import type { WorkerDeclaration } from "../isolate/declarations.ts";
 import { handlerNamePattern } from "../rules/state.ts";
 import { checkExposure, DEFAULT_CALL_BYTES, type Exposure } from "./expose.ts";
 import { type Migrations, stateShapeOf } from "./migration.ts";
-import { paramOf } from "./params.ts";
+import { logNameParam } from "./params.ts";
 import { stateJson } from "./state.ts";
 import type { EmitOptions, TimerSchedule } from "./timer-options.ts";
 
@@ -217,7 +217,7 @@ export type BatchContext<Bindings = unknown, Param extends string = string, Stat
 >;
 
 /** A handler with its function. */
-export interface Definition extends WorkerDeclaration {
+export interface HandlerDefinition extends WorkerDeclaration {
   readonly allowLoops: boolean;
   /** Whether a call that throws fails at once. */
   readonly failsFast: boolean;
@@ -273,17 +273,17 @@ function checkMigration({ state, version = 0, migrations = {} }: HandlerOptions)
     );
 }
 
-function startOf(from: HandlerOptions["from"]): Definition["from"] {
+function startOf(from: HandlerOptions["from"]): HandlerDefinition["from"] {
   if (from instanceof Date) return from.getTime();
   return from === "earliest" ? 0 : (from ?? null);
 }
 
 /** Checks a handler's options, and fills in the defaults. Throws a `TypeError`. */
-export function define(
+export function defineHandler(
   name: string,
   options: HandlerOptions,
-  { form, run }: Pick<Definition, "form" | "run">,
-): Definition {
+  { form, run }: Pick<HandlerDefinition, "form" | "run">,
+): HandlerDefinition {
   checkTypes(name, options, run);
   const { pattern: logs, params, schema = options.schema } = sourceOf(options.logs);
   const { from = "earliest", onFailure = "dead-letter", allowLoops = false, maxConcurrency, state } = options;
@@ -328,7 +328,7 @@ export function define(
     failsFast: options.maxRetries === undefined && onFailure !== "stop",
     hasState: state !== undefined,
     stateShape: state === undefined ? null : stateShapeOf(state, version, migrations),
-    paramsOf: (log) => Object.fromEntries(params.map(([param, at]) => [param, paramOf(log, at)])),
+    paramsOf: (log) => Object.fromEntries(params.map(([param, at]) => [param, logNameParam(log, at)])),
     run,
   };
 }
@@ -346,7 +346,7 @@ function sourceOf(logs: HandlerOptions["logs"]): Source {
   if (!("pattern" in logs)) return { pattern: logs.name, params: [], schema: logs.schema };
   const params: [string, number][] = [];
   const parts = logs.pattern.split("/").map((part, at) => {
-    const param = paramIn(part);
+    const param = parseParamName(part);
     if (param === undefined) return part;
     params.push([param, at]);
     return "*";

@@ -65,7 +65,11 @@ export const lacksSubrequests = ({ error }: RecordFailure): boolean =>
   /Too many (subrequests|API requests)/.test(error);
 
 /** Classifies the failure of a run with `count` records. */
-export function classify({ anything, wasOutage }: Thrown, count: number, failsFast: boolean): RecordFailure {
+export function classifyThrown(
+  { anything, wasOutage }: Thrown,
+  count: number,
+  failsFast: boolean,
+): RecordFailure {
   const failure = failureOf(anything);
   if (failure.cause === "rollout") return failure;
   const deservesRetry = wasOutage || anything instanceof RetryAfterError || lacksSubrequests(failure);

@@ -13,7 +13,7 @@ import { toBase64 } from "../../client/codec.ts";
 import { fingerprintOf } from "../../log/fingerprint.ts";
 import type { RawRecord } from "../../log/records.ts";
 import type { Job } from "../rules/invocation.ts";
-import { untaggedId } from "../rules/named-timers.ts";
+import { stripTimerTag } from "../rules/named-timers.ts";
 
 const utf8 = new TextEncoder();
 const sign = (key: string, text: string): Uint8Array => hmac(sha256, utf8.encode(key), utf8.encode(text));
@@ -32,7 +32,7 @@ type Identity = Pick<RawRecord, "outputId"> & { readonly seq: number; readonly t
  */
 export function recordKey({ log, secret }: Job, handler: string, record: Identity): string {
   const { outputId, seq, timestamp } = record;
-  if (outputId !== undefined) return bytesToHex(sign(untaggedId(outputId), `${handler} ${log}`));
+  if (outputId !== undefined) return bytesToHex(sign(stripTimerTag(outputId), `${handler} ${log}`));
   return bytesToHex(sign(secret, `${log} ${seq} ${timestamp}`));
 }
 

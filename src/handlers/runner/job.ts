@@ -9,28 +9,28 @@
  */
 
 import { isProblem } from "../../client/errors.ts";
-import type { After } from "../../isolate/timers.ts";
+import type { StartTimer } from "../../isolate/timers.ts";
 import type { PoolOptions } from "../../protocol/platform/node-options.ts";
-import { runAs } from "../isolate/running-handler.ts";
-import { schemasOf } from "../rules/accepted.ts";
+import { runAsHandler } from "../isolate/running-handler.ts";
+import { schemaVersionsOf } from "../rules/accepted.ts";
 import { RESULT_BYTES_MAX } from "../rules/app-state.ts";
 import {
   type Declaration,
-  type Handled,
   type Job,
+  type JobProgress,
   type RecordFailure,
   SLICE_STATE_BYTES,
   TIME_SLICE_MS,
 } from "../rules/invocation.ts";
-import { isLive } from "../rules/named-timers.ts";
-import { handles } from "../rules/plan.ts";
-import type { Definition, HandlerContext } from "./definition.ts";
+import { isTimerLive } from "../rules/named-timers.ts";
+import { handlesLog } from "../rules/plan.ts";
+import type { HandlerContext, HandlerDefinition } from "./definition.ts";
 import type { HandlerErrorSource } from "./error-listener.ts";
-import { classify, lacksSubrequests, OldCodeError, type Thrown } from "./errors.ts";
+import { classifyThrown, lacksSubrequests, OldCodeError, type Thrown } from "./errors.ts";
 import { OutputIds } from "./ids.ts";
 import { type JobTimers, RunTimers } from "./named-timers.ts";
-import { dueOf, invalid, Outputs, targetOf } from "./outputs.ts";
-import { type JobRecord, jobRecords, obstacleOf, validate } from "./records.ts";
+import { emitTargetOf, invalidOutputError, Outputs, parseDueOptions } from "./outputs.ts";
+import { type JobRecord, jobRecords, validateRecord, whyNotDeliverable } from "./records.ts";
 import type { Rollout } from "./rollout.ts";
 import { byteLength, JobState, resultJson } from "./state.ts";
 import { type RunnerUsage, Watchdog } from "./watchdog.ts";
@@ -43,7 +43,7 @@ export interface RunnerHost {
   /** All handlers in this code. Their versions go with the outputs. */
   readonly declarations: readonly Declaration[];
   readonly pool: Pick<PoolOptions, "connections" | "waitsMax">;
-  readonly after: After;
+  readonly after: StartTimer;
   /** The current time, in ms since the epoch. */
   now(): number;
   /** A counter that increases whenever the cluster can't serve the Worker's own client. */
@@ -53,7 +53,7 @@ export interface RunnerHost {
 
 /** How much the jobs of one invocation may compute. */
 export class TimeSlice {
-  /** How much JSON their runs have copied: see `Handled`. */
+  /** How much JSON their runs have copied: see `JobProgress`. */
   copiedBytes = 0;
   readonly #host: RunnerHost;
   readonly #endsAt: number;
@@ -89,7 +89,7 @@ interface Scope {
 }
 
 export class RunningJob {
-  readonly #handler: Definition;
+  readonly #handler: HandlerDefinition;
   readonly #job: Job;
   readonly #deps: Deps;
   /** Undefined until the first run. */
@@ -98,8 +98,8 @@ export class RunningJob {
   readonly #outputs: Outputs;
   #state: JobState | null = null;
   #timers: JobTimers;
-  readonly #results: Handled["results"][number][] = [];
-  readonly #skipped: Handled["skipped"][number][] = [];
+  readonly #results: JobProgress["results"][number][] = [];
+  readonly #skipped: JobProgress["skipped"][number][] = [];
   readonly #running: { readonly handler: string; isOver: boolean };
   readonly #first: number;
   #next: number;
@@ -107,12 +107,12 @@ export class RunningJob {
   #copiedBytes = 0;
   #failure: RecordFailure | null = null;
 
-  constructor(handler: Definition, job: Job, deps: Deps) {
+  constructor(handler: HandlerDefinition, job: Job, deps: Deps) {
     this.#handler = handler;
     this.#job = job;
     this.#deps = deps;
     this.#watchdog = new Watchdog({ ...deps, after: deps.host.after, timeoutMs: handler.timeoutMs });
-    this.#outputs = new Outputs(handler.name, schemasOf(deps.host.declarations));
+    this.#outputs = new Outputs(handler.name, schemaVersionsOf(deps.host.declarations));
     this.#timers = { live: job.liveTimers ?? [], added: [] };
     this.#running = { handler: handler.name, isOver: false };
     this.#first = job.batches[0]?.start ?? 0;
@@ -127,11 +127,11 @@ export class RunningJob {
     return outputs + this.#resultBytes + byteLength(this.#state?.changed?.json ?? "") + errors;
   }
 
-  async run(): Promise<Handled> {
+  async run(): Promise<JobProgress> {
     const { version } = this.#deps.host;
     const timersBefore = this.#timers;
     try {
-      if (this.#loadState()) await runAs(this.#running, () => this.#handleAll());
+      if (this.#loadState()) await runAsHandler(this.#running, () => this.#handleAll());
     } finally {
       this.#running.isOver = true;
       this.#watchdog.stop();
@@ -200,9 +200,9 @@ export class RunningJob {
     const batch: JobRecord[] = [];
     for (const input of jobRecords(this.#job, name)) {
       const { record, wantsResult } = input;
-      const isStale = input.timer !== null && !isLive(input.timer, this.#timers.live);
+      const isStale = input.timer !== null && !isTimerLive(input.timer, this.#timers.live);
       const isOmitted = isStale || omitted.has(record.seq);
-      const obstacle = isOmitted ? null : obstacleOf(input, this.#job, this.#handler);
+      const obstacle = isOmitted ? null : whyNotDeliverable(input, this.#job, this.#handler);
       if (form === "batch" && !wantsResult && !isOmitted && obstacle === null) {
         if (await this.#collect(input, batch)) continue;
         break;
@@ -226,7 +226,7 @@ export class RunningJob {
     const { rollout } = this.#deps;
     const thrown =
       schema &&
-      (await this.#attempt(() => this.#watchdog.watch(validate(record, schema, rollout, this.#meter))));
+      (await this.#attempt(() => this.#watchdog.watch(validateRecord(record, schema, rollout, this.#meter))));
     if (thrown) return batch.length === 0 && this.#fail(thrown, 1, false);
     batch.push(input);
     return this.#hasRoom;
@@ -240,7 +240,7 @@ export class RunningJob {
     const { record, wantsResult } = input;
     const { schema, form } = this.#handler;
     return this.#handle([input], wantsResult, async (run) => {
-      if (schema !== undefined) await validate(record, schema, this.#deps.rollout, this.#meter);
+      if (schema !== undefined) await validateRecord(record, schema, this.#deps.rollout, this.#meter);
       return run(form === "batch" ? [record] : record);
     });
   }
@@ -259,7 +259,7 @@ export class RunningJob {
     this.#meter(this.#state?.json.length ?? 0);
     const thrown = await this.#attempt(async () => {
       const context = this.#contextOf(scope, ids);
-      const run = (input: unknown) => runAs(this.#running, () => this.#handler.run(input, context));
+      const run = (input: unknown) => runAsHandler(this.#running, () => this.#handler.run(input, context));
       const returned = await this.#watchdog.watch(body(run));
       // Both checks can throw. The state is only saved after the second, and nothing can fail after that.
       const json = wantsResult ? resultJson(returned) : null;
@@ -292,10 +292,12 @@ export class RunningJob {
     return {
       emit: (target, record, options) => {
         if (scope.isOver) throw this.#lateOutput(seq);
-        const { name: log, schema } = targetOf(target);
-        const due = options === undefined ? null : dueOf(options, host.now());
-        if (due === null && typeof log === "string" && !handler.allowLoops && handles(handler, log))
-          throw invalid(`the handler would get its own output in ${log}. Set allowLoops if you want that`);
+        const { name: log, schema } = emitTargetOf(target);
+        const due = options === undefined ? null : parseDueOptions(options, host.now());
+        if (due === null && typeof log === "string" && !handler.allowLoops && handlesLog(handler, log))
+          throw invalidOutputError(
+            `the handler would get its own output in ${log}. Set allowLoops if you want that`,
+          );
         scope.emitted.add({ log, due, seq }, record, ids, schema, this.#meter);
       },
       setTimer: (name, record, schedule) => {
@@ -317,7 +319,7 @@ export class RunningJob {
 
   /** Logs the error as well. Nothing awaits the code that emitted, so nobody would see it otherwise. */
   #lateOutput(seq: number): Error {
-    const error = invalid("the handler has already returned. Await the work that emits");
+    const error = invalidOutputError("the handler has already returned. Await the work that emits");
     const line = `The handler ${this.#handler.name} lost an output at ${seq} of ${this.#job.log}:`;
     this.logError(line, error, seq);
     return error;
@@ -344,7 +346,7 @@ export class RunningJob {
     const records = count === 1 ? `record ${seq}` : `records ${seq} to ${seq + count - 1}`;
     const line = `The handler ${this.#handler.name} failed at ${records} of ${this.#job.log}:`;
     // Classify first. The application's listener gets the error, and may rename or redact it.
-    const failure = classify(thrown, count, failsFast);
+    const failure = classifyThrown(thrown, count, failsFast);
     this.logError(line, thrown.anything);
     // Earlier records have used up the subrequests. Leave this one to the next job, without counting a
     // failed attempt.

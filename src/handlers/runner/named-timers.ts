@@ -5,22 +5,29 @@ import type { RecordInput } from "../../client/codec.ts";
 import { type Duration, toMs } from "../../client/options.ts";
 import type { SearchMeter } from "../../client/schema.ts";
 import { recordBytes } from "../../log/records.ts";
-import { schemasIn, schemasOf } from "../rules/accepted.ts";
+import { schemaVersionsForLog, schemaVersionsOf } from "../rules/accepted.ts";
 import type { Declaration, Job, NewTimer } from "../rules/invocation.ts";
 import {
-  afterHandling,
+  addTimerTag,
   generationOf,
   type LiveTimer,
   TIMER_NAMES_MAX,
   TIMER_RECORD_BYTES_MAX,
-  taggedId,
   timerNamePattern,
+  timersAfterHandling,
 } from "../rules/named-timers.ts";
-import { INTERVAL_MS_MIN, openingTick } from "../rules/schedule.ts";
-import type { Definition } from "./definition.ts";
+import { firstTickOfSeries, INTERVAL_MS_MIN } from "../rules/schedule.ts";
+import type { HandlerDefinition } from "./definition.ts";
 import { NonRetryableError } from "./errors.ts";
 import { type OutputIds, repeatingTimerId } from "./ids.ts";
-import { checkedRecord, dueOf, InvalidOutput, TIMER_MS_MAX, timerRules, toOutput } from "./outputs.ts";
+import {
+  checkedRecord,
+  InvalidOutput,
+  parseDueOptions,
+  TIMER_MS_MAX,
+  timerRules,
+  toOutput,
+} from "./outputs.ts";
 import type { JobRecord } from "./records.ts";
 import type { EmitOptions, TimerSchedule } from "./timer-options.ts";
 
@@ -32,7 +39,7 @@ export interface JobTimers {
 }
 
 interface Run {
-  readonly handler: Definition;
+  readonly handler: HandlerDefinition;
   readonly job: Job;
   readonly host: { readonly declarations: readonly Declaration[]; now(): number };
   readonly ids: OutputIds;
@@ -52,7 +59,7 @@ export class RunTimers {
     this.timers = before;
     if (tag === null) return;
     const { added } = tag.tick === null ? without(before, tag.name) : before;
-    this.timers = { live: afterHandling(tag, before.live), added };
+    this.timers = { live: timersAfterHandling(tag, before.live), added };
   }
 
   set(name: string, given: RecordInput, options: TimerSchedule): void {
@@ -70,8 +77,8 @@ export class RunTimers {
       const id = timing.repeat ? repeatingTimerId(job, name) : ids.next(`${log} ${name}`, record);
       const output = toOutput({
         envelope: { log, seq: cause.seq, due: timing.due },
-        schemas: schemasIn(log, schemasOf(host.declarations)),
-        records: [{ ...record, emittedBy: handler.name, outputId: taggedId(id, timer) }],
+        schemas: schemaVersionsForLog(log, schemaVersionsOf(host.declarations)),
+        records: [{ ...record, emittedBy: handler.name, outputId: addTimerTag(id, timer) }],
         isJson: record.format === "json",
       });
       return { live: [...live, timer], added: [...added, { name, output, ...timing }] };
@@ -114,11 +121,12 @@ function timingOf(
   const { every, cron } = checkedOptions(options, scheduleRules);
   if (Object.values(options).filter((value) => value !== undefined).length !== 1)
     throw new Error("it needs exactly one of delay, at, every and cron");
-  if (every === undefined && cron === undefined) return { due: dueOf(options as EmitOptions, host.now()) };
+  if (every === undefined && cron === undefined)
+    return { due: parseDueOptions(options as EmitOptions, host.now()) };
 
   const schedule = cron === undefined ? { everyMs: intervalMs(every) } : { cron };
   try {
-    const tick = openingTick(schedule, timestamp, job.ticksAfter);
+    const tick = firstTickOfSeries(schedule, timestamp, job.ticksAfter);
     if (cron !== undefined) checkWeekdays(cron);
     return { due: { at: tick }, repeat: { schedule, tick } };
   } catch (error) {

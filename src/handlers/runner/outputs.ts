@@ -5,7 +5,7 @@
  */
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { aDate, aName, checkedOptions, either, type TypeRule } from "../../client/arguments.ts";
+import { aDate, aName, anyOfRules, checkedOptions, type TypeRule } from "../../client/arguments.ts";
 import type { LogRecord as ClientRecord, RecordInput } from "../../client/codec.ts";
 import { jsonTextOf } from "../../client/json-text.ts";
 import type { LogDefinition } from "../../client/log-definition.ts";
@@ -14,10 +14,16 @@ import { describeIssues, type SearchMeter, storedTextSync } from "../../client/s
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, CALL_HEADER, HEADERS_MAX } from "../../log/limits.ts";
 import { encodeRecords, type RawRecord, recordBytes } from "../../log/records.ts";
 import type { SchemaVersion } from "../../log/types.ts";
-import { blanksEnd, isHeaders, JSON_DEPTH_MAX, NONE, valueEnd } from "../../protocol/http/json-scanner.ts";
+import {
+  isHeaders,
+  JSON_DEPTH_MAX,
+  SCAN_FAILED,
+  valueEnd,
+  whitespaceEnd,
+} from "../../protocol/http/json-scanner.ts";
 import { isLogName } from "../../protocol/http/log-name.ts";
-import { schemasIn } from "../rules/accepted.ts";
-import type { Handled } from "../rules/invocation.ts";
+import { schemaVersionsForLog } from "../rules/accepted.ts";
+import type { JobProgress } from "../rules/invocation.ts";
 import type { Output } from "../rules/state.ts";
 import { NonRetryableError } from "./errors.ts";
 import { OUTPUT_ID_LENGTH, type OutputIds } from "./ids.ts";
@@ -47,7 +53,7 @@ const SCHEMA_FRAMING_BYTES = 40;
 const utf8 = new TextEncoder();
 const decoder = new TextDecoder();
 
-type Due = Handled["timers"][number]["due"];
+type Due = JobProgress["timers"][number]["due"];
 
 /** Where a record goes and when, and the record of the source log that emitted it. */
 interface Envelope {
@@ -94,7 +100,7 @@ export class Outputs {
     meter?: SearchMeter,
   ): void {
     const { log, due } = envelope;
-    if (!isLogName(log)) throw invalid(`${JSON.stringify(log)} is not a valid log name`);
+    if (!isLogName(log)) throw invalidOutputError(`${JSON.stringify(log)} is not a valid log name`);
     const record = checkedRecord(input, schema, log, meter);
     if (this.#count === BATCH_RECORDS_MAX) throw tooMuch(`${BATCH_RECORDS_MAX} records`);
     if (this.#bytes + recordBytes(record) > BATCH_BYTES_MAX) throw tooMuch(`${BATCH_BYTES_MAX} bytes`);
@@ -137,7 +143,7 @@ export class Outputs {
     const newest = this.#newest(envelope);
     const last = newest.get(key);
     if (last && last.records.length < BATCH_RECORDS_MAX && last.bytes + bytes <= BATCH_BYTES_MAX) return last;
-    const schemas = schemasIn(envelope.log, this.#schemas);
+    const schemas = schemaVersionsForLog(envelope.log, this.#schemas);
     const batch = { envelope, schemas, records: [], bytes: 0, isJson: true };
     newest.set(key, batch);
     this.#batches.push(batch);
@@ -168,7 +174,7 @@ export class Outputs {
     return this.#batches.filter(({ envelope }) => envelope.due === null).map(toOutput);
   }
 
-  toTimers(): Handled["timers"] {
+  toTimers(): JobProgress["timers"] {
     return this.#batches.flatMap((batch) => {
       const { due } = batch.envelope;
       return due === null ? [] : { output: toOutput(batch), due };
@@ -191,7 +197,7 @@ export const toOutput = ({
 });
 
 const aNumber: TypeRule = ["a number", (value) => typeof value === "number" && !Number.isNaN(value)];
-export const timerRules = { delay: either(aNumber, aName), at: either(aDate, aNumber) };
+export const timerRules = { delay: anyOfRules(aNumber, aName), at: anyOfRules(aDate, aNumber) };
 
 /** A Unix time in seconds looks like a day in 1970, and its timer would fire at once. */
 const AT_MIN = Date.UTC(1971, 0);
@@ -201,23 +207,26 @@ const signedMs = (delay: Duration): number =>
   typeof delay === "string" && delay.startsWith("-") ? -toMs(delay.slice(1) as Duration) : toMs(delay);
 
 /** Checks the options of `emit`. Times are rounded up, so that a timer is never early. */
-export function dueOf(options: EmitOptions, now: number): Due {
+export function parseDueOptions(options: EmitOptions, now: number): Due {
   const { delay, at } = checkedOptions(options, timerRules);
   // Suppose that `delay` comes from a field that a record lacks. The output must not be appended at once.
   if ((delay === undefined) === (at === undefined))
-    throw invalid("a timer needs exactly one of delay and at");
+    throw invalidOutputError("a timer needs exactly one of delay and at");
   const ms = Math.ceil(delay === undefined ? Number(at) : signedMs(delay));
   if (delay === undefined && ms < AT_MIN)
-    throw invalid(`at is ${ms}, which is before 1971. Use milliseconds since the epoch, not seconds`);
+    throw invalidOutputError(
+      `at is ${ms}, which is before 1971. Use milliseconds since the epoch, not seconds`,
+    );
   if ((delay === undefined ? ms - now : ms) > TIMER_MS_MAX)
-    throw invalid("a timer can be at most a year ahead");
+    throw invalidOutputError("a timer can be at most a year ahead");
   return delay === undefined ? { at: ms } : { delayMs: ms };
 }
 
 /** The log that `emit` was given. Untyped code may pass anything, so `Outputs.add` checks the name. */
-export function targetOf(log: string | LogDefinition): LogDefinition {
+export function emitTargetOf(log: string | LogDefinition): LogDefinition {
   if (typeof log !== "object" || log === null) return { name: log, schema: undefined };
-  if ("pattern" in log) throw invalid(`"${log.pattern}" is a family of logs. Choose one with of()`);
+  if ("pattern" in log)
+    throw invalidOutputError(`"${log.pattern}" is a family of logs. Choose one with of()`);
   return log;
 }
 
@@ -242,16 +251,16 @@ function toTypedRecord(
   meter?: SearchMeter,
 ): RawRecord {
   const record = toRecord(input);
-  if (record.format !== "json") throw invalid(`${log} has a schema, and only accepts json`);
+  if (record.format !== "json") throw invalidOutputError(`${log} has a schema, and only accepts json`);
   const text = decoder.decode(record.value);
   const result = schema["~standard"].validate(JSON.parse(text));
   if (result instanceof Promise) {
     // `emit` is synchronous, so nothing awaits this promise. Avoid an unhandled rejection.
     result.catch(() => undefined);
-    throw invalid(`the schema of ${log} is asynchronous or threw an error`);
+    throw invalidOutputError(`the schema of ${log} is asynchronous or threw an error`);
   }
   if (result.issues !== undefined)
-    throw invalid(`the value does not fit the schema of ${log}: ${describeIssues(result.issues)}`);
+    throw invalidOutputError(`the value does not fit the schema of ${log}: ${describeIssues(result.issues)}`);
   const jsonText = storedTextSync(schema, {
     text,
     output: result.value,
@@ -269,22 +278,22 @@ function toRecord(input: Partial<ClientRecord>): RawRecord {
   const { data, bytes, headers: named = {} } = input;
   const json = jsonOf(input);
   if ([json, data, bytes].filter((form) => form !== undefined).length !== 1)
-    throw invalid("a record needs exactly one of json, data and bytes");
+    throw invalidOutputError("a record needs exactly one of json, data and bytes");
   // A `Headers` object or a `Map` has no fields, so its entries would be lost.
   if (!isHeaders(named) || Symbol.iterator in named)
-    throw invalid(`headers must be an object of at most ${HEADERS_MAX} strings`);
-  if (Object.hasOwn(named, CALL_HEADER)) throw invalid(`the header ${CALL_HEADER} is reserved`);
+    throw invalidOutputError(`headers must be an object of at most ${HEADERS_MAX} strings`);
+  if (Object.hasOwn(named, CALL_HEADER)) throw invalidOutputError(`the header ${CALL_HEADER} is reserved`);
   const headers = Object.entries(named);
   if (bytes instanceof Uint8Array) return { format: "binary", headers, value: new Uint8Array(bytes) };
   const text = json ?? data;
   if (typeof text !== "string" || !text.isWellFormed())
-    throw invalid("data must be a well-formed string, and bytes a Uint8Array");
+    throw invalidOutputError("data must be a well-formed string, and bytes a Uint8Array");
   const value = utf8.encode(text);
   if (json === undefined) return { format: "text", headers, value };
-  const start = blanksEnd(value, 0);
+  const start = whitespaceEnd(value, 0);
   const end = valueEnd(value, start, JSON_DEPTH_MAX);
-  if (end === NONE || blanksEnd(value, end) < value.length)
-    throw invalid(`json must be well-formed, and at most ${JSON_DEPTH_MAX} levels deep`);
+  if (end === SCAN_FAILED || whitespaceEnd(value, end) < value.length)
+    throw invalidOutputError(`json must be well-formed, and at most ${JSON_DEPTH_MAX} levels deep`);
   return { format: "json", headers, value: value.subarray(start, end) };
 }
 
@@ -294,11 +303,11 @@ function toRecord(input: Partial<ClientRecord>): RawRecord {
  */
 function jsonOf(input: Partial<ClientRecord>): string | undefined {
   // After a forgotten `await`, the promise would silently be stored as `{}`.
-  if (input.json instanceof Promise) throw invalid("json is a promise. Await it first");
+  if (input.json instanceof Promise) throw invalidOutputError("json is a promise. Await it first");
   try {
     return jsonTextOf(input);
   } catch (error) {
-    throw invalid(`json can't be serialized (${error})`);
+    throw invalidOutputError(`json can't be serialized (${error})`);
   }
 }
 
@@ -311,6 +320,6 @@ export class InvalidOutput extends NonRetryableError {
   }
 }
 
-export const invalid = (rule: string): NonRetryableError => new InvalidOutput(rule);
+export const invalidOutputError = (rule: string): NonRetryableError => new InvalidOutput(rule);
 
-const tooMuch = (limit: string) => invalid(`one run of a handler may emit at most ${limit}`);
+const tooMuch = (limit: string) => invalidOutputError(`one run of a handler may emit at most ${limit}`);

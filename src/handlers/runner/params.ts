@@ -7,7 +7,7 @@ import { NonRetryableError } from "./errors.ts";
  * Suppose that someone creates `lots/2027:vase` by its plain name. With "2027:vase" as the parameter,
  * `lots.of(params)` would be `lots/2027:3Avase`, and the winner's payment would go to that other log.
  */
-export function paramOf(log: string, at: number): string {
+export function logNameParam(log: string, at: number): string {
   const part = log.split("/")[at] ?? "";
   const id = decodeId(part);
   if (id !== null) return id;

@@ -8,7 +8,7 @@ import { decodeRecords, type RawRecord } from "../../log/records.ts";
 import { mayApplyCall, oldCallError, tooNewError, versionNeeded } from "../rules/accepted.ts";
 import { callIn } from "../rules/call-header.ts";
 import type { Declaration, Job, RecordFailure } from "../rules/invocation.ts";
-import { type TimerTag, tagOf } from "../rules/named-timers.ts";
+import { parseTimerTag, type TimerTag } from "../rules/named-timers.ts";
 import type { HandlerRecord } from "./definition.ts";
 import { NonRetryableError, RolloutError } from "./errors.ts";
 import { recordId, recordKey } from "./ids.ts";
@@ -33,7 +33,7 @@ export function* jobRecords(job: Job, handler: string): Generator<JobRecord> {
       const seq = start + at;
       const key = (): string => recordKey(job, handler, { ...raw, seq, timestamp });
       const record = recordOf(raw, seq, timestamp, key);
-      const timer = raw.emittedBy === handler ? tagOf(raw.outputId) : null;
+      const timer = raw.emittedBy === handler ? parseTimerTag(raw.outputId) : null;
       if (timer?.tick) Object.assign(record, { scheduledAt: timer.tick });
       yield {
         record,
@@ -66,7 +66,7 @@ function recordOf(raw: RawRecord, seq: number, timestamp: number, key: () => str
 }
 
 /** Why this code must not get a record, or null if it may. */
-export function obstacleOf(
+export function whyNotDeliverable(
   { record: { seq }, wantsResult }: JobRecord,
   { accepted }: Job,
   { version }: Declaration,
@@ -87,7 +87,7 @@ const NEWER_RECORD =
  * Replaces a record's value with the schema's output. Throws `NonRetryableError` if it does not fit. During a
  * rollout it throws `RolloutError` instead, and also if a field is lost.
  */
-export async function validate(
+export async function validateRecord(
   record: HandlerRecord,
   schema: StandardSchemaV1,
   rollout: Pick<Rollout, "isInProgress">,

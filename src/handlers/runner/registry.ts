@@ -5,7 +5,7 @@
  */
 import { isolateLocal } from "../../isolate/isolate-local.ts";
 import { declarations } from "../isolate/declarations.ts";
-import type { Definition } from "./definition.ts";
+import type { HandlerDefinition } from "./definition.ts";
 
 /** A frame of V8's stack trace API. */
 interface CallSite {
@@ -17,7 +17,7 @@ interface CallSite {
 }
 
 interface Registration {
-  readonly definition: Definition;
+  readonly definition: HandlerDefinition;
   /** The call stack of the declaration. */
   readonly stack: readonly CallSite[];
   /**
@@ -28,7 +28,7 @@ interface Registration {
 
 const registrations = isolateLocal(() => new Map<string, Registration>());
 
-export const registeredHandler = (name: string): Definition | undefined =>
+export const registeredHandler = (name: string): HandlerDefinition | undefined =>
   registrations().get(name)?.definition;
 
 let isTooLate = (): boolean => false;
@@ -49,7 +49,7 @@ const DECLARE_EARLY =
  * Adds a handler, or replaces the one from before a reload. Throws a `TypeError` for a duplicate name, or if
  * the Worker has already started.
  */
-export function register(definition: Definition): void {
+export function registerHandler(definition: HandlerDefinition): void {
   const { name } = definition;
   if (registrations().get(name)?.isNew) throw new TypeError(`The handler "${name}" is declared twice.`);
   if (isTooLate())

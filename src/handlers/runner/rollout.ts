@@ -2,8 +2,8 @@
  * Decides whether a runner has the right code, while versions mix (decisions 48 and 63). A running object
  * keeps its code, so the only way to get the deployed one is to restart.
  */
-import type { Declaration, Expectation, Invocation, JobResult } from "../rules/invocation.ts";
-import { handles } from "../rules/plan.ts";
+import type { Declaration, ExpectedCode, Invocation, JobResult } from "../rules/invocation.ts";
+import { handlesLog } from "../rules/plan.ts";
 
 /**
  * How long a deployment may take to reach every location. An object that starts later has the version that
@@ -21,7 +21,7 @@ interface Instance {
   readonly isBusy: boolean;
 }
 
-const isRecent = ({ knownForMs }: Expectation): boolean => knownForMs < ROLLOUT_MS;
+const isRecent = ({ knownForMs }: ExpectedCode): boolean => knownForMs < ROLLOUT_MS;
 
 /** What one instance of a runner knows about newer code. */
 export class Rollout {
@@ -33,7 +33,7 @@ export class Rollout {
   mayBePrestarted = false;
   readonly #version: number;
   /** What the leader expected when this instance started. */
-  #atStart: Expectation | null = null;
+  #atStart: ExpectedCode | null = null;
 
   /** `version` is the upload time of this instance's code, or 0 if that is unknown. */
   constructor(version: number) {
@@ -51,7 +51,7 @@ export class Rollout {
     this.#atStart ??= this.mayBePrestarted ? expectedAtPrestart(expected, uptimeMs) : expected;
     this.isInProgress = isOlder && isRecent(expected);
     const mustRestart = isOlder && mayGetNewerCode(this.#atStart, expected);
-    const error = handler === undefined ? null : mismatchOf(invocation, handler);
+    const error = handler === undefined ? null : whyOptionsMismatch(invocation, handler);
 
     // A reset would end the runs in flight, which may take minutes. Another runner can take the new jobs.
     if (isBusy) return mustRestart || error !== null ? { kind: "declined" } : null;
@@ -66,22 +66,23 @@ export class Rollout {
  * new version, but the runner has had no chance to get it. So it only counts as started under a version whose
  * rollout had ended by then.
  */
-const expectedAtPrestart = (now: Expectation, uptimeMs: number): Expectation =>
+const expectedAtPrestart = (now: ExpectedCode, uptimeMs: number): ExpectedCode =>
   now.knownForMs - uptimeMs >= ROLLOUT_MS ? now : { ...now, version: 0 };
 
 /**
  * Suppose that a runner restarts a second after a deployment, and gets the old code again. It would keep that
  * for minutes, and drop new fields once the first minute is over. So it restarts once more at that time.
  */
-const mayGetNewerCode = (atStart: Expectation, now: Expectation): boolean =>
+const mayGetNewerCode = (atStart: ExpectedCode, now: ExpectedCode): boolean =>
   atStart.version < now.version || (isRecent(atStart) && !isRecent(now));
 
 /** Returns why a handler must not get jobs that its leader planned for other options, or null if it may. */
-export function mismatchOf({ expected, jobs }: Invocation, handler: Declaration): string | null {
+export function whyOptionsMismatch({ expected, jobs }: Invocation, handler: Declaration): string | null {
   // Suppose that a deployment adds `state`, and reaches the runner first. The leader would send no state, so
   // each job would start from the initial one.
   const hasOtherState = handler.hasState !== expected.hasState;
-  const hasOtherLogs = handler.pattern !== expected.pattern && jobs.some(({ log }) => !handles(handler, log));
+  const hasOtherLogs =
+    handler.pattern !== expected.pattern && jobs.some(({ log }) => !handlesLog(handler, log));
   return hasOtherState || hasOtherLogs
     ? "The handler's option logs or state has changed. It waits until all objects have the new code."
     : null;

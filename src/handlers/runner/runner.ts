@@ -7,8 +7,14 @@
  * runs, and a healthy record would fail because of other logs.
  */
 
-import { detached, type Invocation, type Job, type JobResult, type Report } from "../rules/invocation.ts";
-import type { Definition } from "./definition.ts";
+import {
+  copyJobRecords,
+  type Invocation,
+  type Job,
+  type JobResult,
+  type RunnerReport,
+} from "../rules/invocation.ts";
+import type { HandlerDefinition } from "./definition.ts";
 import { type RunnerHost, RunningJob, TimeSlice } from "./job.ts";
 import { Rollout } from "./rollout.ts";
 import type { RunnerUsage } from "./watchdog.ts";
@@ -47,7 +53,7 @@ export class Runner {
    * Returns null if this runner has the right code for an invocation, and otherwise the result for all its
    * jobs. With `restart`, the object should be reset instead, because a new instance gets the deployed code.
    */
-  refusalOf(handler: Definition | undefined, invocation: Invocation): JobResult | "restart" | null {
+  refusalOf(handler: HandlerDefinition | undefined, invocation: Invocation): JobResult | "restart" | null {
     const uptimeMs = this.#host.now() - this.#startedAt;
     const instance = { uptimeMs, hasRun: this.#hasRun, isBusy: this.#invocations > 0 };
     return this.#rollout.refusalOf(handler, invocation, instance);
@@ -70,9 +76,9 @@ export class Runner {
    * `jobs`. An async function keeps its arguments, and the closures of a function share their variables.
    */
   async invoke(
-    handler: Definition | undefined,
+    handler: HandlerDefinition | undefined,
     jobs: readonly Job[],
-    send: (report: Report) => void,
+    send: (report: RunnerReport) => void,
     leaderSignal?: AbortSignal,
   ): Promise<void> {
     this.#rollout.hasHeldUpLog ||= handler === undefined;
@@ -84,7 +90,7 @@ export class Runner {
     return this.#report(results, send);
   }
 
-  async #report(results: Results, send: (report: Report) => void): Promise<void> {
+  async #report(results: Results, send: (report: RunnerReport) => void): Promise<void> {
     this.#invocations += 1;
     try {
       await this.#starting;
@@ -100,7 +106,7 @@ export class Runner {
 
   /** Runs each job until it ends or waits for I/O, and declines those for which there is no room. */
   async #start(
-    handler: Definition,
+    handler: HandlerDefinition,
     jobs: readonly Job[],
     results: Results,
     leaderSignal: AbortSignal | undefined,
@@ -117,7 +123,7 @@ export class Runner {
       }
       const { promise: paused, resolve: onWait } = Promise.withResolvers<void>();
       const deps = { host, usage, slice, leaderSignal, rollout: this.#rollout, onWait };
-      const running = new RunningJob(handler, detached(job), deps);
+      const running = new RunningJob(handler, copyJobRecords(job), deps);
       await Promise.race([paused, this.#resultOf(running).then((result) => results.add(at, result))]);
       bytes += running.bytes;
     }
@@ -141,7 +147,7 @@ export class Runner {
 class Results {
   /** How many jobs have no result yet. */
   open: number;
-  readonly #ready: Report[number][] = [];
+  readonly #ready: RunnerReport[number][] = [];
   #onResult = (): void => {};
 
   constructor(jobs: number) {
@@ -154,7 +160,7 @@ class Results {
     this.#onResult();
   }
 
-  take(): Report {
+  take(): RunnerReport {
     return this.#ready.splice(0);
   }
 

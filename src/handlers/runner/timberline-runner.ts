@@ -1,16 +1,16 @@
 import { DurableObject, exports } from "cloudflare:workers";
-import { outages } from "../../isolate/outages.ts";
+import { outageCount } from "../../isolate/outages.ts";
 import { Clock } from "../../isolate/time.ts";
 import { Deadlines } from "../../isolate/timers.ts";
 import type { Env } from "../../protocol/platform/env.ts";
-import { type NodeVars, pools } from "../../protocol/platform/node-options.ts";
+import { type NodeVars, runnerPoolsByPlan } from "../../protocol/platform/node-options.ts";
 import { codeVersionOf } from "../../protocol/platform/version.ts";
-import { originOf, ownPath, refuseOutsider } from "../../protocol/transport/boundary.ts";
+import { internalOriginOf, internalPathOf, refuseOutsider } from "../../protocol/transport/boundary.ts";
 import { CLASS_PATH, RUNNER_CLASS } from "../../protocol/transport/classes.ts";
 import { unpackWire } from "../../protocol/transport/wire-format.ts";
 import { declarations } from "../isolate/declarations.ts";
-import type { Invocation, JobResult, Report } from "../rules/invocation.ts";
-import { frameOf } from "../wire/reports.ts";
+import type { Invocation, JobResult, RunnerReport } from "../rules/invocation.ts";
+import { encodeReportFrame } from "../wire/reports.ts";
 import { notifyListener } from "./error-listener.ts";
 import { closeRegistryWhen, registeredHandler } from "./registry.ts";
 import { Runner } from "./runner.ts";
@@ -27,17 +27,17 @@ type RunnerEnv = Cloudflare.Env & Env & Pick<NodeVars, "TIMBERLINE_PLAN">;
  * Raft node.
  */
 export class TimberlineRunner extends DurableObject<RunnerEnv> {
-  readonly #origin = originOf(this.ctx.id);
+  readonly #origin = internalOriginOf(this.ctx.id);
   readonly #clock = new Clock(() => performance.now());
   readonly #deadlines = new Deadlines(() => this.#clock.now());
   readonly #runner = new Runner({
     env: this.env,
     version: codeVersionOf(this.env),
     declarations: declarations(),
-    pool: this.env.TIMBERLINE_PLAN === "paid" ? pools.paid : pools.free,
+    pool: this.env.TIMBERLINE_PLAN === "paid" ? runnerPoolsByPlan.paid : runnerPoolsByPlan.free,
     after: this.#deadlines.after,
     now: () => Date.now(),
-    outages,
+    outages: outageCount,
     logError: (line, thrown, source) => {
       console.error(line, thrown);
       this.ctx.waitUntil(notifyListener(thrown, source));
@@ -52,7 +52,7 @@ export class TimberlineRunner extends DurableObject<RunnerEnv> {
    * arrived.
    */
   override async fetch(request: Request): Promise<Response> {
-    const path = ownPath(request, this.#origin);
+    const path = internalPathOf(request, this.#origin);
     if (path === null || path === CLASS_PATH) {
       this.#runner.notePrestart();
       return path === null ? refuseOutsider() : new Response(RUNNER_CLASS);
@@ -62,7 +62,8 @@ export class TimberlineRunner extends DurableObject<RunnerEnv> {
       this.ctx.abort("restarting the runner, because a handler timed out and ignored its abort signal");
     const invocation = unpackWire(new Uint8Array(await request.arrayBuffer()))[0] as Invocation;
     const refusal = this.#refusalOf(invocation);
-    if (refusal !== null) return new Response(frameOf(invocation.jobs.map((_, at) => [at, refusal])));
+    if (refusal !== null)
+      return new Response(encodeReportFrame(invocation.jobs.map((_, at) => [at, refusal])));
     const { readable, writable } = new IdentityTransformStream();
     // The signal aborts if the leader ends its request, or is reset.
     this.ctx.waitUntil(this.#answer(invocation, writable.getWriter(), request.signal));
@@ -84,7 +85,7 @@ export class TimberlineRunner extends DurableObject<RunnerEnv> {
   ): Promise<void> {
     // A write fails if the leader has gone. The next leader sends the records again.
     const ignore = (): void => {};
-    const send = (report: Report): void => void writer.write(frameOf(report)).catch(ignore);
+    const send = (report: RunnerReport): void => void writer.write(encodeReportFrame(report)).catch(ignore);
     const close = (): Promise<void> => {
       this.#deadlines.stopIfIdle();
       return writer.close().catch(ignore);

@@ -8,7 +8,7 @@
  * early, and the record is not blamed.
  */
 
-import type { After } from "../../isolate/timers.ts";
+import type { StartTimer } from "../../isolate/timers.ts";
 
 /** What all jobs of a runner have used of the platform's limits. */
 export interface RunnerUsage {
@@ -22,7 +22,7 @@ export interface RunnerUsage {
 }
 
 interface Deps {
-  readonly after: After;
+  readonly after: StartTimer;
   readonly usage: RunnerUsage;
   readonly timeoutMs: number;
   readonly leaderSignal: AbortSignal | undefined;

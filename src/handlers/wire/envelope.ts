@@ -66,5 +66,5 @@ export function unwrapAnswer<R extends RequestBody>(request: R, answer: LayerAns
 }
 
 /** What a node reports about the handlers. Null unless it leads, and knows its commit index. */
-export const handlersIn = (status: Status | null) =>
+export const reportedHandlers = (status: Status | null) =>
   (status?.layer ?? null) as readonly ShardHandlerStatus[] | null;

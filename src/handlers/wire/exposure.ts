@@ -6,7 +6,7 @@ import { allows, type Grant } from "../../protocol/auth/grant.ts";
 export type VisibleFields = "all" | readonly string[];
 
 /** Such a token can list each handler's states, results, errors and dead letters. */
-export const seesHandlers = (grant: Grant): boolean => allows(grant, "read", "");
+export const mayInspectHandlers = (grant: Grant): boolean => allows(grant, "read", "");
 
 /** Returns null if the token may not read the state at all. `exposed` is the handler's `expose.state`. */
 export function visibleFields(
@@ -14,7 +14,7 @@ export function visibleFields(
   log: string,
   exposed: readonly string[] | null,
 ): VisibleFields | null {
-  if (seesHandlers(grant)) return "all";
+  if (mayInspectHandlers(grant)) return "all";
   return allows(grant, "state", log) ? exposed : null;
 }
 

@@ -2,7 +2,7 @@ import type { Refusal } from "../../log/outcome.ts";
 import type { CallOutcome } from "../../protocol/transport/layer.ts";
 import type { StoredState } from "../rules/app-state.ts";
 import type { Letter } from "../rules/letters.ts";
-import type { Control, Replay, Timer } from "../rules/state.ts";
+import type { HandlerControl, Replay, Timer } from "../rules/state.ts";
 
 /**
  * An operator's request about one handler. It goes to the leader of each shard, which answers for its own
@@ -84,9 +84,10 @@ export type HandlerOperation =
    */
   | { readonly kind: "delete-uncovered"; readonly pattern: string }
   /**
-   * Restores the handler's `Control` from a backup, unless an earlier run of the same restore has done that.
+   * Restores the handler's `HandlerControl` from a backup, unless an earlier run of the same restore has done
+   * that.
    */
-  | { readonly kind: "restore"; readonly control: Control };
+  | { readonly kind: "restore"; readonly control: HandlerControl };
 
 /** The result of each operation. Unless `next` is null, there may be more after that name or id. */
 export interface HandlerResults {

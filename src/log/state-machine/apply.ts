@@ -10,7 +10,7 @@ import type { MapChange, Payload } from "../../base/map-change.ts";
 import { deleteRange } from "../../base/map-change.ts";
 import { CodecError } from "../../base/packed.ts";
 import type { Entry, Index } from "../../raft/types.ts";
-import { batchOf, continues, decodeLogEntry, toLogEntry } from "../entry-codec.ts";
+import { batchOfEntry, continuesTransaction, decodeLogEntry, toLogEntry } from "../entry-codec.ts";
 import {
   type AppendEntry,
   type CreateEntry,
@@ -31,7 +31,7 @@ import { dueId, schema } from "./schema.ts";
 export type EntryId = Pick<Entry, "index" | "term">;
 
 /** What the store needs to know about entries. */
-export const stateMachine = { apply: applyEntry, continues, payloadOf };
+export const stateMachine = { apply: applyEntry, continues: continuesTransaction, payloadOf };
 
 /** The changes of an entry, in the order in which they must be made. Throws `CodecError`. */
 export function applyEntry(entry: Entry): readonly MapChange[] {
@@ -110,7 +110,7 @@ export const logOfEntry = (entry: LogEntry, index: Index): LogId =>
 
 /** The end of an entry's log, with the entry's batch. */
 export function tailOfEntry(entry: LogEntry): Tail {
-  const batch = batchOf(entry);
+  const batch = batchOfEntry(entry);
   return {
     seq: toSeq(entry.start + (batch?.count ?? 0)),
     bytes: entry.bytes + (batch?.records.length ?? 0),
@@ -151,7 +151,7 @@ const noBatch = { count: 0, records: new Uint8Array(0) };
 function loggedBatch(entry: LogEntry, { index, term }: EntryId): LoggedBatch | null {
   if (!("producer" in entry)) return null;
   const { start, timestamp, producer } = entry;
-  const { count, records } = batchOf(entry) ?? noBatch;
+  const { count, records } = batchOfEntry(entry) ?? noBatch;
   return { index, term, start, count, timestamp, bytes: tailOfEntry(entry).bytes, producer, records };
 }
 

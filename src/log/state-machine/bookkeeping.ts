@@ -4,7 +4,7 @@ import type { MapChange } from "../../base/map-change.ts";
 import { invariant } from "../../raft/types.ts";
 import type { MapView } from "../../store/map/keys.ts";
 import { LAYER_LOG } from "../limits.ts";
-import { sweepTime } from "../sweep.ts";
+import { sweepDueAt } from "../sweep.ts";
 import type { LogEntry } from "../types.ts";
 import type { Incarnation } from "../view.ts";
 import { type EntryId, logOfEntry, tailOfEntry } from "./apply.ts";
@@ -14,7 +14,7 @@ import { MapReads } from "./reads.ts";
 import { schema } from "./schema.ts";
 import { usageChanges } from "./usage.ts";
 
-/** Call this after `withDerived`, with the same arguments, because it counts what the entry frees. */
+/** Call this after `withDerivedChanges`, with the same arguments, because it counts what the entry frees. */
 export function withBookkeeping(entry: LogEntry, id: EntryId, latest: MapView, layer: LayerKeys): LogEntry {
   const before = new MapReads(latest);
   // An entry without a state frees no records, so nothing below needs to see it applied.
@@ -42,7 +42,7 @@ function* sweepChanges(
   const { id, deleted } = incarnation;
   const previous = entry.kind === "create" ? (entry.replaces ?? id) : id;
   const old = schema.sweepTime(previous).get(before.map);
-  const time = deleted ? null : sweepTime({ incarnation, tail: tailOfEntry(entry), view });
+  const time = deleted ? null : sweepDueAt({ incarnation, tail: tailOfEntry(entry), view });
   if (old !== null) yield schema.sweeps().at([old, previous]).delete();
   if (time !== null) yield* [schema.sweeps().at([time, id]).put(null), schema.sweepTime(id).put(time)];
   else if (old !== null) yield schema.sweepTime(id).delete();

@@ -9,20 +9,20 @@
 
 import { deleteRange, type KeyRange, type MapChange } from "../../base/map-change.ts";
 import type { MapView } from "../../store/map/keys.ts";
-import { isForgotten } from "../decide-append.ts";
-import { alteration } from "../decision.ts";
-import { digestOf, endOfName, type ForgottenName } from "../forgotten.ts";
+import { isBatchForgotten } from "../decide-append.ts";
+import { alterEntryFor } from "../decision.ts";
+import { endOfName, type ForgottenName, nameDigest } from "../forgotten.ts";
 import { systemLogs } from "../limits.ts";
 import { ITEM_BYTES, producerBytes } from "../metadata.ts";
 import { gapsIn, neededRanges } from "../needed.ts";
 import { nextRestoreAt, parseRestoreId } from "../restore-id.ts";
-import { hasSlot, holds, type Slots, slotOf } from "../slot.ts";
-import { isExpired, isIncomplete } from "../state.ts";
+import { hasSlot, type Slots, slotOf, slotsHoldLog } from "../slot.ts";
+import { isBeingRestored, isExpired } from "../state.ts";
 import { type AlterEntry, type LogId, toSeq } from "../types.ts";
-import { type Incarnation, isHeld, presentIncarnation } from "../view.ts";
+import { type Incarnation, isNeededByFork, liveIncarnation } from "../view.ts";
 import { producerKeys } from "./producers.ts";
 import { MapReads } from "./reads.ts";
-import { cutBatches, redaction } from "./redaction.ts";
+import { batchesAtGapEdges, redactionChanges } from "./redaction.ts";
 import { keyRanges, ownerOfKey, schema } from "./schema.ts";
 import { rangeFrom } from "./typed-keys.ts";
 import { UsageChanges } from "./usage.ts";
@@ -87,7 +87,7 @@ export class CleanupStep {
     for (let id = firstLog(view.map, this.#from); id !== null; ) {
       const log = view.incarnationOf(id);
       // The tombstone of a log that a split has moved says where requests have to go.
-      if (log !== null && holds(this.#scope.slots, log)) {
+      if (log !== null && slotsHoldLog(this.#scope.slots, log)) {
         yield* this.#visitCutBatches(log);
         if (log.deleted) this.#visitTombstone(log);
         else yield* this.#visitLog(log);
@@ -102,7 +102,7 @@ export class CleanupStep {
     const due = schema.due();
     for (const [id, { log }] of due.scan(this.#view.map, rangeFrom(this.#from, due.all))) {
       const { range } = due.at(id);
-      if (presentIncarnation(log, this.#view) === null) this.#frees.push(range);
+      if (liveIncarnation(log, this.#view) === null) this.#frees.push(range);
       yield [range.until, 1];
     }
   }
@@ -111,15 +111,15 @@ export class CleanupStep {
     const { id, state, deleted } = log;
     const batches = schema.batches(id);
     const isWhole = !deleted && state.earliest <= state.start;
-    if (isWhole || isIncomplete(log) || this.#from >= batches.all.until) return;
+    if (isWhole || isBeingRestored(log) || this.#from >= batches.all.until) return;
     const gaps = gapsIn(neededRanges(id, this.#view)).filter(
       ({ until }) => until === Infinity || batches.at(until).key >= this.#from,
     );
-    for (const batch of cutBatches(id, gaps, this.#view.map)) {
+    for (const batch of batchesAtGapEdges(id, gaps, this.#view.map)) {
       const { from, until } = batches.at(batch.start + batch.count).range;
       if (from < this.#from) continue;
       const { length } = batch.records;
-      const changes = length > this.#scope.redactedBytesMax ? [] : redaction(id, batch, gaps);
+      const changes = length > this.#scope.redactedBytesMax ? [] : redactionChanges(id, batch, gaps);
       this.#redactions.push(...changes);
       // One batch may fill an entry, so it ends the step.
       yield [until, changes.length > 0 ? Infinity : length / BYTES_PER_KEY];
@@ -132,12 +132,12 @@ export class CleanupStep {
     // If the name hashes to another shard, a split or a restore would not take its digest along.
     if (!this.#isOld(time) || !hasSlot(this.#scope.slots, slotOf(name))) return;
     // Splits and restores find a name's keys in `LAYER_LOG` through its newest incarnation.
-    if (isHeld(id, this.#view, this.#held) || this.#usage.get(name).layer > 0) return;
+    if (isNeededByFork(id, this.#view, this.#held) || this.#usage.get(name).layer > 0) return;
     const end = endOfName(name, this.#view);
-    this.names.push({ digest: digestOf(name), end });
+    this.names.push({ digest: nameDigest(name), end });
     if (state.restored) {
       const { source } = parseRestoreId(state.restored.from);
-      this.names.push({ digest: digestOf(name, source), end: toSeq(nextRestoreAt(state.restored)) });
+      this.names.push({ digest: nameDigest(name, source), end: toSeq(nextRestoreAt(state.restored)) });
     }
     this.time = Math.max(this.time, time);
     this.#frees.push(keyRanges.log(id), schema.names().at(name).range);
@@ -166,7 +166,7 @@ export class CleanupStep {
     const view = this.#view;
     const { id, state } = incarnation;
     const firstStored = Math.max(state.earliest, state.archived);
-    if (firstStored === state.start || isIncomplete(incarnation)) return;
+    if (firstStored === state.start || isBeingRestored(incarnation)) return;
     const tail = view.tail(id);
     const byClock = { incarnation, tail, view, now: this.#scope.now };
     const byLog = { ...byClock, now: tail.timestamp };
@@ -178,11 +178,12 @@ export class CleanupStep {
       // A step can begin among the keys of one producer.
       const isLast =
         previous === null ? view.lastBatch(id, producer)?.index === batch.index : producer !== previous;
-      if (isLast ? isForgotten(batch, byLog) : batch.start + batch.count <= firstStored) {
+      if (isLast ? isBatchForgotten(batch, byLog) : batch.start + batch.count <= firstStored) {
         // The earlier zones go too. If the step ended here, one of them would pass for the producer's last.
         this.#frees.push(producerKeys(id, producer, zone));
         if (isLast) this.#refund(incarnation, producerBytes(producer));
-      } else if (mayTouch && isForgotten(batch, byClock)) this.touches.set(id, alteration(byClock, {}));
+      } else if (mayTouch && isBatchForgotten(batch, byClock))
+        this.touches.set(id, alterEntryFor(byClock, {}));
       yield [producers.at([producer, zone]).range.until, 1];
       previous = producer;
     }

@@ -3,8 +3,8 @@
  * stays a batch of its own in the map, with its time and its producer.
  */
 
-import { isAfter } from "../decide-restore.ts";
-import { notBefore } from "../decision.ts";
+import { isLaterProducerTuple } from "../decide-restore.ts";
+import { monotonicTimestamp } from "../decision.ts";
 import type { AppendEntry, BatchStep, Command, RestoreCommand } from "../types.ts";
 import type { LogView } from "../view.ts";
 import { tailOfEntry } from "./apply.ts";
@@ -41,8 +41,8 @@ export function followingAppends(
     const { start, count, records, producer } = command.step;
     const tail = tailOfEntry(following.at(-1) ?? entry);
     const last = producer && (producers.get(producer.id) ?? view.lastBatch(log, producer.id));
-    if (start !== tail.seq || (producer && last && !isAfter(producer, last))) break;
-    const timestamp = notBefore(tail, command.step.timestamp);
+    if (start !== tail.seq || (producer && last && !isLaterProducerTuple(producer, last))) break;
+    const timestamp = monotonicTimestamp(tail, command.step.timestamp);
     const next = { kind, log, start, bytes: tail.bytes, timestamp, count, records, producer };
     // A producer has a key in each zone, and the cleanup tells those apart by the index of their entries. If
     // two had the same, it could take the older one for the last, and forget the producer twice.

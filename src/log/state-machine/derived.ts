@@ -7,24 +7,24 @@
 import { deleteRange, type KeyRange, type MapChange } from "../../base/map-change.ts";
 import type { MapView } from "../../store/map/keys.ts";
 import { Memtable } from "../../store/map/memtable.ts";
-import { batchOf } from "../entry-codec.ts";
+import { batchOfEntry } from "../entry-codec.ts";
 import { isLayerKey } from "../forgotten.ts";
 import { BATCH_BYTES_MAX } from "../limits.ts";
 import { gapsIn, neededRanges, type RecordRange, rangesOverlap, storedUntil } from "../needed.ts";
-import { isIncomplete } from "../state.ts";
+import { isBeingRestored } from "../state.ts";
 import type { LogEntry, LogId, SetMetadataEntry } from "../types.ts";
 import {
-  firstNeeded,
-  firstReadable,
+  firstNeededSeq,
+  firstReadableSeq,
   hasFork,
   type Incarnation,
-  isHeld,
+  isNeededByFork,
   type LogView,
-  presentIncarnation,
+  liveIncarnation,
 } from "../view.ts";
 import { applyLogEntry, type EntryId, followingChanges } from "./apply.ts";
 import { MapReads } from "./reads.ts";
-import { cutBatches, redaction } from "./redaction.ts";
+import { batchesAtGapEdges, redactionChanges } from "./redaction.ts";
 import { dueId, keyRanges, schema } from "./schema.ts";
 
 /** The most gaps that an entry frees in one log. Any others go when the forks next to them do. */
@@ -34,7 +34,7 @@ const GAPS_MAX = 256;
  * Adds to an entry what it frees. `latest` must have all entries before `id`, and no later one. A batch above
  * `redactedBytesMax` is not redacted now, but by `cleanup.ts`.
  */
-export function withDerived(
+export function withDerivedChanges(
   entry: LogEntry,
   id: EntryId,
   latest: MapView,
@@ -43,7 +43,7 @@ export function withDerived(
   const releasing = (log: LogId): LogEntry =>
     changing(
       entry,
-      released(log, latest, viewAfter(entry, id, latest), batchOf(entry) ? 0 : redactedBytesMax),
+      released(log, latest, viewAfter(entry, id, latest), batchOfEntry(entry) ? 0 : redactedBytesMax),
     );
   switch (entry.kind) {
     case "append":
@@ -86,7 +86,7 @@ function* released(log: LogId, before: MapView, view: MapReads, bytesMax: number
     for (const gap of gaps) yield* Array.from(keysIn(gap, incarnation, view), deleteRange);
   yield* firstRedactions(found, view.map, bytesMax);
   for (const { id, state } of withAncestors(log, view)) {
-    if (state.fork === null || presentIncarnation(id, view) !== null || isHeld(id, view)) break;
+    if (state.fork === null || liveIncarnation(id, view) !== null || isNeededByFork(id, view)) break;
     yield deleteRange(schema.forks(state.fork.source).at(id).range);
   }
 }
@@ -101,10 +101,10 @@ interface LogGaps {
  * reads its records. The log will have no further entry, so a trim or deletion of the fork must free them.
  */
 function* widenedGaps(log: LogId, before: LogView, view: LogView): Generator<LogGaps> {
-  const wasNeeded = firstNeeded(log, before);
-  const old = presentIncarnation(log, before);
+  const wasNeeded = firstNeededSeq(log, before);
+  const old = liveIncarnation(log, before);
   // A restore may have brought records that nobody needs.
-  let givenUp = { from: old === null || isIncomplete(old) ? 0 : old.state.earliest, until: Infinity };
+  let givenUp = { from: old === null || isBeingRestored(old) ? 0 : old.state.earliest, until: Infinity };
   for (const incarnation of withAncestors(log, view)) {
     const { id, state } = incarnation;
     // Suppose that 10,000 forks of one log expire. If each looked at all others, that would take minutes.
@@ -129,9 +129,9 @@ function* keysIn(gap: RecordRange, { id, state }: Incarnation, view: LogView): G
 function* firstRedactions(found: readonly LogGaps[], map: MapView, bytesMax: number): Generator<MapChange> {
   let bytes = 0;
   // A log that is being restored may yet get forks.
-  for (const { incarnation, gaps } of found.filter((one) => !isIncomplete(one.incarnation)))
-    for (const batch of cutBatches(incarnation.id, gaps, map)) {
-      const changes = redaction(incarnation.id, batch, gaps);
+  for (const { incarnation, gaps } of found.filter((one) => !isBeingRestored(one.incarnation)))
+    for (const batch of batchesAtGapEdges(incarnation.id, gaps, map)) {
+      const changes = redactionChanges(incarnation.id, batch, gaps);
       if (changes.length === 0) continue;
       const isFirst = bytes === 0;
       bytes += batch.records.length;
@@ -142,16 +142,16 @@ function* firstRedactions(found: readonly LogGaps[], map: MapView, bytesMax: num
 
 /** Whether the log itself, or a single one of its forks, needs a whole range. */
 function isCovered(log: LogId, { from, until }: RecordRange, view: LogView): boolean {
-  const present = presentIncarnation(log, view);
-  if (present !== null && firstReadable(present.state) <= from) return true;
+  const present = liveIncarnation(log, view);
+  if (present !== null && firstReadableSeq(present.state) <= from) return true;
   const reaches = (fork: LogId): boolean => (view.incarnationOf(fork)?.state.start ?? 0) >= until;
   return hasFork(log, view, (fork) => reaches(fork) && isNeeded(fork, from, view));
 }
 
-/** Whether `firstNeeded` is at most `seq`. It stops at the first fork that shows this. */
+/** Whether `firstNeededSeq` is at most `seq`. It stops at the first fork that shows this. */
 function isNeeded(log: LogId, seq: number, view: LogView): boolean {
-  const present = presentIncarnation(log, view);
-  if (present !== null && firstReadable(present.state) <= seq) return true;
+  const present = liveIncarnation(log, view);
+  if (present !== null && firstReadableSeq(present.state) <= seq) return true;
   const lastInherited = (fork: LogId): number => (view.incarnationOf(fork)?.state.start ?? 0) - 1;
   return hasFork(log, view, (fork) => isNeeded(fork, Math.min(seq, lastInherited(fork)), view));
 }

@@ -2,7 +2,7 @@
 
 import type { Entry } from "../../raft/types.ts";
 import { decodeLogEntry } from "../entry-codec.ts";
-import { isIncomplete } from "../state.ts";
+import { isBeingRestored } from "../state.ts";
 import type { LogEntry, LogId, LogState } from "../types.ts";
 import { logOfEntry, tailOfEntry } from "./apply.ts";
 import { ownerOfKey } from "./schema.ts";
@@ -58,5 +58,5 @@ export class EntryEffects {
 }
 
 function mayEndRestore({ kind, state }: LogEntry & { readonly state: LogState }): boolean {
-  return state.restored !== null && (kind === "delete" || !isIncomplete({ state }));
+  return state.restored !== null && (kind === "delete" || !isBeingRestored({ state }));
 }

@@ -13,9 +13,9 @@ import {
   type BatchPosition,
   type Incarnation,
   type LogView,
+  liveIncarnation,
   type MetadataEntry,
   type ProducerBatch,
-  presentIncarnation,
   type Tail,
 } from "../view.ts";
 import { findProducerBatch, lastProducerBatch } from "./producers.ts";
@@ -129,7 +129,7 @@ export class MapReads implements LogView {
   /** Like `names`, but only for the newest `limit` forks of a log. */
   forkNames(source: LogId, limit: number): readonly string[] {
     const forks = take(this.forksOf(source), limit);
-    return forks.flatMap((fork) => presentIncarnation(fork, this)?.name ?? []).sort();
+    return forks.flatMap((fork) => liveIncarnation(fork, this)?.name ?? []).sort();
   }
 
   /** The newest incarnation of each name, deleted or not, with its tail. Unknown names are left out. */

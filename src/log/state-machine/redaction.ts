@@ -14,7 +14,11 @@ import type { LoggedBatch, LogId } from "../types.ts";
 import { schema } from "./schema.ts";
 
 /** The batches at the edges of these gaps that reach into them, in order. Archived ones are left out. */
-export function* cutBatches(log: LogId, gaps: readonly RecordRange[], map: MapView): Generator<LoggedBatch> {
+export function* batchesAtGapEdges(
+  log: LogId,
+  gaps: readonly RecordRange[],
+  map: MapView,
+): Generator<LoggedBatch> {
   const batches = schema.batches(log);
   let end = 0;
   for (const edge of gaps.flatMap(({ from, until }) => [from, until])) {
@@ -27,7 +31,7 @@ export function* cutBatches(log: LogId, gaps: readonly RecordRange[], map: MapVi
 }
 
 /** The changes that overwrite a batch's records in these gaps. There are none if that was done before. */
-export function redaction(
+export function redactionChanges(
   log: LogId,
   batch: LoggedBatch,
   gaps: readonly RecordRange[],

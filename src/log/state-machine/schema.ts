@@ -18,7 +18,7 @@ import {
   toText,
   tuple,
 } from "../../base/packed.ts";
-import { sortable } from "../../base/sortable.ts";
+import { sortableNumber } from "../../base/sortable.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import { batchCodec, segmentCodec } from "../entry-codec.ts";
 import { toPosition } from "../position-codec.ts";
@@ -40,12 +40,12 @@ export const schema = {
   /** The metadata entries that come due, by `dueId`. Those of a deleted log stay until `cleanup.ts` runs. */
   due: () => new KeyFamily("d/", escapedText, dueTarget),
   /** The names whose logs exist. A listing reads these, and so passes over no deleted log. */
-  existingNames: () => new KeyFamily("e/", escapedText, nothing),
+  existingNames: () => new KeyFamily("e/", escapedText, nullCodec),
 
   /** A log's batches, by their ends. So the first key after a position has the record at that position. */
   batches: (log: LogId) => new KeyFamily(`${inLog(log)}b/`, ascendingNumber, batchCodec),
   /** Its forks, the newest first. A deleted one stays while a fork of its own depends on it. */
-  forks: (log: LogId) => new KeyFamily(`${inLog(log)}f/`, descendingNumber, nothing),
+  forks: (log: LogId) => new KeyFamily(`${inLog(log)}f/`, descendingNumber, nullCodec),
   /** The time of its key in `sweeps`, if it has one. */
   sweepTime: (log: LogId) => new TypedKey(`${inLog(log)}g`, time),
   /** Its tail and its state. They stay after a deletion, until the name is forgotten or used again. */
@@ -64,7 +64,7 @@ export const schema = {
   segments: (log: LogId) =>
     new KeyFamily(`${SEGMENTS}${ascendingNumber.write(log)}/`, ascendingNumber, segmentCodec),
   /** The logs that will expire or pass their retention, by that time. It is 0 beyond a limit on size. */
-  sweeps: () => new KeyFamily("t/", timeAndLog, nothing),
+  sweeps: () => new KeyFamily("t/", timeAndLog, nullCodec),
   /** What each name uses: see `usage.ts`. */
   usage: () => new KeyFamily("v/", escapedText, usage),
 } as const;
@@ -93,11 +93,11 @@ export function ownerOfKey(key: string): LogId | null {
 }
 
 /** A key up to the first text that a user may have chosen, such as the name of a log or of a producer. */
-export const withoutNames = (key: string): string =>
+export const redactKey = (key: string): string =>
   /^(l\/\w+\/[bfghi].*|[st]\/.*|l\/\w+\/.\/|.\/)/.exec(key)?.[0] ?? "";
 
 /** Entries that are due at the same time keep the order in which they were written. */
-export const dueId = (due: string, version: Index): string => `${due} ${sortable(version)}`;
+export const dueId = (due: string, version: Index): string => `${due} ${sortableNumber(version)}`;
 
 interface StoredMetadata extends Omit<MetadataEntry, "key"> {
   /** `SetMetadataEntry.due`. The next write of this key finds the due key by it. */
@@ -137,7 +137,7 @@ const producerAndZone: KeyPart<readonly [producer: string, zone: number]> = {
   },
 };
 
-export const nothing: Codec<null> = { write: () => null, read: () => null };
+export const nullCodec: Codec<null> = { write: () => null, read: () => null };
 const time: Codec<number> = { write: (ms) => ms, read: toNatural };
 const logId: Codec<LogId> = { write: (log) => log, read: toRaftIndex };
 const dueTarget = tuple({ log: toRaftIndex, key: toText });

@@ -1,7 +1,7 @@
 /** Which keys the new shard of a split begins with (decision 25). */
 
 import type { MapView } from "../../store/map/keys.ts";
-import { holds, type Slots } from "../slot.ts";
+import { type Slots, slotsHoldLog } from "../slot.ts";
 import type { LogId } from "../types.ts";
 import { copiedBySplit } from "./log-keys.ts";
 import { ownerOfKey, schema } from "./schema.ts";
@@ -21,7 +21,7 @@ export function isInheritedBy(slots: Slots, map: MapView): (key: string) => bool
   const known = new Map<LogId, boolean>();
   const moves = (log: LogId): boolean => {
     const incarnation = schema.incarnation(log).get(map);
-    return incarnation !== null && holds(slots, incarnation);
+    return incarnation !== null && slotsHoldLog(slots, incarnation);
   };
   return (key) => {
     const log = ownerOfKey(key);

@@ -6,9 +6,9 @@
  */
 
 import type { MapChange } from "../../base/map-change.ts";
-import { lowered } from "../../base/soft-invariant.ts";
+import { checkedSubtract } from "../../base/soft-invariant.ts";
 import type { MapView } from "../../store/map/keys.ts";
-import { appendedBy } from "../entry-codec.ts";
+import { appendedTotals } from "../entry-codec.ts";
 import { isLayerKey } from "../forgotten.ts";
 import { ALIASES_LOG, LAYER_LOG, systemLogs } from "../limits.ts";
 import { ITEM_BYTES, metadataGrowth, producerBytes } from "../metadata.ts";
@@ -49,7 +49,10 @@ export class UsageChanges {
   add(name: string, part: "records" | "keys" | "layer", bytes: number): void {
     if (bytes === 0) return;
     const usage = this.get(name);
-    this.#changed.set(name, { ...usage, [part]: Math.max(0, lowered(usage[part], -bytes, "a usage")) });
+    this.#changed.set(name, {
+      ...usage,
+      [part]: Math.max(0, checkedSubtract(usage[part], -bytes, "a usage")),
+    });
   }
 
   get changes(): readonly MapChange[] {
@@ -75,7 +78,7 @@ export function usageChanges(
 
   if (entry.kind === "create" || entry.kind === "delete")
     usage.set(name, { slot: slotOfLog(log), logs: Number(!log.deleted), records: 0, keys: ITEM_BYTES });
-  usage.add(name, "records", appendedBy(entry).bytes);
+  usage.add(name, "records", appendedTotals(entry).bytes);
   for (const one of onePerProducer(entry)) usage.add(name, "keys", newProducerBytes(one, log, before));
   for (const freed of logsFreedBy(entry, log, before))
     usage.set(freed.name, { records: storedBytes(freed, after) });

@@ -7,12 +7,12 @@
 // `reclaimer.ts` removes.
 
 import { concat } from "../../base/bytes.ts";
-import { archival, nameOf, nextSegment } from "../../log/archive.ts";
+import { archiveEntryFor, nextSegment, segmentObjectName } from "../../log/archive.ts";
 import { encodeBlock, isIntactBlock } from "../../log/entry-codec.ts";
-import { holds, slotOfLog } from "../../log/slot.ts";
+import { slotOfLog, slotsHoldLog } from "../../log/slot.ts";
 import type { Span } from "../../log/sweep.ts";
 import { type Block, type LogId, type Segment, toSeq } from "../../log/types.ts";
-import { type LogView, presentIncarnation } from "../../log/view.ts";
+import { type LogView, liveIncarnation } from "../../log/view.ts";
 import { crc32c } from "../../raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../../raft/types.ts";
 import type { NodeDeps, ObjectStore } from "../host.ts";
@@ -90,9 +90,9 @@ export class Archiver implements BackgroundTask {
   }
 
   #spanOf(id: LogId, view: LogView): Due | null {
-    const log = presentIncarnation(id, view);
+    const log = liveIncarnation(id, view);
     const { raft, splits } = this.#deps;
-    if (log === null || !holds(splits.slotsAt(raft.state.lastIndex), log)) return null;
+    if (log === null || !slotsHoldLog(splits.slotsAt(raft.state.lastIndex), log)) return null;
     const subject = { incarnation: log, tail: view.tail(id), view, now: this.#deps.host.now() };
     const span = nextSegment(
       subject,
@@ -134,7 +134,7 @@ export class Archiver implements BackgroundTask {
     const bytes = this.#deps.storage.committed.batchAt(log, until - 1)?.bytes ?? 0;
     const timestamp = blocks.at(-1)?.timestamp ?? 0;
     const segment = { slot, term, from: toSeq(from), until: toSeq(until), bytes, timestamp, blocks };
-    this.#store.put(nameOf(log, segment), concat(pieces), () => this.#verify(log, segment, 0, 0));
+    this.#store.put(segmentObjectName(log, segment), concat(pieces), () => this.#verify(log, segment, 0, 0));
   }
 
   /**
@@ -147,7 +147,7 @@ export class Archiver implements BackgroundTask {
       this.#deps.enter(() => this.#commit(log, segment));
       return;
     }
-    this.#store.get(nameOf(log, segment), offset, block.length, (bytes) => {
+    this.#store.get(segmentObjectName(log, segment), offset, block.length, (bytes) => {
       if (bytes !== null && isIntactBlock(bytes, block))
         this.#verify(log, segment, at + 1, offset + block.length);
       else this.#end(this.#deps.options.archive.retryMs);
@@ -164,7 +164,7 @@ export class Archiver implements BackgroundTask {
     const { role, currentTerm } = raft.state;
     this.#end(0);
     if (role.name !== "leader" || currentTerm !== segment.term) return;
-    const entry = archival(log, segment, storage.latest, this.#deps.host.now());
+    const entry = archiveEntryFor(log, segment, storage.latest, this.#deps.host.now());
     if (entry === null) return;
     // The shard may have fallen asleep meanwhile.
     const isAsleep = raft.state.sleepState !== null;

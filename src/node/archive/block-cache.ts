@@ -2,7 +2,7 @@
 // a read that misses the cache fetches its blocks here and then starts over. The blocks of one fetch enter
 // the cache together, just before the reader is called, so other fetches can't evict them in between.
 
-import { lowered } from "../../base/soft-invariant.ts";
+import { checkedSubtract } from "../../base/soft-invariant.ts";
 import { costMs, type RateLimiter } from "../../isolate/rate-limiter.ts";
 import type { Sender } from "../../isolate/sender.ts";
 import { decodeBlock, isIntactBlock } from "../../log/entry-codec.ts";
@@ -106,7 +106,7 @@ export class BlockCache {
     const settle = (location: BlockLocation, batches: readonly LoggedBatch[] | null): void => {
       found.set(location, batches);
       if (found.size < locations.length) return;
-      this.#inFlight = lowered(this.#inFlight, 1, "the reads of segments in flight");
+      this.#inFlight = checkedSubtract(this.#inFlight, 1, "the reads of segments in flight");
       for (const [at, there] of found) if (there !== null) this.#add(at, there);
       reader.done(
         [...found.values()].every((there) => there !== null),
@@ -144,7 +144,7 @@ export class BlockCache {
     for (const [key, oldest] of this.#blocks) {
       if (this.#bytes <= BYTES_MAX) break;
       this.#blocks.delete(key);
-      this.#bytes = lowered(this.#bytes, oldest.length, "the bytes of cached blocks");
+      this.#bytes = checkedSubtract(this.#bytes, oldest.length, "the bytes of cached blocks");
     }
   }
 }

@@ -1,4 +1,4 @@
-import type { After } from "../../isolate/timers.ts";
+import type { StartTimer } from "../../isolate/timers.ts";
 import type { NodeHistory } from "../history.ts";
 import type { ObjectStore } from "../host.ts";
 
@@ -7,7 +7,7 @@ interface BucketDeps {
   readonly bucket: R2Bucket;
   /** The prefix of the cluster's objects in the bucket. */
   prefix(): string;
-  readonly after: After;
+  readonly after: StartTimer;
   readonly history: NodeHistory;
   /** Runs a callback into the node, and restarts the Durable Object if it throws. */
   guard(run: () => void): void;

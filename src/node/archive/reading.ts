@@ -4,7 +4,7 @@
 // Reads are synchronous. One that needs a block that isn't cached throws `BlocksMissing`, and its caller
 // fetches the blocks and tries again.
 
-import { nameOf } from "../../log/archive.ts";
+import { segmentObjectName } from "../../log/archive.ts";
 import { type BatchRange, batchBytes, pageOfBatches } from "../../log/state-machine/ranges.ts";
 import type { MapReads } from "../../log/state-machine/reads.ts";
 import { type Span, seek } from "../../log/sweep.ts";
@@ -30,7 +30,7 @@ export class BlocksMissing extends Error {
 const SEGMENTS_MAX = 16;
 
 /** Reads the batches of a view. Its methods may throw `StorageError` or `BlocksMissing`. */
-export class Reading {
+export class BatchSource {
   readonly #cache: BlockCache;
   readonly view: MapReads;
 
@@ -44,7 +44,7 @@ export class Reading {
     const { from, until, recordsMax, bytesMax } = range;
     if (from >= archived) return this.view.batches(range);
     const old = pageOfBatches(this.#archived(range, Math.min(archived, until)), range);
-    const end = endOf(old) ?? from;
+    const end = endOfBatches(old) ?? from;
     const left = recordsMax - (end - from);
     if (end < archived || end >= until || left <= 0) return old;
     const bytesLeft = bytesMax - old.reduce((sum, batch) => sum + batchBytes(batch), 0);
@@ -92,7 +92,7 @@ export class Reading {
 }
 
 /** The position after the last record, or null if there are no batches. */
-export function endOf(batches: readonly StoredBatch[]): number | null {
+export function endOfBatches(batches: readonly StoredBatch[]): number | null {
   const last = batches.at(-1);
   return last === undefined ? null : last.start + last.count;
 }
@@ -124,7 +124,7 @@ function* blocksFrom(view: LogView, log: LogId, from: number): Generator<BlockLo
 }
 
 function* blocksOf(log: LogId, segment: Segment, from: number): Generator<BlockLocation, void> {
-  const name = nameOf(log, segment);
+  const name = segmentObjectName(log, segment);
   let offset = 0;
   for (const block of segment.blocks) {
     if (block.until > from) yield { name, offset, block };

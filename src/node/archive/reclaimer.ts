@@ -7,8 +7,8 @@
 // - All members must have stored those entries. Otherwise a member that missed a trim could be the only
 //   survivor of a disaster, and a salvage from it would need objects that are gone.
 
-import { folderOf, folderOfSlot, isObsolete, parseName } from "../../log/archive.ts";
-import { holds, type Slots, slotOfLog } from "../../log/slot.ts";
+import { folderOfSlot, isObsoleteSegment, parseSegmentName, segmentFolderOf } from "../../log/archive.ts";
+import { type Slots, slotOfLog, slotsHoldLog } from "../../log/slot.ts";
 import type { LogId } from "../../log/types.ts";
 import type { LogView } from "../../log/view.ts";
 import type { Index } from "../../raft/types.ts";
@@ -142,7 +142,7 @@ export class Reclaimer implements BackgroundTask {
    */
   #orphanCursorAfter(last: string): string {
     const { from, until } = this.#deps.splits.slotsAt(this.#deps.raft.state.commitIndex);
-    const isWithin = last !== "" && (parseName(last)?.slot ?? from) < until;
+    const isWithin = last !== "" && (parseSegmentName(last)?.slot ?? from) < until;
     if (isWithin) return last;
     return from === 0 ? "" : folderOfSlot(from);
   }
@@ -157,7 +157,7 @@ export class Reclaimer implements BackgroundTask {
     const view = storage.committed;
     const known = new Map<LogId, number>();
     const slots = splits.slotsAt(index);
-    return names.filter((name) => isObsolete(name, view, moment, known, slots));
+    return names.filter((name) => isObsoleteSegment(name, view, moment, known, slots));
   }
 
   /** The index of the committed view. Null if this node doesn't lead, or can't read yet. */
@@ -186,7 +186,8 @@ function foldersOf(log: LogId, view: LogView, slots: Slots): readonly string[] {
   const sources = view.incarnationOf(log)?.state.fork?.lineage ?? [];
   return [log, ...sources.map((source) => source.log)].flatMap((holder) => {
     const found = view.incarnationOf(holder);
-    const hasSegments = found !== null && found.state.archived > found.state.start && holds(slots, found);
-    return hasSegments ? folderOf(slotOfLog(found), holder) : [];
+    const hasSegments =
+      found !== null && found.state.archived > found.state.start && slotsHoldLog(slots, found);
+    return hasSegments ? segmentFolderOf(slotOfLog(found), holder) : [];
   });
 }

@@ -1,6 +1,6 @@
-import { segmentTime } from "../../log/archive.ts";
+import { segmentDueAt } from "../../log/archive.ts";
 import type { LogId } from "../../log/types.ts";
-import { presentIncarnation } from "../../log/view.ts";
+import { liveIncarnation } from "../../log/view.ts";
 import type { Index } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 
@@ -118,8 +118,8 @@ export class ArchiveSchedule {
   #check(log: LogId): void {
     const { rule, segmentBytes } = this.#deps.options.archive;
     const view = this.#deps.storage.committed;
-    const incarnation = presentIncarnation(log, view);
-    const at = incarnation && segmentTime({ incarnation, tail: view.tail(log), view }, rule, segmentBytes);
+    const incarnation = liveIncarnation(log, view);
+    const at = incarnation && segmentDueAt({ incarnation, tail: view.tail(log), view }, rule, segmentBytes);
     if (at === null) this.#times.delete(log);
     else this.#times.set(log, at);
   }

@@ -18,8 +18,8 @@ import type { Leader } from "../../raft/state.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Difference, PassProgress } from "../../store/comparison-state.ts";
 import type { NodeDeps } from "../host.ts";
-import { type Divergence, differencesIn, rivalsOf } from "./divergence.ts";
-import { Participant } from "./participant.ts";
+import { type Divergence, differencesIn, nodesDifferingFrom } from "./divergence.ts";
+import { ComparisonParticipant } from "./participant.ts";
 import { type ComparedRange, isSameRange, type RangeHash } from "./range-hash.ts";
 
 interface Deps extends Pick<NodeDeps, "host" | "raft" | "storage" | "options" | "now"> {
@@ -50,13 +50,13 @@ interface Round {
   readonly leader: Readonly<Leader>;
   readonly range: ComparedRange;
   readonly hashes: Map<NodeId, number>;
-  /** See `Participant.isCopy`. */
+  /** See `ComparisonParticipant.isCopy`. */
   readonly copies: Set<NodeId>;
 }
 
 export class Comparison {
   readonly #deps: Deps;
-  readonly #own: Participant;
+  readonly #own: ComparisonParticipant;
   #round: Round | null = null;
   /** When the last round began, or else when this leader woke. Null unless it leads and is awake. */
   #since: number | null = null;
@@ -65,7 +65,7 @@ export class Comparison {
 
   constructor(deps: Deps) {
     this.#deps = deps;
-    this.#own = new Participant(deps.storage.store);
+    this.#own = new ComparisonParticipant(deps.storage.store);
   }
 
   /** Null unless this node leads, and has somebody to compare with. */
@@ -192,7 +192,8 @@ export class Comparison {
   /** A pass's differences travel with its progress, so this node knows them when it hears of the end. */
   #confirm(): void {
     const { raft, divergence } = this.#deps;
-    if (this.#own.isCopy && rivalsOf(raft.state.id, divergence.differences).length === 0) this.#own.confirm();
+    if (this.#own.isCopy && nodesDifferingFrom(raft.state.id, divergence.differences).length === 0)
+      this.#own.confirm();
   }
 
   #advance({ bytes, next }: RangeHash, hashes: Round["hashes"]): void {

@@ -26,11 +26,11 @@ export class Divergence {
     );
   }
 
-  /** See `divergedAmong`. */
+  /** See `divergedMembers`. */
   get divergedNodes(): readonly NodeId[] {
     const { raft, storage } = this.#deps;
     if (storage.store.differences.length === 0) return [];
-    return divergedAmong(raft.state.configuration, this.differences);
+    return divergedMembers(raft.state.configuration, this.differences);
   }
 
   /** Whether this node has diverged. It then votes and stores entries, but nothing may rely on its map. */
@@ -47,7 +47,7 @@ export class Divergence {
   sendable(messages: readonly Message[]): readonly Message[] {
     if (this.#deps.storage.store.differences.length === 0) return messages;
     const { hasDiverged, divergedNodes, differences } = this;
-    const rivals = rivalsOf(this.#deps.raft.state.id, differences);
+    const rivals = nodesDifferingFrom(this.#deps.raft.state.id, differences);
     const mayOverwrite = (id: NodeId) => !hasDiverged && (divergedNodes.includes(id) || !rivals.includes(id));
     return messages.filter(({ type, to }) => type !== "InstallSnapshot" || mayOverwrite(to));
   }
@@ -81,7 +81,7 @@ const implies = (a: Difference, b: Difference): boolean =>
   a.low === b.low && a.high === b.high && a.copies.every((id) => b.copies.includes(id));
 
 /** The nodes from which a node differs. */
-export function rivalsOf(id: NodeId, differences: readonly Difference[]): readonly NodeId[] {
+export function nodesDifferingFrom(id: NodeId, differences: readonly Difference[]): readonly NodeId[] {
   const own = differences.filter(({ low, high }) => low === id || high === id);
   return [...new Set(own.map(({ low, high }) => (low === id ? high : low)))];
 }
@@ -93,11 +93,11 @@ export function rivalsOf(id: NodeId, differences: readonly Difference[]): readon
  * Unconfirmed copies don't count either. Suppose that 1 has a wrong page, and sends a snapshot to the new
  * node 4. The two would outvote 3, which has the last good data.
  */
-export function divergedAmong(configuration: Configuration, differences: readonly Difference[]): NodeId[] {
+export function divergedMembers(configuration: Configuration, differences: readonly Difference[]): NodeId[] {
   const majority = Math.max(2, Math.floor(configuration.voters.length / 2) + 1);
-  const isCredible = (id: NodeId): boolean => rivalsOf(id, differences).length < majority;
+  const isCredible = (id: NodeId): boolean => nodesDifferingFrom(id, differences).length < majority;
   const independentRivals = (id: NodeId) =>
-    rivalsOf(
+    nodesDifferingFrom(
       id,
       differences.filter(({ copies }) => copies.every((copy) => copy === id)),
     );

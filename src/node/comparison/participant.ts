@@ -1,12 +1,12 @@
 // What every member does for the comparison, the leader too: it hashes a range at the right index, and
 // remembers how far the pass has come.
 
-import { withoutNames } from "../../log/state-machine/schema.ts";
+import { redactKey } from "../../log/state-machine/schema.ts";
 import type { PassProgress } from "../../store/comparison-state.ts";
 import type { RaftStore } from "../../store/raft-store.ts";
 import { type ComparedRange, hashRange, isSameRange, type RangeHash } from "./range-hash.ts";
 
-export class Participant {
+export class ComparisonParticipant {
   /** The last range that this node has taken, and its hash once the map has reached the range's index. */
   current: { readonly range: ComparedRange; result: RangeHash | null } | null = null;
   readonly #store: RaftStore;
@@ -53,7 +53,7 @@ export class Participant {
 
   moveTo(progress: PassProgress, next: string): void {
     const store = this.#store;
-    const prefix = withoutNames(next);
+    const prefix = redactKey(next);
     // After a page's last key, it must be the next page. A single value can fill a whole range, and nodes
     // that are evicted after each range would hash that value for ever.
     const page = prefix === next || store.map === null ? null : store.pages.rowAfter(next);
@@ -68,7 +68,7 @@ export class Participant {
     if (range.index < store.appliedIndex) return;
     const isRepeated = this.current !== null && isSameRange(this.current.range, range);
     if (isRepeated && progress.pass === this.progress.pass) return;
-    const current: Participant["current"] = { range, result: null };
+    const current: ComparisonParticipant["current"] = { range, result: null };
     this.current = current;
     this.moveTo(progress, range.from);
     store.watch(range.index, (map) => {

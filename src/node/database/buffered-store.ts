@@ -10,15 +10,15 @@ import { EntryEffects } from "../../log/state-machine/effects.ts";
 import { MapReads } from "../../log/state-machine/reads.ts";
 import type { Persist } from "../../raft/ready.ts";
 import { type Entry, type Index, invariant, type LogReader, type Term, toIndex } from "../../raft/types.ts";
-import { firstEntries } from "../../store/chunks.ts";
+import { entriesThatFit } from "../../store/chunks.ts";
 import type { MapView } from "../../store/map/keys.ts";
 import type { RaftStore, Write } from "../../store/raft-store.ts";
-import { following, LatestMap, LatestReads } from "./latest.ts";
+import { delegatingMapView, LatestMap, LatestReads } from "./latest.ts";
 import type { NodeTables } from "./node-tables.ts";
 
 export class BufferedStore implements LogReader {
   /** The state as of `readableIndex`, which must not be null. */
-  readonly committed = new MapReads(following(() => this.#committedMap));
+  readonly committed = new MapReads(delegatingMapView(() => this.#committedMap));
   /** The state after the last entry, committed or not. The node must be `isComplete`, as a leader is. */
   readonly latest: MapReads = new LatestReads(() => this.#latestMap);
   readonly store: RaftStore;
@@ -127,7 +127,7 @@ export class BufferedStore implements LogReader {
   }
 
   entries(from: Index, to: Index, bytesMax: number): readonly Entry[] {
-    return firstEntries(this.#between(from, to), bytesMax);
+    return entriesThatFit(this.#between(from, to), bytesMax);
   }
 
   configuration(upTo: Index): Entry | null {

@@ -6,12 +6,12 @@
  * The values make no sense as data. No two fields of one are equal, so that a swap shows.
  */
 
-import { type GoldenRow, golden, misreadAmong } from "../../base/golden-row.ts";
+import { findMisreadRows, type GoldenRow, goldenRow } from "../../base/golden-row.ts";
 import { deleteRange } from "../../base/map-change.ts";
 import { type Codec, pack, unpack } from "../../base/packed.ts";
 import { decodeLogEntry, encodeLogEntry } from "../../log/entry-codec.ts";
 import { decodeRecords, encodeRecords, type RawRecord } from "../../log/records.ts";
-import { plainSettings } from "../../log/state.ts";
+import { defaultSettings } from "../../log/state.ts";
 import { schema } from "../../log/state-machine/schema.ts";
 import type { TypedKey } from "../../log/state-machine/typed-keys.ts";
 import { type LogEntry, type LogState, toSeq } from "../../log/types.ts";
@@ -19,7 +19,7 @@ import { bootstrapIdentity } from "../../raft/configuration.ts";
 import { createEntry } from "../../raft/messages.ts";
 import { toIndex } from "../../raft/types.ts";
 import { blobChecksum } from "../../store/blobs.ts";
-import { readChecked, withChecksum } from "../../store/checksums.ts";
+import { encodeWithChecksum, readChecked } from "../../store/checksums.ts";
 import { directoryCodec } from "../../store/log-directory.ts";
 import { indexesCodec } from "../../store/ordered-map.ts";
 import { MapPage, type PageItem, pageCodec } from "../../store/page.ts";
@@ -35,20 +35,20 @@ import { goldenBytes } from "./golden-bytes.ts";
 import { nodeRowCodec } from "./node-row.ts";
 
 /** The names of the rows that this build reads or writes wrongly. */
-export const misreadRows = (): readonly string[] => misreadAmong(goldenRows(), goldenBytes);
+export const misreadRows = (): readonly string[] => findMisreadRows(goldenRows(), goldenBytes);
 
 export const goldenRows = (): Readonly<Record<string, GoldenRow>> => ({
   ...singleRows(),
   ...logRows(),
   ...entries(),
-  records: golden(encodeRecords, decodeRecords, records),
+  records: goldenRow(encodeRecords, decodeRecords, records),
   page: page(),
-  blob: golden(pack, unpack, [blobChecksum(7, data)]),
+  blob: goldenRow(pack, unpack, [blobChecksum(7, data)]),
 });
 
 function checked<T>(codec: Codec<T, unknown[]>, value: NoInfer<T>): GoldenRow {
   const decode = (bytes: Uint8Array): T => readChecked(codec, bytes.slice().buffer, "a golden row");
-  return golden((row) => withChecksum(codec, row), decode, value);
+  return goldenRow((row) => encodeWithChecksum(codec, row), decode, value);
 }
 
 const data = Uint8Array.of(49, 50);
@@ -106,12 +106,12 @@ const logRows = () => ({
     blobOffset: 8,
     blobBytes: 9,
   }),
-  logData: golden(encodeRow, decodeRow, {
+  logData: goldenRow(encodeRow, decodeRow, {
     entries: [createEntry(index, 7, "command", data)],
     state: data,
     stubs: [{ index, key: "key", id: 1, length: 2, payloadAt: 3, payloadBytes: 4 }],
   }),
-  raftState: golden<Parameters<typeof encodeRowState>>(
+  raftState: goldenRow<Parameters<typeof encodeRowState>>(
     (parts) => encodeRowState(...parts),
     (bytes) => [decodeRowState(bytes), decodeRowExtras(bytes)],
     [
@@ -140,7 +140,7 @@ const comparison = {
 };
 
 const state: LogState = {
-  ...plainSettings,
+  ...defaultSettings,
   ttlS: 1,
   start,
   beyond: toSeq(2),
@@ -169,7 +169,7 @@ const state: LogState = {
 };
 
 function entries(): Readonly<Record<LogEntry["kind"], GoldenRow>> {
-  const entry = (value: LogEntry): GoldenRow => golden(encodeLogEntry, decodeLogEntry, value);
+  const entry = (value: LogEntry): GoldenRow => goldenRow(encodeLogEntry, decodeLogEntry, value);
   const base = { timestamp: 21, log, start, bytes: 22 };
   const named = { ...base, name: "name", state };
   const batch = { count: 23, records: data };
@@ -191,7 +191,7 @@ function page(): GoldenRow {
   const item = <T>(key: TypedKey<T>, value: NoInfer<T>) =>
     [
       key.key,
-      golden(
+      goldenRow(
         (one: T) => key.put(one).value,
         (bytes) => key.decode(bytes),
         value,
@@ -207,7 +207,8 @@ function page(): GoldenRow {
     item(schema.producers(log).at(["p", 100]), { ...batch, ...producer }),
     item(schema.usage().at("name"), { slot: 1, logs: 2, records: 3, keys: 4, layer: 5 }),
   ];
-  const rowOf = (values: readonly PageItem[]) => withChecksum(pageCodec, MapPage.of("a", "z", values).stored);
+  const rowOf = (values: readonly PageItem[]) =>
+    encodeWithChecksum(pageCodec, MapPage.of("a", "z", values).stored);
   return {
     write: () =>
       rowOf([...items.map(([key, { write }]) => [key, write()] as const), ["y", { id: 1, length: 2 }]]),

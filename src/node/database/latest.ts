@@ -4,7 +4,7 @@
  */
 
 import type { MapChange, Payload } from "../../base/map-change.ts";
-import { isMetadata } from "../../log/entry-codec.ts";
+import { isMetadataEntry } from "../../log/entry-codec.ts";
 import { stateMachine } from "../../log/state-machine/apply.ts";
 import { MapReads } from "../../log/state-machine/reads.ts";
 import { schema } from "../../log/state-machine/schema.ts";
@@ -70,7 +70,7 @@ export class LatestMap implements MapView {
 
   /** Call this for each new entry, before the next read. It need not be written yet. */
   add(entry: Entry): void {
-    const payload = isMetadata(entry.data) ? null : stateMachine.payloadOf(entry);
+    const payload = isMetadataEntry(entry.data) ? null : stateMachine.payloadOf(entry);
     const changes = [...(payload?.otherChanges() ?? stateMachine.apply(entry))];
     this.#apply({ index: entry.index, batch: payload && new LazyBatch(payload), changes });
   }
@@ -123,7 +123,7 @@ export class LatestReads extends MapReads {
   readonly #current: () => LatestMap;
 
   constructor(current: () => LatestMap) {
-    super(following(current));
+    super(delegatingMapView(current));
     this.#current = current;
   }
 
@@ -138,7 +138,7 @@ export class LatestReads extends MapReads {
 }
 
 /** A view of whichever map `current` returns. */
-export const following = (current: () => MapView): MapView => ({
+export const delegatingMapView = (current: () => MapView): MapView => ({
   get: (key) => current().get(key),
   scan: (from, until) => current().scan(from, until),
 });

@@ -2,8 +2,8 @@
 
 import { toBoolean, toText, tuple } from "../../base/packed.ts";
 import type { Identity } from "../../raft/configuration.ts";
-import { damage, readChecked, withChecksum } from "../../store/checksums.ts";
-import { firstValue, type Sql } from "../../store/database.ts";
+import { damageError, encodeWithChecksum, readChecked } from "../../store/checksums.ts";
+import { queryFirstValue, type Sql } from "../../store/database.ts";
 import { StorageError, type SuspectRow } from "../../store/errors.ts";
 
 /** Read docs/development/formats.md before you change this. Earlier versions were never released. */
@@ -24,7 +24,7 @@ export const nodeRowCodec = tuple<NodeRow>({
 
 /** Whether there are tables, of any version. */
 export const hasSchema = (sql: Sql): boolean =>
-  firstValue(sql, "SELECT 1 FROM sqlite_master WHERE name = 'schema_version' LIMIT 1") !== null;
+  queryFirstValue(sql, "SELECT 1 FROM sqlite_master WHERE name = 'schema_version' LIMIT 1") !== null;
 
 /** Needs a transaction. It also mends tables that have lost a row. */
 export function createSchema(sql: Sql): void {
@@ -37,8 +37,8 @@ export function createSchema(sql: Sql): void {
 
 /** Throws `StorageError` unless the tables are those of this version. */
 export function checkSchema(sql: Sql): void {
-  const version = firstValue(sql, "SELECT version FROM schema_version");
-  if (version === null) throw damage("the schema has no version");
+  const version = queryFirstValue(sql, "SELECT version FROM schema_version");
+  if (version === null) throw damageError("the schema has no version");
   if (version === SCHEMA_VERSION) return;
   const formats = `the storage has format ${version}, and this version reads format ${SCHEMA_VERSION}`;
   throw new StorageError("other-format", formats);
@@ -52,7 +52,7 @@ export function readNodeRow(sql: Sql): NodeRow & { readonly damage: string | nul
 
 /** Also removes the mark of damage. */
 export function writeNodeRow(sql: Sql, row: NodeRow): void {
-  sql.exec("REPLACE INTO node VALUES (1, ?, NULL, NULL)", withChecksum(nodeRowCodec, row));
+  sql.exec("REPLACE INTO node VALUES (1, ?, NULL, NULL)", encodeWithChecksum(nodeRowCodec, row));
 }
 
 /** The first mark stays. Otherwise a misreading, and its rollback, could clear a mark that was final. */
@@ -63,4 +63,4 @@ export function writeDamage(sql: Sql, reason: string, suspect: SuspectRow | null
 
 /** The row of `writeDamage`, if it named one. */
 export const readSuspect = (sql: Sql): SuspectRow | null =>
-  JSON.parse(firstValue<string>(sql, "SELECT suspect FROM node") ?? "null");
+  JSON.parse(queryFirstValue<string>(sql, "SELECT suspect FROM node") ?? "null");

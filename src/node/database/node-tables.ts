@@ -8,10 +8,10 @@
 
 import type { StoreOptions } from "../../base/store-options.ts";
 import { stateMachine } from "../../log/state-machine/apply.ts";
-import type { Identity, Phase } from "../../raft/configuration.ts";
+import type { BootstrapPhase, Identity } from "../../raft/configuration.ts";
 import { noSnapshot, toIndex } from "../../raft/types.ts";
 import type { Database } from "../../store/database.ts";
-import { CORRUPT_FILE, ifIntact, StorageError, type SuspectRow } from "../../store/errors.ts";
+import { CORRUPT_FILE, nullIfDamaged, StorageError, type SuspectRow } from "../../store/errors.ts";
 import type { StoreMemory } from "../../store/memory.ts";
 import { RaftStore, type StoredRaft, type Write } from "../../store/raft-store.ts";
 import { passesRecheck } from "../../store/recheck.ts";
@@ -27,9 +27,9 @@ import {
 } from "./node-row.ts";
 
 /** Everything that a node needs to resume after a restart. */
-export interface Boot extends StoredRaft {
+export interface BootState extends StoredRaft {
   readonly identity: Identity;
-  readonly phase: Phase;
+  readonly phase: BootstrapPhase;
   /** Whether `reset` has rows left to delete. */
   readonly isEmptying: boolean;
   /**
@@ -76,7 +76,7 @@ export class NodeTables {
    * Null if the node was never set up. `found` is damage that is not marked yet. Writes nothing. Throws
    * `StorageError`.
    */
-  load(found: string | null = null): Boot | null {
+  load(found: string | null = null): BootState | null {
     // The damage may have interrupted a write.
     if (found !== null) this.#store = null;
     this.#isCorrupt ||= found === CORRUPT_FILE;
@@ -90,7 +90,7 @@ export class NodeTables {
     const readRaft = (): StoredRaft => (isEmptying ? noRaft : this.store.stored);
     return damage === null
       ? { ...node, ...readRaft() }
-      : { ...node, ...(ifIntact(readRaft) ?? noRaft), damage };
+      : { ...node, ...(nullIfDamaged(readRaft) ?? noRaft), damage };
   }
 
   protected get isBlank(): boolean {
@@ -140,7 +140,7 @@ export class NodeTables {
     writeNodeRow(sql, { ...readNodeRow(sql), isStarted: true });
   }
 
-  /** `load` returns the reason as `Boot.damage`. Without a `suspect`, the mark is final. */
+  /** `load` returns the reason as `BootState.damage`. Without a `suspect`, the mark is final. */
   markDamaged(reason: string, suspect: SuspectRow | null = null): void {
     writeDamage(this.#database.sql, reason, suspect);
   }

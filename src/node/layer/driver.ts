@@ -7,7 +7,7 @@
  * replicates the due time before it sleeps, and the followers check on it when that time has passed.
  */
 
-import { isInForce } from "../../log/metadata.ts";
+import { isLeaseValid } from "../../log/metadata.ts";
 import type { RequestHeader } from "../../protocol/transport/requests.ts";
 import type { SleepState } from "../../raft/types.ts";
 import type { Divergence } from "../comparison/divergence.ts";
@@ -185,14 +185,14 @@ export class LayerDriver implements BackgroundTask {
     // A shard that was just split off starts asleep, but its logs may have work. So it is due immediately.
     const delay = splits.uncleared === null ? this.#due.delay : { until: 0, ms: 0 };
     const graceMs = role.name === "leader" ? 0 : options.electionTimeoutMs;
-    // `ms` has to grow too, or `isInForce` would blame the longer wait on a wrong clock and end it early.
+    // `ms` has to grow too, or `isLeaseValid` would blame the longer wait on a wrong clock and end it early.
     // The second `graceMs` allows for a follower whose clock is behind that of the leader, which set `until`.
     return delay && { until: delay.until + graceMs, ms: delay.ms + 2 * graceMs };
   }
 
   get #isOverdue(): boolean {
     const delay = this.#sleepDelay;
-    return delay !== null && !isInForce(delay, this.#deps.host.now());
+    return delay !== null && !isLeaseValid(delay, this.#deps.host.now());
   }
 
   get alarmAt(): number | null {

@@ -55,7 +55,7 @@ export interface Layer {
   storedDelay(logs: MapReads): SleepDelay | null;
 }
 
-/** A wait of `ms`, which ends at `until` on the wall clock: see `isInForce`. */
+/** A wait of `ms`, which ends at `until` on the wall clock: see `isLeaseValid`. */
 export interface SleepDelay {
   readonly until: number;
   readonly ms: number;

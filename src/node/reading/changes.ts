@@ -18,13 +18,13 @@ export const watchKeyOf = ({ log, name }: { readonly log: LogId; readonly name: 
  * The logs that the applied entries after `after` have changed. Returns null if any log may have changed:
  * either some of those entries are compacted, or a split may have moved logs away.
  */
-export function changedIn(deps: Deps, after: Index): readonly WatchKey[] | null {
+export function logsChangedAfter(deps: Deps, after: Index): readonly WatchKey[] | null {
   const effects = effectsIn(deps, after);
   return effects && [...effects.touched, ...effects.claimed];
 }
 
-/** Like `changedIn`, for the readers of states. An append alone is no news to them. */
-export function changedStatesIn(deps: Deps, after: Index): readonly WatchKey[] | null {
+/** Like `logsChangedAfter`, for the readers of states. An append alone is no news to them. */
+export function statesChangedAfter(deps: Deps, after: Index): readonly WatchKey[] | null {
   const effects = effectsIn(deps, after);
   if (effects === null) return null;
   return [...new Set([...effects.withNewMetadata(), ...effects.freed, ...effects.claimed])];

@@ -15,14 +15,14 @@
  *   positions, and join again when it wakes.
  */
 
-import { advanced } from "../../base/soft-invariant.ts";
+import { checkedAdvance } from "../../base/soft-invariant.ts";
 import { costMs, type RateLimiter } from "../../isolate/rate-limiter.ts";
 import { keyOfSender, type Sender } from "../../isolate/sender.ts";
 import { epochBefore } from "../../log/epochs.ts";
 import { type LogId, toSeq } from "../../log/types.ts";
 import type { Grant } from "../../protocol/auth/grant.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
-import { isEnd, isMissing, MISSING_LOG } from "../../protocol/transport/answers.ts";
+import { isEndOfClosedLog, isMissingLogPage, MISSING_LOG } from "../../protocol/transport/answers.ts";
 import type { PageResult, PageStart, QueryResult } from "../../protocol/transport/requests.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import { BlocksMissing } from "../archive/reading.ts";
@@ -147,7 +147,7 @@ export class FanOut {
     if (replica === null || index === null) return;
     replica.readersOf = this.#readersOf;
     if (this.hasReaders && index !== this.#notifiedIndex) this.#wake(replica, index);
-    this.#notifiedIndex = advanced(this.#notifiedIndex, index, "the index that readers know");
+    this.#notifiedIndex = checkedAdvance(this.#notifiedIndex, index, "the index that readers know");
     this.#runNextRound();
   }
 
@@ -213,7 +213,7 @@ export class FanOut {
       const page = this.#page(reader, replica);
       if (page instanceof BlocksMissing) this.#fetch(reader, replica, page);
       else if (!this.#awaitingLog.has(reader) || page?.kind !== "page") this.#deliver(reader, page, sent);
-      else if (!isMissing(page)) this.#attach(reader, page, index);
+      else if (!isMissingLogPage(page)) this.#attach(reader, page, index);
       else if (replica.hasLostName(reader.position)) this.#end(reader, { kind: "moved" });
       else this.#deliver(reader, page, sent);
     }
@@ -372,7 +372,7 @@ export class FanOut {
     }
     // Sending may have closed the connection, which removes all of its readers.
     if (!this.#hasJoined(reader)) return;
-    if (isEnd(result)) this.#end(reader, { kind: "closed" });
+    if (isEndOfClosedLog(result)) this.#end(reader, { kind: "closed" });
     else if (hasRecords && !result.complete) this.#due.add(reader);
   }
 

@@ -10,8 +10,8 @@ import { memoize } from "../../isolate/memoize.ts";
 import { costMs } from "../../isolate/rate-limiter.ts";
 import { stateEpoch } from "../../log/epochs.ts";
 import { forgottenEnd } from "../../log/forgotten.ts";
-import { movedTo } from "../../log/slot.ts";
-import { isIncomplete } from "../../log/state.ts";
+import { redirectSlot } from "../../log/slot.ts";
+import { isBeingRestored } from "../../log/state.ts";
 import type { Incarnation } from "../../log/view.ts";
 import type { ReaderEnd, ReaderPosition, StateUpdate, Viewer } from "../../protocol/sessions/protocol.ts";
 import { MISSING_LOG } from "../../protocol/transport/answers.ts";
@@ -41,7 +41,7 @@ interface Reading {
 }
 
 /** What a reader has not got yet. */
-export interface News {
+export interface UnsentState {
   readonly kind: "news";
   readonly reading: Reading;
   readonly shown: ShownState;
@@ -95,7 +95,7 @@ export class FollowedStates {
   }
 
   /** What a reader must get as of `index`, or null if it is up to date. */
-  next(reader: StateSubscriber, replica: Replica, index: Index): News | ReaderEnd | null {
+  next(reader: StateSubscriber, replica: Replica, index: Index): UnsentState | ReaderEnd | null {
     const { position } = reader;
     const reading = this.#reading(reader, replica, index);
     if (reading.kind !== "reading") return reading;
@@ -112,7 +112,7 @@ export class FollowedStates {
   }
 
   /** Returns the number of bytes that it has sent. */
-  send(reader: StateSubscriber, { reading, shown }: News, index: Index): number {
+  send(reader: StateSubscriber, { reading, shown }: UnsentState, index: Index): number {
     const { position } = reader;
     const { handler, seen } = position.state;
     // An event stream ends at a signal. If that was about the state that it began with, it would never last.
@@ -158,10 +158,10 @@ function read(
   index: Index,
 ): Reading | ReaderEnd {
   const newest = logs.incarnation(name);
-  if (movedTo(name, newest, logs, slots) !== null) return { kind: "moved" };
+  if (redirectSlot(name, newest, logs, slots) !== null) return { kind: "moved" };
   if (newest === null ? forgottenEnd(name, logs) !== null : newest.deleted) return { kind: "deleted" };
 
-  const log = newest === null || isIncomplete(newest) ? null : newest;
+  const log = newest === null || isBeingRestored(newest) ? null : newest;
   const order = log === null ? '"epoch":0,"index":0' : `"epoch":${stateEpoch(log.state)},"index":${index}`;
   const encode = memoize(
     ({ members }: ShownState): StateUpdate =>

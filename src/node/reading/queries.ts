@@ -10,21 +10,21 @@
 
 import { forgottenEnd } from "../../log/forgotten.ts";
 import { appSnapshotOf, storedQuotas } from "../../log/metadata.ts";
-import { nextNeeded } from "../../log/needed.ts";
-import { allSlots, holds, isWhole, movedTo, type Slots } from "../../log/slot.ts";
-import { isIncomplete, plainState } from "../../log/state.ts";
+import { nextNeededRange } from "../../log/needed.ts";
+import { allSlots, coversAllSlots, redirectSlot, type Slots, slotsHoldLog } from "../../log/slot.ts";
+import { defaultLogState, isBeingRestored } from "../../log/state.ts";
 import type { LogHead, NameRange, PageLimits } from "../../log/state-machine/ranges.ts";
 import type { MapReads } from "../../log/state-machine/reads.ts";
 import type { Span } from "../../log/sweep.ts";
 import { type LogId, type Seq, type StoredBatch, toSeq } from "../../log/types.ts";
-import { firstReadable, type Incarnation, isHeld, type LogView } from "../../log/view.ts";
+import { firstReadableSeq, type Incarnation, isNeededByFork, type LogView } from "../../log/view.ts";
 import { MISSING_LOG } from "../../protocol/transport/answers.ts";
-import type { Archived, ArchivedQuery, BackupQuery } from "../../protocol/transport/backup.ts";
+import type { ArchivedQuery, ArchivedResult, BackupQuery } from "../../protocol/transport/backup.ts";
 import type {
   Description,
-  Exported,
   ExportedBatch,
   ExportQuery,
+  ExportResult,
   LogEnds,
   LogsQuery,
   LogsResult,
@@ -36,8 +36,8 @@ import type {
   QueryResult,
 } from "../../protocol/transport/requests.ts";
 import { BlockCache } from "../archive/block-cache.ts";
-import { BlocksMissing, endOf, missingRecordError, Reading } from "../archive/reading.ts";
-import { usageOf } from "./usage.ts";
+import { BatchSource, BlocksMissing, endOfBatches, missingRecordError } from "../archive/reading.ts";
+import { sumUsagePart } from "./usage.ts";
 
 /** The most names that one query scans. The node can do nothing else during a scan. */
 const SCANNED_MAX = 2_000;
@@ -55,31 +55,31 @@ const emptyCache = new BlockCache(null);
  * Answers a query from a view and the cached blocks of segments. Returns `BlocksMissing` if more blocks must
  * be fetched first. `slots` must be those of the view. Throws `StorageError`.
  */
-export function resultOf(...args: Parameters<typeof evaluate>): QueryResult | BlocksMissing {
+export function tryEvaluateQuery(...args: Parameters<typeof evaluateQuery>): QueryResult | BlocksMissing {
   try {
-    return evaluate(...args);
+    return evaluateQuery(...args);
   } catch (error) {
     if (error instanceof BlocksMissing) return error;
     throw error;
   }
 }
 
-/** Like `resultOf`, but throws `BlocksMissing` instead of returning it. */
-export function evaluate(
+/** Like `tryEvaluateQuery`, but throws `BlocksMissing` instead of returning it. */
+export function evaluateQuery(
   query: Exclude<Query, PullQuery | BackupQuery>,
   view: MapReads,
   cache = emptyCache,
   slots = allSlots,
 ): QueryResult {
-  const reading = new Reading(view, cache);
+  const reading = new BatchSource(view, cache);
   if (query.kind === "names") return { kind: "names", names: namesIn(slots, query, view) };
-  if (query.kind === "usage") return usageOf(query, view, slots);
+  if (query.kind === "usage") return sumUsagePart(query, view, slots);
   if (query.kind === "quotas") return { kind: "quotas", quotas: storedQuotas(query.tenant, view) };
   if (query.kind === "archived") return archived(query, reading, slots);
   if (query.kind === "logs") return logs(query, view, slots);
   if (query.kind === "ends") return { kind: "ends", ends: headsIn(slots, query.names, view).flatMap(endsOf) };
   const newest = view.incarnation(query.name);
-  const slot = movedTo(query.name, newest, view, slots);
+  const slot = redirectSlot(query.name, newest, view, slots);
   if (slot !== null) return { kind: "moved", slot };
   if (newest === null) {
     const mayWait = query.kind === "page" && query.allowMissing && forgottenEnd(query.name, view) === null;
@@ -89,7 +89,8 @@ export function evaluate(
   // This check comes first, so that `log-gone` can't reveal a private log to an anonymous reader.
   if (query.kind === "page" && query.onlyPublic && !incarnation.state.public)
     return { kind: "log-not-found" };
-  if (incarnation.deleted) return { kind: isHeld(incarnation.id, view) ? "log-gone" : "log-not-found" };
+  if (incarnation.deleted)
+    return { kind: isNeededByFork(incarnation.id, view) ? "log-gone" : "log-not-found" };
   const { id: log } = incarnation;
   switch (query.kind) {
     case "page":
@@ -108,11 +109,11 @@ export function evaluate(
  * other half's logs until they are cleared.
  */
 const headsIn = (slots: Slots, names: readonly string[], view: MapReads): readonly LogHead[] =>
-  view.heads(names).filter(({ incarnation }) => holds(slots, incarnation));
+  view.heads(names).filter(({ incarnation }) => slotsHoldLog(slots, incarnation));
 
 /** Like `MapReads.names`, but only for the logs that belong to this shard. */
 function namesIn(slots: Slots, range: NameRange, view: MapReads): readonly string[] {
-  if (isWhole(slots)) return view.names(range);
+  if (coversAllSlots(slots)) return view.names(range);
   const own: string[] = [];
   for (let { after } = range; own.length < range.limit; ) {
     const names = view.names({ ...range, after });
@@ -125,9 +126,9 @@ function namesIn(slots: Slots, range: NameRange, view: MapReads): readonly strin
 
 /** An incarnation as its readers see it: during a restore, it begins after its last gap and its trim. */
 function asSeen(log: Incarnation, view: LogView): Incarnation {
-  if (!isIncomplete(log)) return log;
+  if (!isBeingRestored(log)) return log;
   const trimmedTo = Math.min(log.state.restored?.trimmedTo ?? 0, view.tail(log.id).seq);
-  const earliest = toSeq(Math.max(firstReadable(log.state), trimmedTo));
+  const earliest = toSeq(Math.max(firstReadableSeq(log.state), trimmedTo));
   return { ...log, state: { ...log.state, earliest } };
 }
 
@@ -137,23 +138,27 @@ function asSeen(log: Incarnation, view: LogView): Incarnation {
  * gap that no snapshot covers yet.
  */
 function awaitsRestore({ allowMissing, from }: PageQuery, log: Incarnation): boolean {
-  return allowMissing === true && isIncomplete(log) && (from.at !== "seq" || from.seq === 0);
+  return allowMissing === true && isBeingRestored(log) && (from.at !== "seq" || from.seq === 0);
 }
 
 /** Reads archived batches. A log that has moved has none: its new shard may have removed the segments. */
-function archived({ log, from, until, bytesMax }: ArchivedQuery, reading: Reading, slots: Slots): Archived {
-  const incarnation = isWhole(slots) ? null : reading.view.incarnationOf(log);
-  const isMoved = incarnation !== null && !holds(slots, incarnation);
-  const first = toSeq(nextNeeded(log, from, reading.view).from);
+function archived(
+  { log, from, until, bytesMax }: ArchivedQuery,
+  reading: BatchSource,
+  slots: Slots,
+): ArchivedResult {
+  const incarnation = coversAllSlots(slots) ? null : reading.view.incarnationOf(log);
+  const isMoved = incarnation !== null && !slotsHoldLog(slots, incarnation);
+  const first = toSeq(nextNeededRange(log, from, reading.view).from);
   if (isMoved || first >= until) return { kind: "archived", batches: [], next: until };
   const range = { log, from: first, until, recordsMax: Number.POSITIVE_INFINITY, bytesMax };
   const batches = reading.batches(range, until);
-  return { kind: "archived", batches, next: toSeq(endOf(batches) ?? until) };
+  return { kind: "archived", batches, next: toSeq(endOfBatches(batches) ?? until) };
 }
 
 /** The first and last positions of a log. Empty if the log is deleted or is still being restored. */
 function endsOf({ incarnation, tail }: LogHead): readonly LogEnds[] {
-  if (incarnation.deleted || isIncomplete(incarnation)) return [];
+  if (incarnation.deleted || isBeingRestored(incarnation)) return [];
   const { id: log, name, state } = incarnation;
   const { start, earliest } = state;
   return [{ name, log, start, earliest, tail: tail.seq }];
@@ -205,13 +210,13 @@ function missingPage({ from }: PageQuery): PageResult {
     earliest: start,
     complete: true,
     batches: [],
-    state: plainState(start, 0),
+    state: defaultLogState(start, 0),
     timestamp: 0,
     ...(from.at === "snapshot" && { snapshot: null }),
   };
 }
 
-function page(query: PageQuery, incarnation: Incarnation, reading: Reading): PageResult {
+function page(query: PageQuery, incarnation: Incarnation, reading: BatchSource): PageResult {
   const { view } = reading;
   const { id: log, state } = incarnation;
   const { seq: tail, timestamp } = view.tail(log);
@@ -224,7 +229,7 @@ function page(query: PageQuery, incarnation: Incarnation, reading: Reading): Pag
   // and the caller reports the trim.
   const spans = from < earliest ? [] : spansOf(incarnation, view, from, end);
   const batches = readSpans(reading, spans, { recordsMax, bytesMax });
-  const next = toSeq(Math.min(endOf(batches) ?? from, from + recordsMax));
+  const next = toSeq(Math.min(endOfBatches(batches) ?? from, from + recordsMax));
   const positions = { from, next, tail, earliest, complete: next >= end };
   return {
     kind: "page",
@@ -244,7 +249,7 @@ function page(query: PageQuery, incarnation: Incarnation, reading: Reading): Pag
 const EXPORTED_RECORDS_MAX = 5_000;
 
 /** A page of an export. It has records of only one incarnation, so a fork's first pages are its source's. */
-function exported(query: ExportQuery, incarnation: Incarnation, reading: Reading): Exported {
+function exported(query: ExportQuery, incarnation: Incarnation, reading: BatchSource): ExportResult {
   const { view } = reading;
   const { id: log, state } = incarnation;
   const { seq: tail } = view.tail(log);
@@ -260,12 +265,12 @@ function exported(query: ExportQuery, incarnation: Incarnation, reading: Reading
   });
   return {
     ...none,
-    next: toSeq(Math.min(endOf(batches) ?? span.until, span.until, from + EXPORTED_RECORDS_MAX)),
+    next: toSeq(Math.min(endOfBatches(batches) ?? span.until, span.until, from + EXPORTED_RECORDS_MAX)),
     batches,
   };
 }
 
-function firstSeq(from: PageStart, incarnation: Incarnation, tail: number, reading: Reading): number {
+function firstSeq(from: PageStart, incarnation: Incarnation, tail: number, reading: BatchSource): number {
   const { earliest } = incarnation.state;
   switch (from.at) {
     case "seq":
@@ -321,7 +326,7 @@ function spansOf({ id, state }: Incarnation, view: LogView, from: number, until:
 }
 
 /** Searches consecutive spans for the first record that was appended at this time or later. */
-function seekTime(spans: readonly HeldSpan[], reading: Reading, timestamp: number): Seq | null {
+function seekTime(spans: readonly HeldSpan[], reading: BatchSource, timestamp: number): Seq | null {
   for (const span of spans) {
     const found = reading.seekTime(span, timestamp, span.archived);
     if (found < span.until) return found;
@@ -330,7 +335,11 @@ function seekTime(spans: readonly HeldSpan[], reading: Reading, timestamp: numbe
 }
 
 /** Reads batches from consecutive spans. Returns at least one batch, unless there are no spans. */
-function readSpans(reading: Reading, spans: readonly HeldSpan[], limits: PageLimits): readonly StoredBatch[] {
+function readSpans(
+  reading: BatchSource,
+  spans: readonly HeldSpan[],
+  limits: PageLimits,
+): readonly StoredBatch[] {
   const batches: StoredBatch[] = [];
   let { recordsMax, bytesMax } = limits;
   for (const { log, from, until, archived } of spans) {
@@ -339,7 +348,7 @@ function readSpans(reading: Reading, spans: readonly HeldSpan[], limits: PageLim
     const found = reading.batches(range, archived).map((batch) => cutAt(until, batch));
     requireDense(log, from, found);
     batches.push(...found);
-    const covered = endOf(found) ?? from;
+    const covered = endOfBatches(found) ?? from;
     recordsMax -= covered - from;
     bytesMax -= found.reduce((sum, { records }) => sum + records.length, 0);
     if (covered < until) break;

@@ -6,8 +6,8 @@
 
 import type { RateLimiter } from "../../isolate/rate-limiter.ts";
 import type { Sender } from "../../isolate/sender.ts";
-import { wasUsed } from "../../log/forgotten.ts";
-import { hasSlot, holds, type Slots, slotOf } from "../../log/slot.ts";
+import { wasNameUsed } from "../../log/forgotten.ts";
+import { hasSlot, type Slots, slotOf, slotsHoldLog } from "../../log/slot.ts";
 import type { MapReads } from "../../log/state-machine/reads.ts";
 import type { LogId } from "../../log/types.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
@@ -21,10 +21,10 @@ import type { BlocksMissing } from "../archive/reading.ts";
 import { backupPart } from "../backup.ts";
 import type { NodeDeps } from "../host.ts";
 import { BackupRate } from "./backup-rate.ts";
-import { changedIn, changedStatesIn, type WatchKey } from "./changes.ts";
+import { logsChangedAfter, statesChangedAfter, type WatchKey } from "./changes.ts";
 import type { LayerStates } from "./layer-states.ts";
 import { answerPull } from "./pulls.ts";
-import { resultOf } from "./queries.ts";
+import { tryEvaluateQuery } from "./queries.ts";
 
 type Deps = Pick<NodeDeps, "now" | "raft" | "storage" | "splits" | "options">;
 
@@ -73,14 +73,14 @@ export class Replica {
     return this.#deps.storage.committed;
   }
 
-  /** See `changedStatesIn`. */
+  /** See `statesChangedAfter`. */
   changedStates(after: Index): readonly WatchKey[] | null {
-    return changedStatesIn(this.#deps, after);
+    return statesChangedAfter(this.#deps, after);
   }
 
-  /** See `changedIn`. */
+  /** See `logsChangedAfter`. */
   changed(after: Index): readonly WatchKey[] | null {
-    return changedIn(this.#deps, after);
+    return logsChangedAfter(this.#deps, after);
   }
 
   /**
@@ -98,10 +98,10 @@ export class Replica {
    */
   hasUpdate({ name, log, next }: Pick<ReaderPosition, "name" | "log" | "next">): boolean {
     const view = this.#deps.storage.committed;
-    if (log === MISSING_LOG) return wasUsed(name, view);
+    if (log === MISSING_LOG) return wasNameUsed(name, view);
     const newest = view.incarnation(name);
     const isOver = newest === null || newest.id !== log || newest.deleted || newest.state.closed;
-    return isOver || !holds(this.slots, newest) || view.tail(log).seq > next;
+    return isOver || !slotsHoldLog(this.slots, newest) || view.tail(log).seq > next;
   }
 
   /** The next sequence number of a log whose creation has been applied. */
@@ -128,7 +128,7 @@ export class Replica {
       return part && { kind: "backup", ...part, slots: this.slots, storedBytes: storage.size() };
     }
     try {
-      return resultOf(query, this.#deps.storage.committed, this.#cache, this.slots);
+      return tryEvaluateQuery(query, this.#deps.storage.committed, this.#cache, this.slots);
     } catch (error) {
       if (!isFault(error, "unreadable")) throw error;
       console.error("a read failed:", error);

@@ -11,11 +11,11 @@ import type { UsagePart, UsageQuery } from "../../protocol/transport/requests.ts
 export const COUNTERS_MAX = 2_000;
 
 /** One step of the sum. */
-export function usageOf(query: Omit<UsageQuery, "kind">, view: MapReads, slots = allSlots): UsagePart {
+export function sumUsagePart(query: Omit<UsageQuery, "kind">, view: MapReads, slots = allSlots): UsagePart {
   const counters = view.usages({ ...query, limit: COUNTERS_MAX });
   const sum = { logs: 0, bytes: 0 };
   for (const [, counter] of counters) {
-    const { logs, bytes } = usageIn(slots, counter);
+    const { logs, bytes } = usageOfCounter(slots, counter);
     sum.logs += logs;
     sum.bytes += bytes;
   }
@@ -23,7 +23,7 @@ export function usageOf(query: Omit<UsageQuery, "kind">, view: MapReads, slots =
 }
 
 /** What a counter adds in a shard. After a split both shards have it, and only one may count it. */
-export const usageIn = (slots: Slots, counter: NameUsage | null): Usage =>
+export const usageOfCounter = (slots: Slots, counter: NameUsage | null): Usage =>
   counter !== null && hasSlot(slots, counter.slot)
     ? { logs: counter.logs, bytes: chargedBytes(counter) }
     : { logs: 0, bytes: 0 };

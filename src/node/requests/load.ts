@@ -1,7 +1,7 @@
 // Bounds the work in progress at a node, so that overload leads to quick refusals instead of exhausting its
 // memory. An admitted request holds permits from pools that the tenants share, and returns each exactly once.
 
-import { type Holder, PermitPool } from "../../isolate/permit-pool.ts";
+import { type PermitHolder, PermitPool } from "../../isolate/permit-pool.ts";
 import { costMs } from "../../isolate/rate-limiter.ts";
 import type { Sender } from "../../isolate/sender.ts";
 import { stepBytes } from "../../log/decide-restore.ts";
@@ -117,7 +117,7 @@ export class Load {
 }
 
 /** A stuck handler must leave room for the tenant's other handlers, and a stuck log for the other logs. */
-function callIn(request: Request): { readonly holder: Holder; readonly bytes: number } | null {
+function callIn(request: Request): { readonly holder: PermitHolder; readonly bytes: number } | null {
   if (request.kind !== "command" || request.call === undefined) return null;
   const { tenant = "", subject, call, command } = request;
   return {

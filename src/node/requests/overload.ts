@@ -11,7 +11,7 @@
 import type { Request } from "../../protocol/transport/requests.ts";
 import type { NodeDeps } from "../host.ts";
 import { BACKLOG_MIN, type RoundTrips } from "./round-trips.ts";
-import type { RequestBacklog, Waiting } from "./waiting.ts";
+import type { RequestBacklog, WaitingRequests } from "./waiting.ts";
 
 /** The most requests in one cycle. Raft's messages never wait for more than these. */
 const CYCLE_REQUESTS_MAX = 128;
@@ -36,7 +36,7 @@ export class RequestQueue {
 
 interface Deps extends Pick<NodeDeps, "raft" | "now"> {
   readonly queue: RequestQueue;
-  readonly waiting: Waiting;
+  readonly waiting: WaitingRequests;
   readonly roundTrips: RoundTrips;
 }
 

@@ -5,7 +5,7 @@
 
 import { compareUtf8 } from "../../base/bytes.ts";
 import type { RateLimiter } from "../../isolate/rate-limiter.ts";
-import { batchOf } from "../../log/entry-codec.ts";
+import { batchOfEntry } from "../../log/entry-codec.ts";
 import { ALIASES_LOG, SHARDS_LOG, TENANTS_LOG } from "../../log/limits.ts";
 import { ITEM_BYTES, metadataGrowth, type Quota, storedQuotas, type Usage } from "../../log/metadata.ts";
 import { schema } from "../../log/state-machine/schema.ts";
@@ -16,7 +16,7 @@ import type { RequestHeader } from "../../protocol/transport/requests.ts";
 import type { Term } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import { resultCostMs } from "../reading/result-cost.ts";
-import { usageIn, usageOf } from "../reading/usage.ts";
+import { sumUsagePart, usageOfCounter } from "../reading/usage.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
 import { AppendRates, type Debt } from "./append-rates.ts";
 
@@ -120,7 +120,7 @@ export class Quotas implements BackgroundTask {
    */
   admit(quotas: readonly Quota[], entry: LogEntry): FailureReason | null {
     const exceeded = this.exceeded(quotas, entry);
-    if (exceeded !== null || batchOf(entry) === null) return exceeded;
+    if (exceeded !== null || batchOfEntry(entry) === null) return exceeded;
     return this.#rates.admitRequest(quotas) ? null : "appends-limit";
   }
 
@@ -145,8 +145,8 @@ export class Quotas implements BackgroundTask {
     const slots = splits.slotsAt(raft.state.lastIndex);
     for (const [name, change] of schema.usage().changedBy(entry.derived ?? [])) {
       const key = schema.usage().at(name);
-      const before = usageIn(slots, key.get(storage.latest.map));
-      const after = usageIn(slots, change.kind === "put" ? key.decode(change.value) : null);
+      const before = usageOfCounter(slots, key.get(storage.latest.map));
+      const after = usageOfCounter(slots, change.kind === "put" ? key.decode(change.value) : null);
       this.#note(name, { logs: after.logs - before.logs, bytes: after.bytes - before.bytes });
     }
   }
@@ -167,7 +167,7 @@ export class Quotas implements BackgroundTask {
     if (count.upTo === null) return true;
     const { raft, storage, splits } = this.#deps;
     const { lastIndex } = raft.state;
-    const part = usageOf({ prefix, after: count.upTo }, storage.latest, splits.slotsAt(lastIndex));
+    const part = sumUsagePart({ prefix, after: count.upTo }, storage.latest, splits.slotsAt(lastIndex));
     this.#limiter.charge({ tenant }, resultCostMs(part));
     add(count, part);
     count.upTo = part.next;
@@ -220,7 +220,7 @@ function mayGrow({ kind, name }: Command): boolean {
  * command has just read.
  */
 function growthOf(entry: LogEntry, view: LogView): Usage {
-  const bytes = batchOf(entry)?.records.length ?? 0;
+  const bytes = batchOfEntry(entry)?.records.length ?? 0;
   switch (entry.kind) {
     case "create":
       return { logs: 1, bytes: bytes + (view.incarnation(entry.name) === null ? ITEM_BYTES : 0) };

@@ -9,7 +9,7 @@
 import { mayRunAgain } from "../../protocol/transport/answers.ts";
 import type { Answer } from "../../protocol/transport/requests.ts";
 import type { Term } from "../../raft/types.ts";
-import type { Expected, PendingRequest } from "./waiting.ts";
+import type { ExpectedAnswer, PendingRequest } from "./waiting.ts";
 
 /**
  * The number of requests in a full window. A leader keeps two windows, which last a few seconds at full load.
@@ -23,7 +23,7 @@ const WINDOW_SIZE = 2_048;
 type Remembered =
   | { readonly pending: PendingRequest }
   | { readonly answer: Answer }
-  | { readonly expected: Expected }
+  | { readonly expected: ExpectedAnswer }
   | "stored";
 
 interface Window {
@@ -50,7 +50,7 @@ export class RecentRequests {
    * Whether this is the first copy of an append. A later copy gets the same answer as the first. If the first
    * timed out while waiting for its commit, the later copy takes over that wait through `awaitCommit`.
    */
-  isFirstCopy(id: string, pending: PendingRequest, awaitCommit: (expected: Expected) => void): boolean {
+  isFirstCopy(id: string, pending: PendingRequest, awaitCommit: (expected: ExpectedAnswer) => void): boolean {
     const first = this.#find(id);
     if (typeof first !== "object") {
       this.#remember(id, pending, (answer) => {

@@ -10,7 +10,7 @@ import type { ConfirmedRead } from "../../raft/ready.ts";
 import { type Index, type NodeId, type Term, toIndex } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import type { LeaderContact } from "../leader-contact.ts";
-import { changedIn, type WatchKey } from "../reading/changes.ts";
+import { logsChangedAfter, type WatchKey } from "../reading/changes.ts";
 import type { RatedCall } from "./call-rates.ts";
 import type { Load } from "./load.ts";
 
@@ -32,7 +32,7 @@ interface FollowerWait {
 /** Resumes a read once a majority has confirmed it, or with null if this node stopped leading first. */
 type ReadWait = (index: Index | null) => void;
 
-export class Waiting {
+export class WaitingRequests {
   readonly #deps: Deps;
   /** Writes that wait for their own entries. */
   readonly entries = new Waits<{ readonly index: Index; readonly term: Term; readonly since: number }>();
@@ -129,7 +129,7 @@ export class Waiting {
     if (index <= notified) return;
     this.#notifiedIndex = index;
     if (this.tails.size === 0) return;
-    const logs = changedIn(this.#deps, notified);
+    const logs = logsChangedAfter(this.#deps, notified);
     this.tails.end(({ log }) => logs === null || logs.includes(log));
   }
 }
@@ -168,7 +168,7 @@ class Waits<T> {
 }
 
 /** The answer that a request gets if the entry at `index` is committed with `term`. */
-export interface Expected {
+export interface ExpectedAnswer {
   readonly index: Index;
   readonly term: Term;
   readonly answer: Answer;
@@ -181,7 +181,7 @@ export class PendingRequest {
   /** The answer if the request's time runs out now. */
   ifLate: () => Answer;
   /** The answer if the request's entry commits, or null if a commit alone does not determine the answer. */
-  ifCommitted: () => Expected | null = notKnown;
+  ifCommitted: () => ExpectedAnswer | null = notKnown;
   readonly #give: (answer: Answer) => void;
   readonly #atEnd: ((answer: Answer) => void)[] = [];
   #answer: Answer | null = null;
@@ -231,7 +231,7 @@ export interface Caller {
 interface ReaderDeps extends Pick<NodeDeps, "host" | "raft" | "splits" | "options" | "counters"> {
   readonly contact: LeaderContact;
   readonly load: Load;
-  readonly waiting: Waiting;
+  readonly waiting: WaitingRequests;
 }
 
 /**

@@ -9,9 +9,9 @@ import { requestCostMs } from "../requests/load.ts";
 import { isSheddable, mustShed } from "../requests/overload.ts";
 import { PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
-import { awaitTurn, failure, type MemberRequest } from "./context.ts";
+import { awaitTurn, failureAnswer, type MemberRequest } from "./context.ts";
 import { type ServeDeps, serve } from "./serve.ts";
-import { withConsistency } from "./serve-query.ts";
+import { upgradeReadIfBehind } from "./serve-query.ts";
 
 type Deps = ServeDeps &
   Pick<MemberDeps, "load" | "alarm" | "queue" | "enqueue" | "roundTrips" | "writeThrottle">;
@@ -33,7 +33,7 @@ export function admit(
     answer({ kind: "failure", reason: "moved", leader: null });
     return () => {};
   }
-  const request = withConsistency(asked, raft.state);
+  const request = upgradeReadIfBehind(asked, raft.state);
   const reply = replyTo(deps, request, answer);
   const measured = deps.counters.arrived(request, (given) => {
     if (!measured.isForwarded) host.history.answered(request, given, host.now());
@@ -44,7 +44,7 @@ export function admit(
   if (refusal !== null) {
     // A refusal runs no cycle. If every request is refused, nothing else would notice a lost alarm.
     deps.alarm.arm();
-    measured.answer(failure(deps, refusal));
+    measured.answer(failureAnswer(deps, refusal));
     return () => {};
   }
   const admitted = load.admit(request);
@@ -52,7 +52,7 @@ export function admit(
     admitted.answered();
     measured.answer(given);
   };
-  const pending = new PendingRequest(finish, () => failure(deps, holdUpOf(deps, request) ?? "timeout"));
+  const pending = new PendingRequest(finish, () => failureAnswer(deps, holdUpOf(deps, request) ?? "timeout"));
   const cancel = (): void => pending.answer(pending.ifLate());
   pending.atEnd(host.after(timeoutMs, cancel));
   enterInTurn(deps, request, pending, timeoutMs, (waitedMs) => {
@@ -111,7 +111,7 @@ function enterInTurn(
     if (!pending.isAnswered) limiter.charge(request, leads ? requestCostMs(request) : costMs.request);
     const enqueue = (slowedMs: number): void => deps.enqueue(() => input(waitedMs + slowedMs));
     if (!pending.isAnswered && deps.writeThrottle.admit(request, timeoutMs - waitedMs, enqueue)) return;
-    pending.answer(failure(deps, "waits-for-copy"));
+    pending.answer(failureAnswer(deps, "waits-for-copy"));
     // Even a request that has its answer only returns its permits in a cycle.
     enqueue(0);
   };

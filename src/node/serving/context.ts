@@ -18,9 +18,9 @@ import type {
   QueryRequest,
   Request,
 } from "../../protocol/transport/requests.ts";
-import type { Asker } from "../../raft/state.ts";
+import type { ReadRequester } from "../../raft/state.ts";
 import type { Index, Term } from "../../raft/types.ts";
-import type { Expected, PendingRequest } from "../requests/waiting.ts";
+import type { ExpectedAnswer, PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 
 /** A request on its way through this node. */
@@ -37,7 +37,7 @@ export interface ServeContext {
 }
 
 /** The answer to a request that failed at this node. */
-export const failure = ({ raft }: Pick<MemberDeps, "raft">, reason: FailureReason): Failure => ({
+export const failureAnswer = ({ raft }: Pick<MemberDeps, "raft">, reason: FailureReason): Failure => ({
   kind: "failure",
   reason,
   leader: raft.state.leader,
@@ -65,7 +65,7 @@ export function awaitTurn(
     const late = ifLate();
     if (late.kind !== "failure") return late;
     if (deps.limiter.isBusyUser(sender)) deps.host.history.refusedUser(sender, deps.host.now());
-    return failure(deps, "too-many-requests");
+    return failureAnswer(deps, "too-many-requests");
   };
   pending.atEnd(run);
 }
@@ -110,12 +110,12 @@ export function forward(
   const { raft, detector } = deps;
   const { leader, id, currentTerm: term } = raft.state;
   if (!context.mayForward || leader === null || leader === id || detector.isLeaderLost) {
-    pending.answer(failure(deps, "not-leader"));
+    pending.answer(failureAnswer(deps, "not-leader"));
     return;
   }
   const mode = request.kind === "layer" ? request.mode : null;
   const reason = mode === "read" || mode === "watch" ? "timeout" : ifLost[request.kind];
-  const lost = (): Failure => failure(deps, reason);
+  const lost = (): Failure => failureAnswer(deps, reason);
   const isRepeatable = request.kind === "read-index" || mode === "read" || "call" in request;
   const endWatch = detector.watch(() => context.pending.answer(lost()), isRepeatable);
   const give = (answer: Answer): void => {
@@ -135,7 +135,7 @@ export function forward(
     }
     // The caller could not tell whether Cloudflare has refused the leader or this node.
     if (answer?.kind === "failure" && failureRules[answer.reason].shrinksLimit === "at-leader")
-      return give(failure(deps, "overloaded"));
+      return give(failureAnswer(deps, "overloaded"));
     if (answer?.kind !== "provisional") return give(answer ?? lost());
     deps.enter(() => {
       raft.step(answer.durable, deps.now());
@@ -146,9 +146,9 @@ export function forward(
 }
 
 /**
- * Answers once `index` is committed: `Waiting.settle` in `waiting.ts` ends the wait. A deposed leader waits
- * too. Its caller gets `answer` if the next leader has kept the entry, `superseded` if an entry of another
- * term took its place, and `outcome-unknown` if the time runs out first.
+ * Answers once `index` is committed: `WaitingRequests.settle` in `waiting.ts` ends the wait. A deposed leader
+ * waits too. Its caller gets `answer` if the next leader has kept the entry, `superseded` if an entry of
+ * another term took its place, and `outcome-unknown` if the time runs out first.
  */
 export function awaitEntry(
   deps: Pick<MemberDeps, "raft" | "waiting" | "now">,
@@ -158,7 +158,7 @@ export function awaitEntry(
   pending: PendingRequest,
 ): void {
   const expected = { index, term, answer };
-  pending.ifLate = () => failure(deps, "outcome-unknown");
+  pending.ifLate = () => failureAnswer(deps, "outcome-unknown");
   pending.ifCommitted = () => expected;
   pending.atEnd(afterCommit(deps, expected, (given) => pending.answer(given), pending.ifLate));
 }
@@ -169,7 +169,7 @@ export function awaitEntry(
  */
 function afterCommit(
   deps: Pick<MemberDeps, "raft" | "waiting" | "now">,
-  { index, term, answer }: Expected,
+  { index, term, answer }: ExpectedAnswer,
   give: (answer: Answer) => void,
   unknown: () => Answer,
 ): () => void {
@@ -179,7 +179,7 @@ function afterCommit(
     // With several commands, `index` is the last one's entry. A new leader may have replaced that entry but
     // kept the earlier ones, so `superseded` would wrongly promise that nothing happened.
     if (isCommitted === null || (!isCommitted && answer.kind === "outcomes")) give(unknown());
-    else give(isCommitted ? answer : failure(deps, "superseded"));
+    else give(isCommitted ? answer : failureAnswer(deps, "superseded"));
   };
   return deps.waiting.entries.add({ index, term, since: deps.now(), run });
 }
@@ -193,7 +193,7 @@ export function confirmLeadership(
   atLeast: Index,
   pending: Pick<PendingRequest, "answer">,
   then: (index: Index) => void,
-  asker: Asker | null = null,
+  asker: ReadRequester | null = null,
   mayWrite = false,
 ): void {
   const { storageLimit, sickness } = deps;
@@ -201,11 +201,11 @@ export function confirmLeadership(
   const wantsEntry = mayWrite || sickness.sickNodes.length > 0;
   const context = deps.raft.read(atLeast, asker, wantsEntry && !storageLimit.isFull && !storageLimit.isShort);
   if (context === "not-leader") {
-    pending.answer(failure(deps, context));
+    pending.answer(failureAnswer(deps, context));
     return;
   }
   deps.waiting.forRead(context, (index) => {
-    if (index === null) pending.answer(failure(deps, "not-leader"));
+    if (index === null) pending.answer(failureAnswer(deps, "not-leader"));
     else then(index);
   });
 }

@@ -7,7 +7,7 @@ import type { CallOutcome, CallTerms } from "../../protocol/transport/layer.ts";
 import type { Answer } from "../../protocol/transport/requests.ts";
 import { PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
-import { failure, type ServeContext } from "./context.ts";
+import { failureAnswer, type ServeContext } from "./context.ts";
 import type { CommandDeps } from "./serve-command.ts";
 
 type Deps = CommandDeps & Pick<MemberDeps, "limiter">;
@@ -26,7 +26,7 @@ export function serveCall(
 ): void {
   if (!deps.layer.term?.acceptsCall(call, call.log)) {
     // If a leader answered `not-leader`, the Worker would hold back its requests for all other logs too.
-    pending.answer(failure(deps, deps.layer.term ? "upgrade-in-progress" : "not-leader"));
+    pending.answer(failureAnswer(deps, deps.layer.term ? "upgrade-in-progress" : "not-leader"));
     return;
   }
   let incarnation = 0;
@@ -52,7 +52,7 @@ function awaitResult(
   }
   const report = (outcome: CallOutcome | null): void => {
     // The record is stored, so no other failure would be true. The retry finds it at the next leader.
-    if (outcome === null) pending.answer(failure(deps, "outcome-unknown"));
+    if (outcome === null) pending.answer(failureAnswer(deps, "outcome-unknown"));
     else if (outcome.status === "pending") pending.ifLate = () => ({ ...answer, call: outcome });
     else pending.answer({ ...answer, call: outcome });
     if (outcome?.status === "returned")

@@ -5,12 +5,12 @@
 // for the previous one. In return, no outcome is reported until the entries that it depends on have
 // committed. Plain appends to the same log within one cycle are coalesced into one entry.
 
-import { lowered } from "../../base/soft-invariant.ts";
+import { checkedSubtract } from "../../base/soft-invariant.ts";
 import { costMs } from "../../isolate/rate-limiter.ts";
 import { decide, isOvertaken } from "../../log/decide.ts";
-import { canCoalesce, coalesce, groupsOf, partOf } from "../../log/decide-append.ts";
+import { canCoalesce, coalesce, groupAppends, sliceOutcome } from "../../log/decide-append.ts";
 import { type Decision, type Proposal, refuse } from "../../log/decision.ts";
-import { appendedBy, batchOf, encodeLogEntry } from "../../log/entry-codec.ts";
+import { appendedTotals, batchOfEntry, encodeLogEntry } from "../../log/entry-codec.ts";
 import type { Quota } from "../../log/metadata.ts";
 import { isRefused, type Outcome, type Refusal } from "../../log/outcome.ts";
 import { autoCreates } from "../../log/state.ts";
@@ -21,7 +21,7 @@ import {
   isSmallBatch,
 } from "../../log/state-machine/coalesce-restore.ts";
 import type { Command, LogEntry } from "../../log/types.ts";
-import { answerTo } from "../../protocol/transport/answers.ts";
+import { narrowAnswer } from "../../protocol/transport/answers.ts";
 import type { FailureReason } from "../../protocol/transport/failures.ts";
 import type {
   Answer,
@@ -32,9 +32,9 @@ import type {
   RequestHeader,
 } from "../../protocol/transport/requests.ts";
 import { ratedCallIn } from "../requests/call-rates.ts";
-import { type Caller, type Expected, PendingRequest } from "../requests/waiting.ts";
+import { type Caller, type ExpectedAnswer, PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
-import { awaitEntry, confirmLeadership, failure } from "./context.ts";
+import { awaitEntry, confirmLeadership, failureAnswer } from "./context.ts";
 
 export type CommandDeps = Pick<
   MemberDeps,
@@ -113,12 +113,12 @@ function proposedBytes({ raft }: CommandDeps): number {
  */
 export function serveCoalesced(deps: CommandDeps): void {
   if (deps.coalescing.length === 0) return;
-  for (const appends of groupsOf(deps.coalescing.splice(0))) {
+  for (const appends of groupAppends(deps.coalescing.splice(0))) {
     let next = 0;
     const recipients = appends.map(({ command: { count }, caller }): Recipient => {
       const offset = next;
       next += count;
-      return { caller, of: (outcome) => partOf(outcome, offset, count) };
+      return { caller, of: (outcome) => sliceOutcome(outcome, offset, count) };
     });
     serveAs(deps, coalesce(appends), recipients);
   }
@@ -169,7 +169,7 @@ function serveLayerStep(
 
 /** About how large an entry is. An append is not encoded just to find out. */
 const entryBytes = (entry: LogEntry): number =>
-  entry.kind === "append" ? appendedBy(entry).bytes : encodeLogEntry(entry).byteLength;
+  entry.kind === "append" ? appendedTotals(entry).bytes : encodeLogEntry(entry).byteLength;
 
 /** Returns why the entry of a dry run would not fit, or null if it would. */
 function lackOfSpace(deps: CommandDeps, entry: LogEntry, quotas: readonly Quota[]): FailureReason | null {
@@ -201,7 +201,7 @@ function serveProposal(
   if (typeof proposal === "string") return failAll(deps, proposal, recipients);
   if (rated) deps.callRates.charge(rated);
   const { index, term } = proposal;
-  const isAppend = entry.kind !== "create" && batchOf(entry) !== null;
+  const isAppend = entry.kind !== "create" && batchOfEntry(entry) !== null;
   const whole = outcome(index, term);
   for (const { caller, of } of recipients) {
     if (isAppend) deps.placement.appended(caller.near, deps.now());
@@ -217,7 +217,7 @@ function failAll(
   details?: Pick<Failure, "retryAfterMs">,
 ): Failure {
   const holder = reason === "storage-full" ? deps.storageLimit.holder : null;
-  const failed = { ...failure(deps, reason), ...details, ...(holder && { holder }) };
+  const failed = { ...failureAnswer(deps, reason), ...details, ...(holder && { holder }) };
   for (const { caller } of recipients) caller.pending.answer(failed);
   return failed;
 }
@@ -243,11 +243,11 @@ export function serveCommands(
   let left = commands.length;
   const each = commands.map((command, at) => {
     const give = (answer: Answer): void => {
-      outcomes.answers[at] = answerTo({ kind: "command", command }, answer);
-      left = lowered(left, 1, "the commands without an answer");
+      outcomes.answers[at] = narrowAnswer({ kind: "command", command }, answer);
+      left = checkedSubtract(left, 1, "the commands without an answer");
       if (left === 0) pending.answer(outcomes);
     };
-    return { command, one: new PendingRequest(give, () => failure(deps, "timeout")) };
+    return { command, one: new PendingRequest(give, () => failureAnswer(deps, "timeout")) };
   });
   pending.ifLate = () => {
     for (const { one } of each) one.answer(one.ifLate());
@@ -302,9 +302,9 @@ function serveSharedSteps(
  * The combined answer that holds if the last entry commits, or null unless every command has an entry. All
  * the entries come from the same leader, so committing the last one commits them all.
  */
-function ifAllCommitted(requests: readonly PendingRequest[]): Expected | null {
+function ifAllCommitted(requests: readonly PendingRequest[]): ExpectedAnswer | null {
   const answers: OutcomeAnswer[] = [];
-  let last: Expected | undefined;
+  let last: ExpectedAnswer | undefined;
   for (const pending of requests) {
     const expected = pending.ifCommitted();
     if (expected?.answer.kind !== "outcome") return null;

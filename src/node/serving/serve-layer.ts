@@ -6,7 +6,7 @@ import type { LayerAnswer, LayerRequest } from "../../protocol/transport/layer.t
 import type { Answer, RequestHeader } from "../../protocol/transport/requests.ts";
 import type { LayerTerm } from "../layer/layer.ts";
 import type { PendingRequest } from "../requests/waiting.ts";
-import { confirmLeadership, failure } from "./context.ts";
+import { confirmLeadership, failureAnswer } from "./context.ts";
 import { type CommandDeps, serveCoalesced } from "./serve-command.ts";
 
 type Request = RequestHeader & LayerRequest;
@@ -14,7 +14,7 @@ type Request = RequestHeader & LayerRequest;
 export function serveLayer(deps: CommandDeps, request: Request, pending: PendingRequest): void {
   const { lastIndex } = deps.raft.state;
   if (deps.splits.hasMoved(request, lastIndex))
-    confirmLeadership(deps, lastIndex, pending, () => pending.answer(failure(deps, "moved")));
+    confirmLeadership(deps, lastIndex, pending, () => pending.answer(failureAnswer(deps, "moved")));
   else if (request.mode === "read") serveRead(deps, request, pending);
   else if (request.mode === "watch") serveWatch(deps, request, pending);
   else serveChange(deps, request, pending, (layer) => layer.serve(request));
@@ -23,7 +23,7 @@ export function serveLayer(deps: CommandDeps, request: Request, pending: Pending
 function serveRead(deps: CommandDeps, request: Request, pending: PendingRequest): void {
   const { raft, layer } = deps;
   const answer = layer.term?.serve(request) ?? "not-leader";
-  if (typeof answer === "string") pending.answer(failure(deps, answer));
+  if (typeof answer === "string") pending.answer(failureAnswer(deps, answer));
   else confirmLeadership(deps, raft.state.lastIndex, pending, () => pending.answer(answer));
 }
 
@@ -35,7 +35,7 @@ function serveWatch(
 ): void {
   const { raft, host, layer } = deps;
   const done = (answer: LayerAnswer | FailureReason): void =>
-    pending.answer(typeof answer === "string" ? failure(deps, answer) : answer);
+    pending.answer(typeof answer === "string" ? failureAnswer(deps, answer) : answer);
 
   confirmLeadership(deps, raft.state.lastIndex, pending, () => {
     const { term } = layer;
@@ -64,9 +64,9 @@ export function serveChange(
   const answer = layer.term && layer.recordVersion(request) ? change(layer.term) : null;
 
   const { lastIndex } = raft.state;
-  pending.ifLate = () => failure(deps, lastIndex > before ? "outcome-unknown" : "not-leader");
+  pending.ifLate = () => failureAnswer(deps, lastIndex > before ? "outcome-unknown" : "not-leader");
   const fail = (): void => pending.answer(pending.ifLate());
   if (answer === null) fail();
-  else if (typeof answer === "string") pending.answer(failure(deps, answer));
+  else if (typeof answer === "string") pending.answer(failureAnswer(deps, answer));
   else confirmLeadership(deps, lastIndex, { answer: fail }, () => pending.answer(answer));
 }

@@ -4,7 +4,7 @@
 // then reads again.
 
 import { costMs } from "../../isolate/rate-limiter.ts";
-import { isEnd, isMissing } from "../../protocol/transport/answers.ts";
+import { isEndOfClosedLog, isMissingLogPage } from "../../protocol/transport/answers.ts";
 import type {
   Answer,
   PageQuery,
@@ -23,7 +23,7 @@ import {
   awaitTurn,
   confirmLeadership,
   type ForwardDeps,
-  failure,
+  failureAnswer,
   forward,
   type MemberRequest,
   type ServeContext,
@@ -51,7 +51,7 @@ type ReadRequest = RequestHeader & QueryRequest;
  * everything that the client can have seen. A pull does wait if this node already holds the entry, because
  * news of the commit is on its way.
  */
-export function withConsistency(request: MemberRequest, state: Raft["state"]): MemberRequest {
+export function upgradeReadIfBehind(request: MemberRequest, state: Raft["state"]): MemberRequest {
   if (request.kind !== "query") return request;
   const isAhead = request.minIndex > (request.query.kind === "pull" ? state.lastIndex : state.commitIndex);
   return isAhead ? { ...request, consistency: "linearizable" } : request;
@@ -70,7 +70,7 @@ export function serveQuery(deps: QueryDeps, request: ReadRequest, context: Serve
       // Another leader has replaced the entry that was to confirm the read.
       const isSuperseded = given.kind === "failure" && given.reason === "superseded";
       if (given.kind === "read-index") answerFrom(given.index);
-      else context.pending.answer(isSuperseded ? failure(deps, "not-leader") : given);
+      else context.pending.answer(isSuperseded ? failureAnswer(deps, "not-leader") : given);
     };
     const { id, currentTerm: term } = deps.raft.state;
     // The leader counts this request as this node's acknowledgement of its term. If a newer instance of the
@@ -101,7 +101,7 @@ function answerQuery(
   if (pending.isAnswered) return;
   const { readableIndex } = deps.storage;
   // The Worker asks another node then. A new isolate does not know yet that it should avoid this one.
-  if (deps.divergence.hasDiverged) pending.answer(failure(deps, "not-leader"));
+  if (deps.divergence.hasDiverged) pending.answer(failureAnswer(deps, "not-leader"));
   else if (readableIndex === null || index > readableIndex)
     pending.atEnd(deps.waiting.commits.add({ index, run: () => answerQuery(deps, request, index, pending) }));
   else if (hasTurn || !deps.limiter.mustWait(request)) answerNow(deps, request, pending);
@@ -115,12 +115,12 @@ function answerNow(deps: QueryDeps, request: ReadRequest, pending: PendingReques
   // Admission has checked the slot, but a split may have committed while the read waited. The new shard may
   // have newer records by now, so check again at the index that is actually read.
   if (deps.splits.hasMoved(request, index)) {
-    pending.answer(failure(deps, "moved"));
+    pending.answer(failureAnswer(deps, "moved"));
     return;
   }
   const result = deps.replica.result(query);
   if (result instanceof BlocksMissing) {
-    pending.ifLate = () => failure(deps, "archive-unavailable");
+    pending.ifLate = () => failureAnswer(deps, "archive-unavailable");
     deps.replica.fetch(result, {
       tenant,
       subject,
@@ -133,7 +133,7 @@ function answerNow(deps: QueryDeps, request: ReadRequest, pending: PendingReques
     return;
   }
   if (result === null) {
-    pending.answer(failure(deps, "unreadable"));
+    pending.answer(failureAnswer(deps, "unreadable"));
     return;
   }
   deps.limiter.charge(request, resultCostMs(result));
@@ -142,7 +142,7 @@ function answerNow(deps: QueryDeps, request: ReadRequest, pending: PendingReques
   const answer: Answer = { kind: "result", result: marked, index };
   if (query.kind === "page" && result.kind === "page" && mayWait(query, result)) {
     // The next record may never come here, so the Worker must wait at another node.
-    if (deps.contact.isCutOff) pending.answer(failure(deps, "not-leader"));
+    if (deps.contact.isCutOff) pending.answer(failureAnswer(deps, "not-leader"));
     else awaitTail(deps, request, query, result, pending, answer);
   } else {
     pending.answer(answer);
@@ -153,10 +153,10 @@ function answerNow(deps: QueryDeps, request: ReadRequest, pending: PendingReques
  * A log counts as crowded once it has this many live readers at one node. Below that, WebSockets are cheaper
  * than reading through the cache.
  */
-export const CROWD = 1_000;
+export const CROWDED_READERS_MIN = 1_000;
 
 function isCrowded({ replica, waiting: { tails } }: QueryDeps, { log }: PageResult): boolean {
-  const missing = CROWD - replica.readersOf(log);
+  const missing = CROWDED_READERS_MIN - replica.readersOf(log);
   return tails.size >= missing && tails.count((wait) => wait.log === log) >= missing;
 }
 
@@ -167,9 +167,9 @@ function isCrowded({ replica, waiting: { tails } }: QueryDeps, { log }: PageResu
 function mayWait({ from, waitMs, allowMissing }: PageQuery, page: PageResult): boolean {
   // A reader that was waiting for the log to exist is told right away, even if the log is empty. With a short
   // time to live, the log could be gone again by the end of the wait.
-  if (allowMissing && !isMissing(page)) return false;
+  if (allowMissing && !isMissingLogPage(page)) return false;
   const isMissed = from.at === "seq" && from.seq < page.from;
-  return waitMs > 0 && page.from === page.tail && !isEnd(page) && !isMissed;
+  return waitMs > 0 && page.from === page.tail && !isEndOfClosedLog(page) && !isMissed;
 }
 
 /**

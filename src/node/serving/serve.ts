@@ -17,13 +17,13 @@ import type {
 } from "../../protocol/transport/requests.ts";
 import type { ConfigurationChange } from "../../raft/membership.ts";
 import { type Index, type NodeId, toIndex } from "../../raft/types.ts";
-import type { Expected, PendingRequest } from "../requests/waiting.ts";
+import type { ExpectedAnswer, PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 import {
   awaitEntry,
   awaitTurn,
   confirmLeadership,
-  failure,
+  failureAnswer,
   forward,
   type LeaderRequest,
   type MemberRequest,
@@ -53,7 +53,7 @@ export function serve(deps: ServeDeps, request: MemberRequest, context: ServeCon
   }
   if (request.kind === "query") serveQuery(deps, request, context);
   else if (raft.state.role.name !== "leader") forward(deps, request, context, pending);
-  else if (deps.divergence.hasDiverged && usesMap(request)) pending.answer(failure(deps, "not-leader"));
+  else if (deps.divergence.hasDiverged && usesMap(request)) pending.answer(failureAnswer(deps, "not-leader"));
   else lead(deps, request, context);
 }
 
@@ -78,7 +78,9 @@ function serveLeader(deps: ServeDeps, { suspects }: RequestHeader, pending: Pend
   detector.afterPing(() => {
     const { leader } = raft.state;
     pending.answer(
-      leader === null || detector.isLeaderLost ? failure(deps, "not-leader") : { kind: "leader", leader },
+      leader === null || detector.isLeaderLost
+        ? failureAnswer(deps, "not-leader")
+        : { kind: "leader", leader },
     );
   });
 }
@@ -151,7 +153,7 @@ function serveWrite(
   // copy that entry. The answer waits for the split to commit, so that it can point to the new shard.
   const { lastIndex } = deps.raft.state;
   if (deps.splits.hasMoved(request, lastIndex)) {
-    confirmLeadership(deps, lastIndex, pending, () => pending.answer(failure(deps, "moved")));
+    confirmLeadership(deps, lastIndex, pending, () => pending.answer(failureAnswer(deps, "moved")));
     return;
   }
   const commands = request.kind === "command" ? [request.command] : request.commands;
@@ -161,8 +163,8 @@ function serveWrite(
     deps.write();
   };
   if (quotas === "counting") awaitTurn(deps, request, pending, () => deps.enter(again));
-  else if (needsBeganAt(deps, request, commands)) pending.answer(failure(deps, "undated"));
-  else if (!deps.layer.recordVersion(request)) pending.answer(failure(deps, "not-leader"));
+  else if (needsBeganAt(deps, request, commands)) pending.answer(failureAnswer(deps, "undated"));
+  else if (!deps.layer.recordVersion(request)) pending.answer(failureAnswer(deps, "not-leader"));
   else if (request.kind === "commands") {
     if (isInOrder(deps, request, pending)) serveCommands(deps, request, quotas, pending);
   } else if (request.call !== undefined) {
@@ -177,11 +179,11 @@ function serveWrite(
 /** Returns true if no other copy of a hedged command can have run. Otherwise, takes care of the answer. */
 function isFirstCopy(deps: ServeDeps, { id, window }: CommandRequest, pending: PendingRequest): boolean {
   if (id === undefined) return true;
-  const awaitCommit = ({ index, term, answer }: Expected): void =>
+  const awaitCommit = ({ index, term, answer }: ExpectedAnswer): void =>
     awaitEntry(deps, index, term, answer, pending);
   if (window === undefined || deps.recent.accepts(window))
     return deps.recent.isFirstCopy(id, pending, awaitCommit);
-  pending.answer(failure(deps, "unknown-window"));
+  pending.answer(failureAnswer(deps, "unknown-window"));
   return false;
 }
 
@@ -193,7 +195,7 @@ function isInOrder(deps: ServeDeps, { id, after }: CommandsRequest, pending: Pen
   if (after !== undefined) {
     serveCoalesced(deps);
     if (!deps.recent.isInLog(after, deps.raft.state.currentTerm)) {
-      pending.answer(failure(deps, "out-of-order"));
+      pending.answer(failureAnswer(deps, "out-of-order"));
       return false;
     }
   }
@@ -233,7 +235,7 @@ const needsLeader = (request: Request): boolean =>
 function serveTransfer(deps: ServeDeps, to: NodeId, pending: PendingRequest): void {
   const { raft, placement } = deps;
   const begun = to === raft.state.id ? "begun" : placement.transfer(to, "request");
-  pending.answer(begun === "begun" ? { kind: "transferring" } : failure(deps, begun));
+  pending.answer(begun === "begun" ? { kind: "transferring" } : failureAnswer(deps, begun));
 }
 
 /**
@@ -243,7 +245,7 @@ function serveTransfer(deps: ServeDeps, to: NodeId, pending: PendingRequest): vo
 function serveMembers(deps: ServeDeps, change: ConfigurationChange, pending: PendingRequest): void {
   const begun = deps.raft.changeMembers(change, deps.now());
   const { configuration, configurationIndex, lastIndex } = deps.raft.state;
-  if (begun === "not-leader") pending.answer(failure(deps, begun));
+  if (begun === "not-leader") pending.answer(failureAnswer(deps, begun));
   else if (typeof begun === "string") {
     const refused = { kind: "members-refused", reason: begun, configuration, configurationIndex } as const;
     confirmLeadership(deps, lastIndex, pending, () => pending.answer(refused));
@@ -260,7 +262,7 @@ function serveSplit(deps: ServeDeps, { cancel }: SplitRequest, pending: PendingR
   const at = cancel === undefined ? splitter.plan() : splitter.cancel(cancel);
   const { lastIndex, currentTerm } = raft.state;
   if (at === "not-leader") {
-    pending.answer(failure(deps, at));
+    pending.answer(failureAnswer(deps, at));
     return;
   }
   const answer: Answer =

@@ -21,7 +21,7 @@ import type { AnswerOf } from "../../protocol/transport/answers.ts";
 import type { CommandRequest, CommandsRequest, Failure } from "../../protocol/transport/requests.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { queuedBytesOf } from "../requests/load.ts";
-import { type AskableNode, answered, isUndone, LEADER_TIMEOUT_MS, mayHaveHappened } from "./ask.ts";
+import { type AskableNode, answerOrThrow, isSafeToRetry, LEADER_TIMEOUT_MS, mayHaveHappened } from "./ask.ts";
 import { FirstBatches } from "./first-batches.ts";
 
 /**
@@ -41,7 +41,7 @@ export async function appendInOrder(
     fencingToken: message.fencing_token ?? null,
     closes: message.close,
   });
-  const { outcome } = answered(await queue.append(command), cluster);
+  const { outcome } = answerOrThrow(await queue.append(command), cluster);
   if (outcome.kind === "refused") throw refusalProblem(outcome.refusal, command.name);
   return outcome;
 }
@@ -275,9 +275,9 @@ function saysMoved(answer: AppendAnswer): boolean {
  */
 function toSendAgain<T extends { readonly answer: AppendAnswer }>(results: readonly T[]): readonly T[] {
   const open = results.slice(results.findLastIndex(({ answer }) => mayHaveHappened(answer)) + 1);
-  const first = open.findIndex(({ answer }) => isUndone(answer));
+  const first = open.findIndex(({ answer }) => isSafeToRetry(answer));
   if (first === -1) return [];
-  return open.slice(first).filter(({ answer }) => isUndone(answer) || answer.kind === "outcome");
+  return open.slice(first).filter(({ answer }) => isSafeToRetry(answer) || answer.kind === "outcome");
 }
 
 /** The answer to the nth append of a call. If the whole call failed, each append gets that failure. */

@@ -8,13 +8,17 @@ import type { Outcome } from "../../log/outcome.ts";
 import type { Slots } from "../../log/slot.ts";
 import { toSeq } from "../../log/types.ts";
 import type { FollowMessage, FollowStateMessage } from "../../protocol/sessions/input.ts";
-import { positionAt, type ReaderPosition, type SocketContext } from "../../protocol/sessions/protocol.ts";
-import { type AnswerOf, isMissing } from "../../protocol/transport/answers.ts";
+import {
+  initialReaderPosition,
+  type ReaderPosition,
+  type SocketContext,
+} from "../../protocol/sessions/protocol.ts";
+import { type AnswerOf, isMissingLogPage } from "../../protocol/transport/answers.ts";
 import { failureRules } from "../../protocol/transport/failures.ts";
 import { type Answer, type Failure, isFailure, type Request } from "../../protocol/transport/requests.ts";
 import { toIndex } from "../../raft/types.ts";
 import { failureProblem } from "../../routing/attempts.ts";
-import { found } from "../../routing/context.ts";
+import { requireLogFound } from "../../routing/context.ts";
 import { assertContinues, refusalProblem } from "../../routing/refusal.ts";
 import type { LeaderWaits } from "./leader-waits.ts";
 
@@ -41,7 +45,7 @@ export interface ShardNode extends AskableNode {
  * wherever its name belongs. So the session asks again with a slot of this shard. This is only safe because a
  * session never creates a log, which could otherwise end up in the wrong shard.
  */
-export function askedFor(
+export function scopeToSession(
   node: ShardNode,
   { tenant, subject, limits, version, schemas, alias }: SocketContext,
 ): AskableNode {
@@ -84,7 +88,7 @@ function findsNoIncarnation(answer: Answer): boolean {
 
 /** Whether an answer says that there is no such log, or that it is deleted. */
 function findsNoLog(answer: Outcome | Answer): boolean {
-  if (answer.kind === "result" && isMissing(answer.result)) return true;
+  if (answer.kind === "result" && isMissingLogPage(answer.result)) return true;
   const reason =
     answer.kind === "result" ? answer.result.kind : answer.kind === "refused" && answer.refusal.reason;
   return reason === "log-not-found" || reason === "log-gone";
@@ -111,13 +115,13 @@ async function askWithRetries<R extends Request>(node: AskableNode, request: R):
     // A follower reports `timeout` as soon as the leader that it had asked is replaced. The next leader may
     // be ready by then, so the pauses start short again.
     const isLost = answer.kind === "failure" && answer.reason === "timeout";
-    if (!(isUndone(answer) || isLost) || node.now() >= deadline) return answer;
+    if (!(isSafeToRetry(answer) || isLost) || node.now() >= deadline) return answer;
     await node.leaderWaits.backOff(isLost ? node.now() : since);
   }
 }
 
 /** Whether the request had no effect, for a reason that passes by itself, and can be retried. */
-export function isUndone(answer: Answer): boolean {
+export function isSafeToRetry(answer: Answer): boolean {
   return answer.kind === "failure" && failureRules[answer.reason].repeatedBy === "session";
 }
 
@@ -134,12 +138,12 @@ export async function openReader(
   const first = { kind: "page", name, from, until: null, recordsMax: 1, bytesMax: 1, waitMs: 0 } as const;
   const query = wanted.allow_missing ? ({ ...first, allowMissing: true } as const) : first;
   const asked = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
-  const answer = answered(await askWithRetries(node, asked), cluster);
-  const page = found(answer, name);
+  const answer = answerOrThrow(await askWithRetries(node, asked), cluster);
+  const page = requireLogFound(answer, name);
   assertContinues(from, page, name);
   const { ttlS, expiresAt } = page.state;
   if (ttlS !== null || expiresAt !== null) await renewAt(node, name, cluster);
-  return { position: positionAt(name, { page, index: answer.index }, credit), ttlS };
+  return { position: initialReaderPosition(name, { page, index: answer.index }, credit), ttlS };
 }
 
 /** Like `openReader`. The reader waits for the index of that read, so its first state is the current one. */
@@ -156,12 +160,12 @@ export async function openStateReader(
 /** Renews a log, and throws if it has expired. Only the leader can tell, because its clock decides. */
 async function renewAt(node: AskableNode, name: string, cluster: string): Promise<void> {
   const command = { kind: "renew", name, touch: true } as const;
-  const { outcome } = answered(await askWithRetries(node, { kind: "command", command }), cluster);
+  const { outcome } = answerOrThrow(await askWithRetries(node, { kind: "command", command }), cluster);
   if (outcome.kind === "refused") throw refusalProblem(outcome.refusal, name);
 }
 
 /** Returns a successful answer, and throws a failure as a `ProblemError`. */
-export function answered<A extends Answer>(answer: A | Failure, cluster: string): A {
+export function answerOrThrow<A extends Answer>(answer: A | Failure, cluster: string): A {
   if (isFailure(answer)) throw failureProblem(answer.reason, cluster, answer.limit, answer);
   return answer;
 }

@@ -6,10 +6,10 @@
 
 import {
   CodecError,
-  listOf,
+  listCodec,
   nullable,
   nullIfUndecodable,
-  objectOf,
+  objectCodec,
   optional,
   pack,
   toBoolean,
@@ -25,7 +25,7 @@ import type { TenantLimits } from "../../log/metadata.ts";
 import { toPosition } from "../../log/position-codec.ts";
 import type { SchemaVersion } from "../../log/types.ts";
 import type { Action, Grant } from "../../protocol/auth/grant.ts";
-import { formats } from "../../protocol/sessions/messages.ts";
+import { readerFormats } from "../../protocol/sessions/messages.ts";
 import type {
   SavedReader,
   SessionState,
@@ -40,16 +40,16 @@ export interface Attachment extends Omit<SocketContext, "grant" | "suspects" | "
 }
 
 const limit = nullable(toNumber);
-const limits = optional(objectOf<TenantLimits>({ appendsPerSecond: limit, bytes: limit, logs: limit }));
+const limits = optional(objectCodec<TenantLimits>({ appendsPerSecond: limit, bytes: limit, logs: limit }));
 
-const attachmentCodec = objectOf<Attachment>({
+const attachmentCodec = objectCodec<Attachment>({
   kind: toKind,
   cluster: toText,
-  alias: optional(objectOf({ log: toText, slot: toNatural })),
+  alias: optional(objectCodec({ log: toText, slot: toNatural })),
   prefix: optional(toText),
-  grant: objectOf<Attachment["grant"]>({
+  grant: objectCodec<Attachment["grant"]>({
     // An unknown action allows nothing.
-    actions: listOf((action) => toText(action) as Action),
+    actions: listCodec((action) => toText(action) as Action),
     prefix: toText,
     expiresAt: nullable(toNumber),
     limits,
@@ -61,13 +61,13 @@ const attachmentCodec = objectOf<Attachment>({
   limits,
   version: optional(toNumber),
   schemas: optional(
-    listOf(objectOf<SchemaVersion>({ reader: toText, version: toNumber, pattern: optional(toText) })),
+    listCodec(objectCodec<SchemaVersion>({ reader: toText, version: toNumber, pattern: optional(toText) })),
   ),
   readers: toBytes,
 });
 
 function toKind(field: unknown): SocketKind {
-  if (Object.hasOwn(formats, toText(field))) return field as SocketKind;
+  if (Object.hasOwn(readerFormats, toText(field))) return field as SocketKind;
   throw new CodecError("a socket's kind is not known");
 }
 

@@ -11,7 +11,7 @@ import { softInvariant } from "../../base/soft-invariant.ts";
 import type { PermitPool } from "../../isolate/permit-pool.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import type { FollowMessage, FollowStateMessage } from "../../protocol/sessions/input.ts";
-import { caughtUpAfter, type ReaderFormat, stateOutput } from "../../protocol/sessions/messages.ts";
+import { caughtUpMessage, type ReaderFormat, stateOutput } from "../../protocol/sessions/messages.ts";
 import type {
   ReaderEnd,
   ReaderPosition,
@@ -241,7 +241,7 @@ export class SessionReader implements LogSubscriber {
     const { message, bytes } = this.#session.format.records(this.id, page);
     this.#siblings.served(this);
     this.#session.deliver(message);
-    const caughtUp = caughtUpAfter(this.#session.format, page, this.position.catchUpTo);
+    const caughtUp = caughtUpMessage(this.#session.format, page, this.position.catchUpTo);
     if (caughtUp !== undefined) this.#session.deliver(caughtUp);
     return bytes;
   }

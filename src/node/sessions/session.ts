@@ -9,7 +9,7 @@
  * - Once the token has expired, no message is accepted and no record or answer is delivered.
  */
 
-import { lowered } from "../../base/soft-invariant.ts";
+import { checkedSubtract } from "../../base/soft-invariant.ts";
 import type { PermitPool } from "../../isolate/permit-pool.ts";
 import { costMs } from "../../isolate/rate-limiter.ts";
 import type { Sender } from "../../isolate/sender.ts";
@@ -22,13 +22,13 @@ import {
   type FollowStateMessage,
   parseMessage,
   type RequestMessage,
-  subjectOf,
+  replySubjectOf,
 } from "../../protocol/sessions/input.ts";
 import {
   encodeServerMessage,
-  formats,
   PONG_TEXT,
   type ReaderFormat,
+  readerFormats,
   welcomeText,
 } from "../../protocol/sessions/messages.ts";
 import type { ServerMessage } from "../../protocol/sessions/output.ts";
@@ -44,12 +44,12 @@ import {
 import { failureProblem } from "../../routing/attempts.ts";
 import type { FanOut } from "../reading/fan-out.ts";
 import { AppendQueue, appendInOrder } from "./appends.ts";
-import { type AskableNode, askedFor, openReader, openStateReader, type ShardNode } from "./ask.ts";
+import { type AskableNode, openReader, openStateReader, type ShardNode, scopeToSession } from "./ask.ts";
 import { type ReaderSession, type SessionReader, SessionReaders } from "./live-readers.ts";
 import type { UnreadLimit } from "./unread.ts";
 
 /** The part of a socket that a session uses. Messages to a closed socket are silently dropped. */
-export interface Wire {
+export interface SessionSocket {
   send(message: string | Uint8Array): void;
   close(code: number, reason: string): void;
   /** Stores what the session needs to resume after hibernation. */
@@ -93,7 +93,7 @@ export class Session implements ReaderSession {
   readonly format: ReaderFormat;
   readonly context: SocketContext;
   readonly #user: string | undefined;
-  readonly #wire: Wire;
+  readonly #wire: SessionSocket;
   readonly #node: SessionNode;
   readonly #asked: AskableNode;
   readonly #readers: SessionReaders;
@@ -109,7 +109,7 @@ export class Session implements ReaderSession {
   #isOver = false;
 
   /** Creates a session from its initial state, or from the state that was saved before hibernation. */
-  constructor(wire: Wire, node: SessionNode, { readers, ...context }: SessionState) {
+  constructor(wire: SessionSocket, node: SessionNode, { readers, ...context }: SessionState) {
     this.#wire = wire;
     this.#node = node;
     this.context = context;
@@ -120,9 +120,9 @@ export class Session implements ReaderSession {
     this.isWatch = kind === "watch";
     const mayAppend = allows(grant, "append", grant.prefix);
     this.#messageLengthMax = mayAppend ? sessionLimits.messageCharacters : sessionLimits.shortCharacters;
-    this.#asked = askedFor(node, context);
+    this.#asked = scopeToSession(node, context);
     this.#appends = new AppendQueue(this.#asked, node.lastRequest);
-    this.format = formats[kind];
+    this.format = readerFormats[kind];
     this.#readers = new SessionReaders(node.fanOut, node.readerPermits, this);
     for (const { id, ...position } of readers) this.#readers.begin(id, position);
   }
@@ -222,8 +222,8 @@ export class Session implements ReaderSession {
   ): Promise<void> {
     const send = await answer;
     await earlier;
-    this.#requests = lowered(this.#requests, 1, "the requests of a session");
-    this.#characters = lowered(this.#characters, characters, "the queued characters of a session");
+    this.#requests = checkedSubtract(this.#requests, 1, "the requests of a session");
+    this.#characters = checkedSubtract(this.#characters, characters, "the queued characters of a session");
     this.#node.guard(() => this.#isOver || send());
   }
 
@@ -236,7 +236,7 @@ export class Session implements ReaderSession {
         const problem = error instanceof ProblemError ? error : internalProblem(error);
         const reply = {
           kind: "error",
-          ...subjectOf(message),
+          ...replySubjectOf(message),
           problem: problemBody(problem, prefix),
         } as const;
         return { outcome: problem.kind, send: this.#senderOf(reply) };
@@ -332,9 +332,9 @@ export class Session implements ReaderSession {
   }
 }
 
-/** The first fields of a request's log line, in the same format as `servedLine`. */
+/** The first fields of a request's log line, in the same format as `servedRequestLogLine`. */
 function requestLine(traceparent: string, message: RequestMessage): object {
   const [, trace_id, request_id] = traceparent.split("-");
   const log = "log" in message ? message.log : undefined;
-  return { kind: "served", trace_id, request_id, request: message.kind, ...subjectOf(message), log };
+  return { kind: "served", trace_id, request_id, request: message.kind, ...replySubjectOf(message), log };
 }

@@ -12,7 +12,7 @@ import { PermitPool } from "../../isolate/permit-pool.ts";
 import { costMs } from "../../isolate/rate-limiter.ts";
 import type { Sender } from "../../isolate/sender.ts";
 import { allSlots, type Slots } from "../../log/slot.ts";
-import { isInUse } from "../../protocol/http/cluster-name.ts";
+import { isCurrentCluster } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { PING_TEXT, PONG_TEXT } from "../../protocol/sessions/messages.ts";
 import {
@@ -24,15 +24,15 @@ import {
   type SessionState,
   type SocketOpening,
 } from "../../protocol/sessions/protocol.ts";
-import { type AnswerOf, answerTo } from "../../protocol/transport/answers.ts";
+import { type AnswerOf, narrowAnswer } from "../../protocol/transport/answers.ts";
 import type { Answer, Request as NodeRequest } from "../../protocol/transport/requests.ts";
 import type { Host } from "../host.ts";
 import type { Node } from "../node.ts";
 import { FanOut, type FanOutOptions } from "../reading/fan-out.ts";
 import { fromAttachment, toAttachment } from "./attachment.ts";
 import { LeaderWaits } from "./leader-waits.ts";
-import { Session, type SessionNode, type Wire } from "./session.ts";
-import { Unread } from "./unread.ts";
+import { Session, type SessionNode, type SessionSocket } from "./session.ts";
+import { UnreadBudget } from "./unread.ts";
 
 /** The most sockets of one tenant. The platform allows 32,768 for the whole object. */
 export const SOCKETS_MAX = 10_000;
@@ -75,7 +75,7 @@ export class Sockets implements SessionNode {
   readonly leaderWaits: LeaderWaits;
   readonly readerPermits = new PermitPool(LIVE_READERS_MAX, (user) => this.#refused(user));
   readonly appendPermits = new PermitPool(CHARACTERS_MAX, (user) => this.#refused(user));
-  readonly unread: Unread<WebSocket>;
+  readonly unread: UnreadBudget<WebSocket>;
   readonly #deps: SocketDeps;
   readonly #sessions = new Map<WebSocket, Session>();
   /**
@@ -95,7 +95,7 @@ export class Sockets implements SessionNode {
     this.#wasSick = node.isSickFollower;
     this.fanOut = new FanOut(() => node.replica, host, fanOutOptions);
     this.leaderWaits = new LeaderWaits(host);
-    this.unread = new Unread(host, (socket) => isReleased(state, socket));
+    this.unread = new UnreadBudget(host, (socket) => isReleased(state, socket));
     for (const socket of state.getWebSockets()) {
       const saved = fromAttachment(socket.deserializeAttachment());
       if (saved === null) {
@@ -105,7 +105,7 @@ export class Sockets implements SessionNode {
       }
       // A socket can outlive a deployment that changes `TIMBERLINE_CLUSTER`. Its client must not keep writing
       // to the old cluster, which nobody else sees any more.
-      if (socket.readyState === WebSocket.OPEN && !isInUse(env, saved.cluster))
+      if (socket.readyState === WebSocket.OPEN && !isCurrentCluster(env, saved.cluster))
         socket.close(closeCodes.moved, "the Worker now uses a different cluster");
       if (socket.readyState !== WebSocket.OPEN) this.#hold(socket, saved);
       else this.#add(socket, saved);
@@ -119,7 +119,7 @@ export class Sockets implements SessionNode {
    */
   readonly ask = <R extends NodeRequest>(request: R): Promise<AnswerOf<R>> =>
     new Promise((resolve) => {
-      const answer = (given: Answer): void => resolve(answerTo(request, given));
+      const answer = (given: Answer): void => resolve(narrowAnswer(request, given));
       this.guard(() => this.#deps.node.request(request, ASK_TIMEOUT_MS, true, answer));
     });
 
@@ -310,7 +310,7 @@ function isReleased(state: DurableObjectState, socket: WebSocket): boolean {
  * Wraps a WebSocket so that using it after it was lost does nothing, instead of throwing. The object learns
  * about the loss through a separate event.
  */
-function wireOf(socket: WebSocket, unread: Unread<WebSocket>, state: SessionState): Wire {
+function wireOf(socket: WebSocket, unread: UnreadBudget<WebSocket>, state: SessionState): SessionSocket {
   const [tenant, user] = [chargedTenantOf(state), chargedUserOf(state)];
   const isOpen = (): boolean => socket.readyState === WebSocket.OPEN;
   return {

@@ -8,7 +8,7 @@
  * hibernate while a socket has something to send.
  */
 
-import { lowered } from "../../base/soft-invariant.ts";
+import { checkedSubtract } from "../../base/soft-invariant.ts";
 import { PermitPool } from "../../isolate/permit-pool.ts";
 import type { Host } from "../host.ts";
 
@@ -48,7 +48,7 @@ type CountedSocket = Pick<WebSocket, "send"> &
 const bufferedIn = ({ bufferedAmount = 0 }: CountedSocket): number => bufferedAmount;
 
 /** What a session asks about the unread bytes of its tenant. */
-export type UnreadLimit = Omit<Unread<never>, "send">;
+export type UnreadLimit = Omit<UnreadBudget<never>, "send">;
 
 /** The messages that were in a socket's buffer at the last poll, and all that were sent since. */
 interface Backlog {
@@ -59,7 +59,7 @@ interface Backlog {
   bytes: number;
 }
 
-export class Unread<Socket extends CountedSocket> {
+export class UnreadBudget<Socket extends CountedSocket> {
   readonly #host: Pick<Host, "now" | "after">;
   readonly #isReleased: (socket: Socket) => boolean;
   readonly #pool = new PermitPool(unreadBytesMax.all);
@@ -159,7 +159,7 @@ export class Unread<Socket extends CountedSocket> {
     let count = 0;
     for (const size of sizes) {
       if (backlog.bytes - size < left) break;
-      backlog.bytes = lowered(backlog.bytes, size, "the unread bytes of a socket");
+      backlog.bytes = checkedSubtract(backlog.bytes, size, "the unread bytes of a socket");
       count += 1;
     }
     sizes.splice(0, count);

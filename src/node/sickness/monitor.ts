@@ -15,7 +15,7 @@ import type { Sickness } from "../../protocol/transport/status.ts";
 import { isMember } from "../../raft/configuration.ts";
 import type { AppendEntries, Message } from "../../raft/messages.ts";
 import { isCatchingUp } from "../../raft/progress.ts";
-import { disturbs } from "../../raft/sleep.ts";
+import { interruptsSleep } from "../../raft/sleep.ts";
 import type { NodeId, Term } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import type { PeerRpcs } from "../peer-rpcs.ts";
@@ -191,7 +191,7 @@ export class SicknessMonitor {
     const { id, configuration, sleepState } = raft.state;
     const { probeRate = probeRates.none } = this.#peer(message.from).gossip;
     if (probeRate === probeRates.none || !configuration.voters.includes(id)) return;
-    if (message.sleep || (sleepState !== null && !disturbs(sleepState, message))) return;
+    if (message.sleep || (sleepState !== null && !interruptsSleep(sleepState, message))) return;
     const dueAt = Math.floor((now() / this.#options.intervalMs) * probeRate) / probeRate;
     if (dueAt <= this.#probedAt) return;
     this.#probedAt = dueAt;

@@ -16,12 +16,12 @@ import type {
   PulledPart,
   Request,
 } from "../../protocol/transport/requests.ts";
-import { encodeConfiguration, type Identity, type Origin } from "../../raft/configuration.ts";
+import { encodeConfiguration, type Identity, type SplitOrigin } from "../../raft/configuration.ts";
 import { createEntry, isIntact, snapshotChecksum } from "../../raft/messages.ts";
 import { SCAN_START, type SnapshotWrite } from "../../raft/snapshot.ts";
 import { type Entry, type Index, type NodeId, type Term, toIndex } from "../../raft/types.ts";
 import type { Write } from "../../store/raft-store.ts";
-import type { Boot } from "../database/node-tables.ts";
+import type { BootState } from "../database/node-tables.ts";
 import type { Host } from "../host.ts";
 import { Load } from "../requests/load.ts";
 
@@ -40,16 +40,16 @@ interface Wait {
 }
 
 /** A node of a new shard that has not been initialized yet. */
-export class Bootstrapping {
+export class BootstrappingNode {
   readonly #host: Host;
   readonly #options: NodeOptions;
   readonly #identity: Identity;
-  readonly #origin: Origin;
+  readonly #origin: SplitOrigin;
   readonly #onInitialized: () => void;
   readonly #waits = new Set<Wait>();
   readonly #load: Load;
   /** The members of the old shard, in the order in which they are asked. */
-  #sources: Origin["members"];
+  #sources: SplitOrigin["members"];
   /** The number of empty or failed pulls. Each one moves on to the next source. */
   #misses = 0;
   /**
@@ -66,7 +66,13 @@ export class Bootstrapping {
   state: Exclude<BootstrapAnswer["state"], "absent">;
 
   /** `onInitialized` is called once the storage is ready to be loaded as a member's. */
-  constructor(host: Host, options: NodeOptions, boot: Boot, origin: Origin, onInitialized: () => void) {
+  constructor(
+    host: Host,
+    options: NodeOptions,
+    boot: BootState,
+    origin: SplitOrigin,
+    onInitialized: () => void,
+  ) {
     this.#host = host;
     this.#options = options;
     this.#identity = boot.identity;
@@ -141,7 +147,7 @@ export class Bootstrapping {
     else this.#pull();
   }
 
-  #addSources(members: Origin["members"]): void {
+  #addSources(members: SplitOrigin["members"]): void {
     const added = members.filter(({ id }) => !this.#sources.some((source) => source.id === id));
     this.#sources = [...this.#sources, ...added];
   }

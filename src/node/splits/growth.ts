@@ -4,7 +4,7 @@
 //
 // Load is measured in writes rather than CPU time, because the clock in Workers stands still while code runs.
 
-import { hasSlot, maySplit, middleOf, type Slots, slotOfLog } from "../../log/slot.ts";
+import { hasSlot, maySplit, middleSlot, type Slots, slotOfLog } from "../../log/slot.ts";
 import { NEVER } from "../../log/splits.ts";
 import { schema } from "../../log/state-machine/schema.ts";
 import { take } from "../../log/state-machine/typed-keys.ts";
@@ -39,7 +39,7 @@ interface Hints {
   readonly large?: readonly [number, number];
 }
 
-export class Growth implements BackgroundTask {
+export class AutoSplitter implements BackgroundTask {
   readonly #deps: Deps;
   readonly #splitter: Splitter;
   readonly #limit: StorageLimit;
@@ -147,7 +147,7 @@ export class Growth implements BackgroundTask {
   }
 
   #halfOf(slot: number): 0 | 1 {
-    return slot < middleOf(this.#slots) ? 0 : 1;
+    return slot < middleSlot(this.#slots) ? 0 : 1;
   }
 
   #endWindow(): void {

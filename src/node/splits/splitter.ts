@@ -9,15 +9,29 @@
 // new leader can continue without anything that this one had in memory.
 
 import { decide } from "../../log/decide.ts";
-import { deletion } from "../../log/decision.ts";
+import { deleteEntryFor } from "../../log/decision.ts";
 import { SHARDS_LOG } from "../../log/limits.ts";
-import { clusterNameOf, holds, maySplit, middleOf, SHARDS_MAX, shardNameAt } from "../../log/slot.ts";
-import { encodePlan, encodeStep, NEVER, type Split, type SplitStep, stepKey } from "../../log/splits.ts";
+import {
+  clusterNameOf,
+  maySplit,
+  middleSlot,
+  SHARDS_MAX,
+  shardNameAt,
+  slotsHoldLog,
+} from "../../log/slot.ts";
+import {
+  encodeSplitPlan,
+  encodeSplitStep,
+  NEVER,
+  type Split,
+  type SplitStep,
+  splitStepKey,
+} from "../../log/splits.ts";
 import { createCommand } from "../../log/state.ts";
 import type { Command } from "../../log/types.ts";
 import type { BootstrapAnswer, BootstrapRequest, SplitRefusal } from "../../protocol/transport/requests.ts";
 import type { SplitStatus } from "../../protocol/transport/status.ts";
-import { bootstrapIdentity, isJoint, votersIn } from "../../raft/configuration.ts";
+import { bootstrapIdentity, isJoint, votersWithRegions } from "../../raft/configuration.ts";
 import { STALLED_AFTER_TIMEOUTS } from "../../raft/snapshot-sender.ts";
 import type { Leader } from "../../raft/state.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -119,13 +133,14 @@ export class Splitter implements BackgroundTask {
       return "members-silent";
     // A shard is named after its first slot, and the nodes of a cancelled split are abandoned for good. So a
     // new attempt moves up by one slot to get fresh objects.
-    let at = middleOf(slots);
+    let at = middleSlot(slots);
     while (splits.all.some((split) => split.at === at)) at += 1;
     if (at >= slots.until) return "too-many-shards";
     const { voters } = configuration;
     const regions = voters.map((id) => configuration.regions[id] ?? "");
     const isProposed =
-      this.#execute(createCommand(SHARDS_LOG)) && this.#write(at, "planned", encodePlan({ regions, voters }));
+      this.#execute(createCommand(SHARDS_LOG)) &&
+      this.#write(at, "planned", encodeSplitPlan({ regions, voters }));
     return isProposed ? at : "not-leader";
   }
 
@@ -187,7 +202,7 @@ export class Splitter implements BackgroundTask {
     if (step !== "split") return step !== null && this.#write(split.at, step);
     // The new node in this leader's region leads the new shard.
     const first = Math.max(0, split.voters.indexOf(this.#deps.raft.state.id)) + 1;
-    return this.#write(split.at, step, encodeStep(first));
+    return this.#write(split.at, step, encodeSplitStep(first));
   }
 
   #nextStep(split: Split, { peers, termStart }: Leader): SplitStep | null {
@@ -292,7 +307,7 @@ export class Splitter implements BackgroundTask {
     const isSplit = steps.split !== NEVER;
     // Each new node first asks the member in its own region, or the leader if that member is gone.
     const source = configuration.voters.find((voter) => voter === split.voters[id - 1]) ?? leader;
-    const members = votersIn(configuration).toSorted(
+    const members = votersWithRegions(configuration).toSorted(
       (a, b) => Number(b.id === source) - Number(a.id === source),
     );
     const origin = { shard, index: steps.planned, members };
@@ -312,9 +327,9 @@ export class Splitter implements BackgroundTask {
     const view = storage.latest;
     const slots = splits.slotsAt(upTo);
     for (const head of storage.latest.heads(names)) {
-      if (holds(slots, head.incarnation)) continue;
+      if (slotsHoldLog(slots, head.incarnation)) continue;
       // The other shard may have erased this log by now.
-      const entry = { ...deletion({ ...head, view, now: host.now() }), derived: [VACUUM_REQUEST] };
+      const entry = { ...deleteEntryFor({ ...head, view, now: host.now() }), derived: [VACUUM_REQUEST] };
       if (mustProposeAgain(propose({ by: "splitter", name: head.incarnation.name, entry }))) return;
     }
     this.#clearedTo = names.at(-1) ?? this.#clearedTo;
@@ -325,8 +340,8 @@ export class Splitter implements BackgroundTask {
       host.after(0, () => enter(() => {}));
   }
 
-  #write(at: number, step: SplitStep, value = encodeStep()): boolean {
-    const key = stepKey(at, step);
+  #write(at: number, step: SplitStep, value = encodeSplitStep()): boolean {
+    const key = splitStepKey(at, step);
     return this.#execute({ kind: "metadata", name: SHARDS_LOG, key, value, expectedVersion: 0 });
   }
 

@@ -7,7 +7,12 @@
 import { nullable, pack, toNatural, toText, tuple, unpack } from "../../base/packed.ts";
 import { decide } from "../../log/decide.ts";
 import { metadataChange } from "../../log/decide-metadata.ts";
-import { CLEANUP_KEY, forgottenValue, nameWrites, timeWrites } from "../../log/forgotten.ts";
+import {
+  CLEANUP_KEY,
+  forgottenNameWrites,
+  forgottenTimeWrites,
+  forgottenValue,
+} from "../../log/forgotten.ts";
 import { FORGOTTEN_LOG } from "../../log/limits.ts";
 import { createCommand } from "../../log/state.ts";
 import { CleanupStep, firstLog } from "../../log/state-machine/cleanup.ts";
@@ -118,7 +123,7 @@ export class Cleaner implements BackgroundTask {
       const incarnation = view.incarnation(name);
       invariant(incarnation !== null, "the log of forgotten names is missing");
       const subject = { incarnation, tail: view.tail(incarnation.id), view, now };
-      for (const [key, value] of [...nameWrites(names, view), ...timeWrites(time, view)])
+      for (const [key, value] of [...forgottenNameWrites(names, view), ...forgottenTimeWrites(time, view)])
         propose({ by: "task", name, entry: metadataChange(subject, key, value), continues: true });
       const last = metadataChange(subject, CLEANUP_KEY, pack(progressCodec.write(progress)));
       propose({ by: "task", name, entry: { ...last, derived: changes } });

@@ -11,7 +11,7 @@ interface DueRange extends KeyRange {
 }
 
 /** The logs that were due and could not be swept. The earliest of their times in the index is `at`. */
-export interface Postponed {
+export interface PostponedSweeps {
   readonly at: number;
   /** When the first one was postponed, and how many of them a pass has met. */
   readonly since: number;
@@ -37,14 +37,14 @@ export class DuePasses {
   #floor: number;
   /** When the last pass began. */
   #begunAt = 0;
-  #postponed: Postponed | null;
+  #postponed: PostponedSweeps | null;
 
-  constructor(floor = 0, postponed: Postponed | null = null) {
+  constructor(floor = 0, postponed: PostponedSweeps | null = null) {
     this.#floor = floor;
     this.#postponed = postponed;
   }
 
-  get postponed(): Postponed | null {
+  get postponed(): PostponedSweeps | null {
     return this.#postponed;
   }
 
@@ -81,7 +81,7 @@ export class DuePasses {
    * Like `include`, but that pass may come later. Suppose that the layer holds back the retention of
    * 10,000 logs. Reading them all in each pass would cost more than the rest of the shard's work.
    */
-  postpone({ at, logs, until }: Omit<Postponed, "since">, now: number): void {
+  postpone({ at, logs, until }: Omit<PostponedSweeps, "since">, now: number): void {
     const known = this.#postponed ?? { at, since: now, logs: 0, until: now + POSTPONED_MS_MAX };
     this.#postponed = {
       at: Math.min(known.at, at),

@@ -14,7 +14,7 @@ import type { Divergence } from "../comparison/divergence.ts";
 import type { Host, NodeDeps } from "../host.ts";
 import type { SicknessMonitor } from "../sickness/monitor.ts";
 import type { BackgroundTask } from "./task.ts";
-import { Writers } from "./writers.ts";
+import { WriterLocality } from "./writers.ts";
 
 /**
  * How many entries a successor may lag behind. The leader accepts no writes while the successor catches up.
@@ -32,7 +32,7 @@ type Deps = Pick<NodeDeps, "raft" | "options" | "now"> & {
 
 export class Placement implements BackgroundTask {
   readonly #deps: Deps;
-  #writers: Writers;
+  #writers: WriterLocality;
   /** The term that the counts in `#writers` belong to. */
   #term: number;
   /** When this node may next try to hand over because it is sick. */
@@ -42,7 +42,7 @@ export class Placement implements BackgroundTask {
 
   constructor(deps: Deps) {
     this.#deps = deps;
-    this.#writers = new Writers(deps.options.writers, deps.now());
+    this.#writers = new WriterLocality(deps.options.writers, deps.now());
     this.#term = deps.raft.state.currentTerm;
   }
 
@@ -67,7 +67,7 @@ export class Placement implements BackgroundTask {
     if (!this.#deps.options.followWriters || to === null || !this.#isReady(to, lastIndex, now)) return;
     if (this.transfer(to, "writers") !== "begun") return;
     // Start counting again, so that a failed transfer is not retried immediately.
-    this.#writers = new Writers(this.#deps.options.writers, now);
+    this.#writers = new WriterLocality(this.#deps.options.writers, now);
   }
 
   /** A leader that has diverged serves nobody, so it must not fall asleep before it has handed over. */
@@ -88,7 +88,7 @@ export class Placement implements BackgroundTask {
     if (now < this.#retryAt) return;
     const { raft, options } = this.#deps;
     const { voters, regions } = raft.state.configuration;
-    const rank = (id: NodeId): number => rankIn(options.leaderRegions, regions[id] ?? "").rank;
+    const rank = (id: NodeId): number => leaderRankOf(options.leaderRegions, regions[id] ?? "").rank;
     const distanceMs = (id: NodeId): number => roundTripMs(regions[raft.state.id] ?? "", regions[id] ?? "");
     // A sick leader under load always has many entries in flight, so only the committed ones count.
     const [to] = voters
@@ -130,9 +130,9 @@ export class Placement implements BackgroundTask {
   }
 
   /** The counts of the current term. Each new term counts from zero. */
-  #ofTerm(now: number): Writers {
+  #ofTerm(now: number): WriterLocality {
     const { currentTerm } = this.#deps.raft.state;
-    if (this.#term !== currentTerm) this.#writers = new Writers(this.#deps.options.writers, now);
+    if (this.#term !== currentTerm) this.#writers = new WriterLocality(this.#deps.options.writers, now);
     this.#term = currentTerm;
     return this.#writers;
   }
@@ -142,7 +142,10 @@ export class Placement implements BackgroundTask {
  * The rank of a node in `region` as a leader: the regions of `leaderRegions` come first, in their order, and
  * all other regions share the last rank.
  */
-export function rankIn(leaderRegions: readonly string[], region: string): Pick<Options, "rank" | "ranks"> {
+export function leaderRankOf(
+  leaderRegions: readonly string[],
+  region: string,
+): Pick<Options, "rank" | "ranks"> {
   const index = leaderRegions.indexOf(region);
   return { rank: index === -1 ? leaderRegions.length : index, ranks: leaderRegions.length + 1 };
 }

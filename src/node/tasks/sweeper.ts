@@ -4,13 +4,13 @@
 import { expiryTime } from "../../log/state.ts";
 import { schema } from "../../log/state-machine/schema.ts";
 import { take } from "../../log/state-machine/typed-keys.ts";
-import { sweep } from "../../log/sweep.ts";
+import { sweepEntryFor } from "../../log/sweep.ts";
 import type { LogEntry, LogId } from "../../log/types.ts";
 import type { Incarnation } from "../../log/view.ts";
 import type { Term } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import { mustProposeAgain } from "../propose.ts";
-import { DuePasses, type Postponed } from "./due-passes.ts";
+import { DuePasses, type PostponedSweeps } from "./due-passes.ts";
 import type { BackgroundTask } from "./task.ts";
 
 /** How far the layer lets retention trim a log that it wants to trim up to `before`. */
@@ -33,7 +33,7 @@ const PAUSE_MS = 5;
 interface Hints {
   readonly sweeper?: {
     readonly floor: number;
-    readonly postponed: Postponed | null;
+    readonly postponed: PostponedSweeps | null;
     readonly missed: readonly LogId[];
   };
 }
@@ -156,7 +156,7 @@ export class Sweeper implements BackgroundTask {
     const incarnation = view.incarnationOf(log);
     if (at === null || incarnation === null) return;
     const tail = view.tail(log);
-    const entry = sweep({ incarnation, tail, view, now }, (before) => permitted(incarnation, before));
+    const entry = sweepEntryFor({ incarnation, tail, view, now }, (before) => permitted(incarnation, before));
     if (entry !== null) {
       this.#isRefused ||= mustProposeAgain(propose({ by: "task", name: incarnation.name, entry }));
       // It goes to the back of the queue. If the passes went back for it, later keys might never have a turn.

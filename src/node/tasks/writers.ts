@@ -7,7 +7,7 @@ type Counts = Map<NodeId, number>;
  * Counts appends in fixed time windows, grouped by the member nearest to the client. A member wins a window
  * if it has a large enough share. There is no timer: a window is closed by the first call after it has ended.
  */
-export class Writers {
+export class WriterLocality {
   readonly #options: WriterOptions;
   readonly #since: number;
   #windowStart: number;

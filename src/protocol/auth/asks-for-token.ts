@@ -8,9 +8,9 @@ const admitting = [
 ] as const;
 
 /** The variables that turn authorization on. An empty one counts as unset. */
-export type AdmittingVars = { readonly [Name in (typeof admitting)[number]]?: string };
+export type AuthVars = { readonly [Name in (typeof admitting)[number]]?: string };
 
 /** Whether requests need a token. */
-export function asksForToken(vars: AdmittingVars): boolean {
+export function requiresToken(vars: AuthVars): boolean {
   return admitting.some((name) => Boolean(vars[name]));
 }

@@ -2,7 +2,7 @@ import { CALLS_PER_SECOND_MIN, type CallRate, defaultCallRate } from "../../log/
 import type { TenantLimits } from "../../log/metadata.ts";
 import { prepare } from "../http/prepare.ts";
 import * as z from "../http/zod.ts";
-import { everything } from "./grant.ts";
+import { adminGrant } from "./grant.ts";
 
 const limit = (min: number, description: string) =>
   z.int().min(min).nullable().default(null).meta({ description });
@@ -25,12 +25,12 @@ export const limitsSchema = z
     logs: limit(0, "The maximum number of logs."),
   })
   .meta({
-    ...z.named("Limits"),
+    ...z.openApiName("Limits"),
     description: "A limit that is null or missing does not apply.",
     example: { appends_per_second: 100, bytes: 1_000_000_000, logs: null },
   });
 
-export const limitsIn = ({
+export const toTenantLimits = ({
   appends_per_second: appendsPerSecond,
   ...rest
 }: z.output<typeof limitsSchema>): TenantLimits => ({ appendsPerSecond, ...rest });
@@ -54,10 +54,10 @@ export const callRateSchema = z
 prepare(callRateSchema);
 
 /** The permissions in a signed token. */
-export const claims = z.object({
-  actions: z.array(z.enum(everything.actions)),
+export const claimsSchema = z.object({
+  actions: z.array(z.enum(adminGrant.actions)),
   prefix: z.string(),
-  limits: limitsSchema.transform(limitsIn).exactOptional(),
+  limits: limitsSchema.transform(toTenantLimits).exactOptional(),
   call_rate: callRateSchema.exactOptional(),
 });
-prepare(claims);
+prepare(claimsSchema);

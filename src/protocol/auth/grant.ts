@@ -42,7 +42,7 @@ export interface Grant extends Permissions {
 }
 
 /** The permissions of an administrator. */
-export const everything: Grant = {
+export const adminGrant: Grant = {
   actions: ["read", "append", "call", "state", "admin"],
   prefix: "",
   expiresAt: null,

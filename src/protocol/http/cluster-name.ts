@@ -23,4 +23,4 @@ export function clusterNameFrom(env: Vars): string {
  * Whether this is the cluster that `TIMBERLINE_CLUSTER` names. The objects of an earlier cluster keep
  * existing until it is purged.
  */
-export const isInUse = (env: Vars, cluster: string): boolean => nameIn(env) === cluster;
+export const isCurrentCluster = (env: Vars, cluster: string): boolean => nameIn(env) === cluster;

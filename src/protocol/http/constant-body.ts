@@ -10,11 +10,11 @@ const encoded = new Map<string, Uint8Array>();
 export function constantBody(text: string, before = ""): ReadableStream<Uint8Array> {
   const bytes = encoded.get(text) ?? utf8.encode(text);
   encoded.set(text, bytes);
-  return inPieces(bytes, before);
+  return chunkedBody(bytes, before);
 }
 
 /** A body that copies `bytes` only as they are read. `new Response(bytes)` would copy them all at once. */
-export function inPieces(bytes: Uint8Array, before = ""): ReadableStream<Uint8Array> {
+export function chunkedBody(bytes: Uint8Array, before = ""): ReadableStream<Uint8Array> {
   let at = 0;
   const pull = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
     if (at === 0 && before !== "") controller.enqueue(utf8.encode(before));

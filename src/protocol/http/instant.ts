@@ -6,7 +6,7 @@ const dateTime =
  * Parses a time into ms since the epoch. The text is either that number, or a date and time with an offset,
  * such as `2026-01-31T08:00:00+01:00`. Returns null for any other text, and for times before 1970.
  */
-export function instantOf(text: string): number | null {
+export function parseInstant(text: string): number | null {
   const ms = /^(0|[1-9][0-9]*)$/.test(text) ? Number(text) : dateTimeOf(text);
   return Number.isSafeInteger(ms) && ms >= 0 ? ms : null;
 }

@@ -2,7 +2,7 @@
 // exactly as it was sent: `JSON.parse` would round large numbers, for example.
 //
 // The input must be valid UTF-8, and a scan takes linear time. Each function named `…End` returns the
-// position just after the part that it scans, or `NONE`.
+// position just after the part that it scans, or `SCAN_FAILED`.
 
 import { HEADERS_MAX } from "../../log/limits.ts";
 
@@ -10,7 +10,7 @@ import { HEADERS_MAX } from "../../log/limits.ts";
  * The result of a failed scan. The JSON is malformed, is nested too deeply, or contains half of a surrogate
  * pair, which UTF-8 can't represent.
  */
-export const NONE = -1;
+export const SCAN_FAILED = -1;
 
 /** How deep a JSON value may be nested. */
 export const JSON_DEPTH_MAX = 128;
@@ -46,12 +46,12 @@ export function valueEnd(bytes: Uint8Array, at: number, depthMax: number): numbe
       return stringEnd(bytes, at);
     case OPEN_OBJECT:
       return depthMax === 0
-        ? NONE
-        : partsEnd(bytes, at, CLOSE_OBJECT, (part) => memberEnd(bytes, part, depthMax - 1));
+        ? SCAN_FAILED
+        : containerEnd(bytes, at, CLOSE_OBJECT, (part) => memberEnd(bytes, part, depthMax - 1));
     case OPEN_ARRAY:
       return depthMax === 0
-        ? NONE
-        : partsEnd(bytes, at, CLOSE_ARRAY, (part) => valueEnd(bytes, part, depthMax - 1));
+        ? SCAN_FAILED
+        : containerEnd(bytes, at, CLOSE_ARRAY, (part) => valueEnd(bytes, part, depthMax - 1));
     case 0x74:
       return literalEnd(bytes, at, "true");
     case 0x66:
@@ -68,9 +68,9 @@ export function stringEnd(bytes: Uint8Array, start: number): number {
   for (;;) {
     at = plainEnd(bytes, at);
     if (bytes[at] === QUOTE) return at + 1;
-    if (bytes[at] !== BACKSLASH) return NONE;
+    if (bytes[at] !== BACKSLASH) return SCAN_FAILED;
     at = escapeEnd(bytes, at);
-    if (at === NONE) return NONE;
+    if (at === SCAN_FAILED) return SCAN_FAILED;
   }
 }
 
@@ -102,19 +102,19 @@ export function longPlainEnd(bytes: Uint8Array, view: DataView, start: number, e
 function escapeEnd(bytes: Uint8Array, at: number): number {
   if (escapeLetters.includes(bytes[at + 1] ?? 0)) return at + 2;
   const unit = codeUnitAt(bytes, at);
-  if (unit === NONE) return NONE;
+  if (unit === SCAN_FAILED) return SCAN_FAILED;
   if (unit < 0xd800 || unit > 0xdfff) return at + 6;
   const second = codeUnitAt(bytes, at + 6);
-  return unit < 0xdc00 && second >= 0xdc00 && second <= 0xdfff ? at + 12 : NONE;
+  return unit < 0xdc00 && second >= 0xdc00 && second <= 0xdfff ? at + 12 : SCAN_FAILED;
 }
 
-/** The number in the escape `\uXXXX` at `at`, or `NONE`. */
+/** The number in the escape `\uXXXX` at `at`, or `SCAN_FAILED`. */
 function codeUnitAt(bytes: Uint8Array, at: number): number {
-  if (bytes[at] !== BACKSLASH || bytes[at + 1] !== SMALL_U) return NONE;
+  if (bytes[at] !== BACKSLASH || bytes[at + 1] !== SMALL_U) return SCAN_FAILED;
   let unit = 0;
   for (let i = 2; i < 6; i += 1) {
     const byte = bytes[at + i] ?? 0;
-    if (!isHexDigit(byte)) return NONE;
+    if (!isHexDigit(byte)) return SCAN_FAILED;
     unit = 16 * unit + (isDigit(byte) ? byte - ZERO : (byte | 0x20) - SMALL_A + 10);
   }
   return unit;
@@ -124,48 +124,48 @@ function codeUnitAt(bytes: Uint8Array, at: number): number {
  * The end of the array or object at `start`, whose last character is `close`. `partEnd` gives the end of an
  * element or a member.
  */
-export function partsEnd(
+export function containerEnd(
   bytes: Uint8Array,
   start: number,
   close: number,
   partEnd: (at: number) => number,
 ): number {
-  let at = blanksEnd(bytes, start + 1);
+  let at = whitespaceEnd(bytes, start + 1);
   if (bytes[at] === close) return at + 1;
   for (;;) {
     at = partEnd(at);
-    if (at === NONE) return NONE;
-    at = blanksEnd(bytes, at);
+    if (at === SCAN_FAILED) return SCAN_FAILED;
+    at = whitespaceEnd(bytes, at);
     if (bytes[at] === close) return at + 1;
-    if (bytes[at] !== COMMA) return NONE;
-    at = blanksEnd(bytes, at + 1);
+    if (bytes[at] !== COMMA) return SCAN_FAILED;
+    at = whitespaceEnd(bytes, at + 1);
   }
 }
 
 function memberEnd(bytes: Uint8Array, at: number, depthMax: number): number {
-  const value = valueOfMember(bytes, at);
-  return value === NONE ? NONE : valueEnd(bytes, value, depthMax);
+  const value = memberValueStart(bytes, at);
+  return value === SCAN_FAILED ? SCAN_FAILED : valueEnd(bytes, value, depthMax);
 }
 
 /** The start of a member's value. The member's name is at `at`. */
-export function valueOfMember(bytes: Uint8Array, at: number): number {
-  const nameEnd = bytes[at] === QUOTE ? stringEnd(bytes, at) : NONE;
-  if (nameEnd === NONE) return NONE;
-  const middle = blanksEnd(bytes, nameEnd);
-  return bytes[middle] === COLON ? blanksEnd(bytes, middle + 1) : NONE;
+export function memberValueStart(bytes: Uint8Array, at: number): number {
+  const nameEnd = bytes[at] === QUOTE ? stringEnd(bytes, at) : SCAN_FAILED;
+  if (nameEnd === SCAN_FAILED) return SCAN_FAILED;
+  const middle = whitespaceEnd(bytes, nameEnd);
+  return bytes[middle] === COLON ? whitespaceEnd(bytes, middle + 1) : SCAN_FAILED;
 }
 
 function literalEnd(bytes: Uint8Array, at: number, literal: string): number {
-  for (let i = 1; i < literal.length; i += 1) if (bytes[at + i] !== literal.charCodeAt(i)) return NONE;
+  for (let i = 1; i < literal.length; i += 1) if (bytes[at + i] !== literal.charCodeAt(i)) return SCAN_FAILED;
   return at + literal.length;
 }
 
 function numberEnd(bytes: Uint8Array, start: number): number {
   const whole = bytes[start] === MINUS ? start + 1 : start;
   let at = bytes[whole] === ZERO ? whole + 1 : digitsEnd(bytes, whole);
-  if (at !== NONE && bytes[at] === POINT) at = digitsEnd(bytes, at + 1);
+  if (at !== SCAN_FAILED && bytes[at] === POINT) at = digitsEnd(bytes, at + 1);
   // Bit 0x20 turns an ASCII letter into lower case, so this matches both `e` and `E`.
-  if (at === NONE || ((bytes[at] ?? 0) | 0x20) !== SMALL_E) return at;
+  if (at === SCAN_FAILED || ((bytes[at] ?? 0) | 0x20) !== SMALL_E) return at;
   const sign = bytes[at + 1];
   return digitsEnd(bytes, sign === PLUS || sign === MINUS ? at + 2 : at + 1);
 }
@@ -174,7 +174,7 @@ function numberEnd(bytes: Uint8Array, start: number): number {
 function digitsEnd(bytes: Uint8Array, start: number): number {
   let at = start;
   while (isDigit(bytes[at] ?? 0)) at += 1;
-  return at === start ? NONE : at;
+  return at === start ? SCAN_FAILED : at;
 }
 
 const isDigit = (byte: number): boolean => byte >= 0x30 && byte <= 0x39;
@@ -182,7 +182,7 @@ const isHexDigit = (byte: number): boolean =>
   isDigit(byte) || ((byte | 0x20) >= SMALL_A && (byte | 0x20) <= 0x66);
 
 /** The end of white space, which may be empty. */
-export function blanksEnd(bytes: Uint8Array, start: number): number {
+export function whitespaceEnd(bytes: Uint8Array, start: number): number {
   let at = start;
   while (isBlank(bytes[at])) at += 1;
   return at;
@@ -208,7 +208,7 @@ export interface ScannedObject {
  * `UNSCANNABLE`. No name may occur twice in the record or in its headers, because `JSON.parse` would drop its
  * first value.
  */
-export function scanRecord(bytes: Uint8Array, start = blanksEnd(bytes, 0)): ScannedObject | string {
+export function scanRecord(bytes: Uint8Array, start = whitespaceEnd(bytes, 0)): ScannedObject | string {
   const record = scanObject(bytes, start);
   const headersAt = typeof record === "string" ? undefined : record.starts.get("headers");
   const headers = headersAt === undefined ? null : scanObject(bytes, headersAt);
@@ -225,7 +225,7 @@ function scanObject(bytes: Uint8Array, start: number): ScannedObject | string {
       return valueEnd(bytes, at, JSON_DEPTH_MAX);
     }
     fault = `has ${JSON.stringify(name)} twice`;
-    return NONE;
+    return SCAN_FAILED;
   };
   const end =
     bytes[start] === OPEN_OBJECT ? membersEnd(bytes, start, note) : valueEnd(bytes, start, JSON_DEPTH_MAX);
@@ -233,7 +233,7 @@ function scanObject(bytes: Uint8Array, start: number): ScannedObject | string {
     const at = starts.get(name);
     return at === undefined ? null : bytes.subarray(at, valueEnd(bytes, at, JSON_DEPTH_MAX));
   };
-  return end === NONE ? fault : { starts, end, member };
+  return end === SCAN_FAILED ? fault : { starts, end, member };
 }
 
 /**
@@ -245,15 +245,17 @@ export function membersEnd(
   start: number,
   take: (name: string, at: number) => number,
 ): number {
-  return partsEnd(bytes, start, CLOSE_OBJECT, (at) => {
-    const value = valueOfMember(bytes, at);
-    return value === NONE ? NONE : take(JSON.parse(textOf(bytes, at, stringEnd(bytes, at))), value);
+  return containerEnd(bytes, start, CLOSE_OBJECT, (at) => {
+    const value = memberValueStart(bytes, at);
+    return value === SCAN_FAILED
+      ? SCAN_FAILED
+      : take(JSON.parse(decodeTextRange(bytes, at, stringEnd(bytes, at))), value);
   });
 }
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-export const textOf = (bytes: Uint8Array, start: number, end: number): string =>
+export const decodeTextRange = (bytes: Uint8Array, start: number, end: number): string =>
   decoder.decode(bytes.subarray(start, end));
 
 /** The headers of a record, as a client sends them in JSON. */

@@ -13,7 +13,7 @@ export const problemOutput = z
   })
   .loose()
   .meta({
-    ...z.named("Problem"),
+    ...z.openApiName("Problem"),
     description: "An error in the format of RFC 9457. Some types have additional fields.",
   });
 

@@ -5,7 +5,7 @@ import { ProblemError } from "./problem.ts";
 export type Origins = "*" | ReadonlySet<string>;
 
 /** The variable `TIMBERLINE_CORS_ORIGINS`, or null if it is not set. Throws the problem `misconfigured`. */
-export function originsOf({ TIMBERLINE_CORS_ORIGINS: text = "" }: Vars): Origins | null {
+export function allowedOrigins({ TIMBERLINE_CORS_ORIGINS: text = "" }: Vars): Origins | null {
   const list = String(text).trim();
   if (list === "") return null;
   return list === "*" ? list : new Set(list.split(",").map(checked));

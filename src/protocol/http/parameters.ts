@@ -207,7 +207,7 @@ type ProducerHeaders = z.infer<z.ZodObject<typeof nativeProducerHeaders>> & {
  * The producer's tuple, or null if there is none. Throws the problem `invalid-request` if it is incomplete.
  * An idempotency key is a producer with a single batch, like the client's option `id`.
  */
-export function producerOf(headers: ProducerHeaders): ProducerTuple | null {
+export function producerFromHeaders(headers: ProducerHeaders): ProducerTuple | null {
   const { "producer-id": id, "producer-epoch": epoch, "producer-seq": seq } = headers;
   const { "producer-nonce": nonce, "idempotency-key": key } = headers;
   if ((id ?? epoch ?? seq ?? nonce) === undefined)

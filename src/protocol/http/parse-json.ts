@@ -42,7 +42,7 @@ export function parseJson(
   called = "The body",
   members: Readonly<Record<string, number>> = {},
 ): unknown {
-  if (text.length > DELIMITERS_MAX && delimitersIn(text) > DELIMITERS_MAX)
+  if (text.length > DELIMITERS_MAX && countDelimiters(text) > DELIMITERS_MAX)
     throw new ProblemError("invalid-body", `${called} has too many values.`, { members });
   try {
     return JSON.parse(text);
@@ -53,7 +53,7 @@ export function parseJson(
 }
 
 /** Estimates how many values and names a JSON text has. */
-export function delimitersIn(text: string): number {
+export function countDelimiters(text: string): number {
   let delimiters = 0;
   let isString = false;
   for (let at = 0; at < text.length; at += 1) {

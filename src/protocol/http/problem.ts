@@ -14,7 +14,7 @@ interface ProblemOptions {
 const TEXT_LENGTH_MAX = 4_096;
 
 /** Cuts a text that is too long for a problem. */
-export function shortened(text: string): string {
+export function truncateProblemText(text: string): string {
   return text.length <= TEXT_LENGTH_MAX ? text : `${text.slice(0, TEXT_LENGTH_MAX)}…`;
 }
 
@@ -26,7 +26,7 @@ export class ProblemError extends Error {
   readonly kind: ProblemName;
   readonly options: ProblemOptions;
   constructor(kind: ProblemName, detail: string, options: ProblemOptions = {}) {
-    super(shortened(detail), { cause: options.cause });
+    super(truncateProblemText(detail), { cause: options.cause });
     this.name = "Problem";
     this.kind = kind;
     this.options = options;
@@ -46,7 +46,7 @@ export function nullIfProblem(error: unknown): null {
   throw error;
 }
 
-/** The `type` of a problem: the path where it is documented. `prefix` comes from `prefixOf`. */
+/** The `type` of a problem: the path where it is documented. `prefix` comes from `basePathOf`. */
 export function problemType(kind: ProblemName, prefix = ""): string {
   return `${prefix}/problems/${kind}`;
 }

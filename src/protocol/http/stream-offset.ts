@@ -1,4 +1,4 @@
-import { epochBefore, type History } from "../../log/epochs.ts";
+import { type EpochHistory, epochBefore } from "../../log/epochs.ts";
 import type { SeqStart } from "../transport/requests.ts";
 
 /** A position in a stream: a record, and a byte within it. */
@@ -23,7 +23,7 @@ export function formatOffset(seq: number, byte = 0, epoch?: number): string {
 }
 
 /** The offset of a position in a log with this history. */
-export const offsetIn = (history: History, seq: number, byte = 0): string =>
+export const formatOffsetInHistory = (history: EpochHistory, seq: number, byte = 0): string =>
   formatOffset(seq, byte, epochBefore(history, byte > 0 ? seq + 1 : seq));
 
 /** Where the page for an offset begins. */

@@ -1,9 +1,9 @@
 import { plainMessages } from "./issue-messages.ts";
-import { ProblemError, shortened } from "./problem.ts";
+import { ProblemError, truncateProblemText } from "./problem.ts";
 import type * as z from "./zod.ts";
 
 /** The parts of a request that schemas describe. */
-export type Part = "path" | "query" | "header";
+export type RequestPart = "path" | "query" | "header";
 
 interface Issue {
   readonly path: readonly PropertyKey[];
@@ -17,9 +17,9 @@ const ISSUES_MAX = 20;
 const parsedEmpty = new WeakMap<z.ZodType, unknown>();
 
 /** A part of a request, parsed by its schema. Throws the problem `invalid-request`. */
-export function validated<T extends z.ZodType>(
+export function parseRequestPart<T extends z.ZodType>(
   schema: T,
-  part: Part,
+  part: RequestPart,
   value: Readonly<Record<string, unknown>>,
 ): z.output<T> {
   const kept = isEmpty(value) ? parsedEmpty.get(schema) : undefined;
@@ -36,7 +36,7 @@ function isEmpty(value: object): boolean {
 }
 
 /** The problem for one parameter of the query, or one header. */
-export function invalidParameter(part: Part, name: string, message: string): ProblemError {
+export function invalidParameter(part: RequestPart, name: string, message: string): ProblemError {
   return invalidRequest(part, [{ path: [name], message }]);
 }
 
@@ -49,13 +49,17 @@ export function invalidBody(issues: readonly Issue[], record?: number): ProblemE
 }
 
 /** The problem for a part of a request that its schema refuses. */
-export function invalidRequest(part: Part | "body", issues: readonly Issue[], members = {}): ProblemError {
+export function invalidRequest(
+  part: RequestPart | "body",
+  issues: readonly Issue[],
+  members = {},
+): ProblemError {
   const kind = part === "body" ? "invalid-body" : "invalid-request";
   const shown = issues.slice(0, ISSUES_MAX);
   const errors = shown.map(({ path, message }) => ({
     in: part,
-    name: shortened(path.join(".")),
-    message: shortened(message),
+    name: truncateProblemText(path.join(".")),
+    message: truncateProblemText(message),
   }));
   const detail = errors.map(({ name, message }) =>
     name === "" ? `${part}: ${message}` : `${part} "${name}": ${message}`,

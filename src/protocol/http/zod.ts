@@ -14,4 +14,4 @@ export * from "zod/v4";
  * The metadata that makes a schema a named component of the OpenAPI document. Zod's own `id` would do that
  * too, but ids are global, and would collide with those of the application's schemas.
  */
-export const named = (refId: string) => ({ _internal: { refId } });
+export const openApiName = (refId: string) => ({ _internal: { refId } });

@@ -1,4 +1,4 @@
-import { asksForToken } from "../auth/asks-for-token.ts";
+import { requiresToken } from "../auth/asks-for-token.ts";
 import type { Permissions } from "../auth/grant.ts";
 import type { Vars } from "./vars.ts";
 import { isLocal } from "./vars.ts";
@@ -17,12 +17,12 @@ export interface Env extends Vars {
 }
 
 /** Whether every request is allowed: on a local cluster without tokens or a login of its own. */
-export function isOpen(env: Env): boolean {
-  return isLocal(env) && !asksForToken(env) && env.mount?.authorize === undefined;
+export function isAuthDisabled(env: Env): boolean {
+  return isLocal(env) && !requiresToken(env) && env.mount?.authorize === undefined;
 }
 
 /** The path at which the API is mounted, such as `/log`. It is empty at the root. */
-export function prefixOf({ mount }: Env): string {
+export function basePathOf({ mount }: Env): string {
   return mount?.prefix ?? "";
 }
 

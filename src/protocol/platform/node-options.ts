@@ -1,4 +1,4 @@
-// Turns the Worker's variables into the options of a node. The Worker calls `optionsFrom` too, so that an
+// Turns the Worker's variables into the options of a node. The Worker calls `nodeOptionsFrom` too, so that an
 // invalid variable is reported to the caller, and does not just keep the nodes from starting.
 
 import { defaultStoreOptions, type StoreOptions } from "../../base/store-options.ts";
@@ -98,7 +98,7 @@ export const defaultDiscovery: DiscoveryOptions = {
  * The pool of runners on each plan. Cloudflare charges all subrequests of an object to its newest request,
  * and the free plan allows only 50. So there, each waiting job has a runner to itself.
  */
-export const pools = {
+export const runnerPoolsByPlan = {
   paid: { connections: 6, waitsMax: 200, runnersMax: 256, jobsMax: 192, subrequestsMax: 2_000 },
   free: { connections: 1, waitsMax: 1, runnersMax: 24, jobsMax: 8, subrequestsMax: 200 },
 } as const satisfies Record<string, PoolOptions>;
@@ -122,7 +122,7 @@ const PING_MS_MIN = 500;
 const platformBytes = { paid: 10_000_000_000, free: 1_000_000_000, freeAccount: 5_000_000_000 };
 
 /** Reads the options from variables. Throws if one is invalid: a node must not guess its timing. */
-export function optionsFrom(given: NodeVars): NodeOptions {
+export function nodeOptionsFrom(given: NodeVars): NodeOptions {
   const vars = { ...defaults, ...given };
   const constant = (name: Knob, value: number, min = 1): number => {
     const text = vars.TIMBERLINE_LOCAL === "on" ? vars[name] : undefined;
@@ -138,7 +138,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
       "misconfigured",
       `TIMBERLINE_ELECTION_TIMEOUT_MS must be at least twice the heartbeat of ${heartbeatMs} ms`,
     );
-  const isPaid = oneOf("TIMBERLINE_PLAN", vars.TIMBERLINE_PLAN, "free", "paid") === "paid";
+  const isPaid = parseEnumVariable("TIMBERLINE_PLAN", vars.TIMBERLINE_PLAN, "free", "paid") === "paid";
   const planBytes = isPaid ? platformBytes.paid : freeShare(vars);
   return {
     electionTimeoutMs,
@@ -165,7 +165,8 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     callBytesMax: 8_388_608,
     tenantQuota: tenantQuotaOf(vars),
     leaderRegions: listOf(vars.TIMBERLINE_LEADER_REGIONS),
-    followWriters: oneOf("TIMBERLINE_FOLLOW_WRITERS", vars.TIMBERLINE_FOLLOW_WRITERS, "on", "off") === "on",
+    followWriters:
+      parseEnumVariable("TIMBERLINE_FOLLOW_WRITERS", vars.TIMBERLINE_FOLLOW_WRITERS, "on", "off") === "on",
     writers: writerOptions(constant("TIMBERLINE_WRITERS_WINDOW_MS", 10_000)),
     // The nodes of a local cluster share one thread and one disk, so none is slower than another.
     sickness: { isDetected: isDistant(vars), intervalMs: 1_000, slowMs: 100 },
@@ -181,7 +182,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     },
     discovery: defaultDiscovery,
     heldBackMax: defaultHeldBackMax,
-    pool: isPaid ? pools.paid : pools.free,
+    pool: isPaid ? runnerPoolsByPlan.paid : runnerPoolsByPlan.free,
   };
 }
 
@@ -226,7 +227,11 @@ function writerOptions(windowMs: number): WriterOptions {
 }
 
 /** Throws the problem `misconfigured` unless the variable is one of these words. */
-export function oneOf<Word extends string>(name: string, value: string, ...words: readonly Word[]): Word {
+export function parseEnumVariable<Word extends string>(
+  name: string,
+  value: string,
+  ...words: readonly Word[]
+): Word {
   const word = words.find((one) => one === value);
   if (word !== undefined) return word;
   throw new ProblemError(

@@ -2,7 +2,7 @@
 
 import { shardCounts } from "../../log/slot.ts";
 import { ProblemError } from "../http/problem.ts";
-import { isJurisdiction, isRegion, type Jurisdiction, regionsWithin } from "./regions.ts";
+import { isJurisdiction, isRegion, type Jurisdiction, regionsByJurisdiction } from "./regions.ts";
 import type { Vars } from "./vars.ts";
 
 /** The maximum number of nodes in a shard. A new shard must have an odd number. */
@@ -20,7 +20,7 @@ const REGIONS_BY_DEFAULT = "wnam,enam,weur";
 export function jurisdictionOf({ TIMBERLINE_JURISDICTION: text = "" }: Vars): Jurisdiction | null {
   if (text === "") return null;
   if (isJurisdiction(text)) return text;
-  const known = Object.keys(regionsWithin).join(", ");
+  const known = Object.keys(regionsByJurisdiction).join(", ");
   throw new ProblemError(
     "misconfigured",
     `TIMBERLINE_JURISDICTION is "${text}"; it must be empty, or one of ${known}.`,
@@ -39,7 +39,7 @@ export function assertInJurisdiction(
 ): void {
   const jurisdiction = jurisdictionOf(env);
   if (jurisdiction === null) return;
-  const allowed: readonly string[] = regionsWithin[jurisdiction];
+  const allowed: readonly string[] = regionsByJurisdiction[jurisdiction];
   const outside = regions.find((region) => !allowed.includes(region));
   if (outside === undefined) return;
   const how = `Use only ${allowed.join(" and ")}; a region may have several nodes.`;
@@ -50,7 +50,10 @@ export function assertInJurisdiction(
 }
 
 /** The regions of the cluster. Throws the problem `misconfigured`. */
-export function regionsOf(env: Vars, regionsInCode: readonly string[] | null = null): readonly string[] {
+export function configuredRegions(
+  env: Vars,
+  regionsInCode: readonly string[] | null = null,
+): readonly string[] {
   const regions =
     regionsInCode ?? (env.TIMBERLINE_REGIONS ?? REGIONS_BY_DEFAULT).split(",").map((region) => region.trim());
   const unknown = regions.find((region) => !isRegion(region));

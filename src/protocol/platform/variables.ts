@@ -1,6 +1,6 @@
 import { isLoopback } from "../http/origins.ts";
 import { ProblemError } from "../http/problem.ts";
-import { oneOf, optionsFrom } from "./node-options.ts";
+import { nodeOptionsFrom, parseEnumVariable } from "./node-options.ts";
 import { isRegion } from "./regions.ts";
 import type { Vars } from "./vars.ts";
 import { isLocal } from "./vars.ts";
@@ -16,18 +16,18 @@ const buckets = ["TIMBERLINE_ARCHIVE", "TIMBERLINE_BACKUPS"];
 export function checkVariables(env: Vars): void {
   for (const [name, value] of Object.entries(env))
     if (name.startsWith("TIMBERLINE_") && value !== undefined) checkType(name, value);
-  const unknown = optionsFrom(env).leaderRegions.find((region) => !isRegion(region));
+  const unknown = nodeOptionsFrom(env).leaderRegions.find((region) => !isRegion(region));
   if (unknown !== undefined) {
     const detail = `TIMBERLINE_LEADER_REGIONS names "${unknown}", which is not a location hint such as weur.`;
     throw new ProblemError("misconfigured", detail);
   }
-  backupsKept(env);
+  backupsToKeep(env);
 }
 
 function checkType(name: string, value: unknown): void {
   if (buckets.includes(name) && typeof Object(value).createMultipartUpload !== "function")
     throw new ProblemError("misconfigured", `${name} must be a bucket. Bind it in r2_buckets, or remove it.`);
-  if (switches.includes(name)) oneOf(name, String(value), "on", "off");
+  if (switches.includes(name)) parseEnumVariable(name, String(value), "on", "off");
   // Wrangler accepts any JSON as a variable. The value may be a secret, so it is not shown.
   if (value === null || typeof value === "number" || typeof value === "boolean" || Array.isArray(value))
     throw new ProblemError("misconfigured", `${name} must be a string: use quotes, and commas for a list.`);
@@ -40,7 +40,7 @@ function checkType(name: string, value: unknown): void {
 const KEPT_MAX = 900;
 
 /** How many scheduled backups to keep. Throws the problem `misconfigured`. */
-export function backupsKept({ TIMBERLINE_BACKUPS_KEEP: text = "30" }: Vars): number {
+export function backupsToKeep({ TIMBERLINE_BACKUPS_KEEP: text = "30" }: Vars): number {
   const kept = Number(text);
   if (Number.isSafeInteger(kept) && kept > 0 && kept <= KEPT_MAX) return kept;
   const detail = `TIMBERLINE_BACKUPS_KEEP must be a whole number from 1 to ${KEPT_MAX}, but is "${text}".`;
@@ -73,7 +73,7 @@ function checkedUrl(text: string, isOnOwnMachine: boolean): string {
 }
 
 /** The fraction of requests to log. Throws the problem `misconfigured`. */
-export function loggedShare({ TIMBERLINE_LOG_REQUESTS: text = "0" }: Vars): number {
+export function requestLogSampleRate({ TIMBERLINE_LOG_REQUESTS: text = "0" }: Vars): number {
   const share = Number(text);
   if (String(text).trim() !== "" && share >= 0 && share <= 1) return share;
   throw new ProblemError(

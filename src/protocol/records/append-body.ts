@@ -4,7 +4,7 @@
 // JSON first takes the fast path in `json-batch.ts`. If that gives up, the body is parsed and validated here,
 // which also produces the error message. Both paths must store the same bytes.
 
-import { viewOf } from "../../base/bytes.ts";
+import { dataViewOf } from "../../base/bytes.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, RECORD_BYTES_MAX } from "../../log/limits.ts";
 import { BatchWriter, encodeRecords, type RawRecord, recordBytes } from "../../log/records.ts";
 import { plainMessages } from "../http/issue-messages.ts";
@@ -14,7 +14,7 @@ import { prepare } from "../http/prepare.ts";
 import { ProblemError } from "../http/problem.ts";
 import { invalidBody } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
-import { liftRecords, type SentBatch, takeLines } from "./json-batch.ts";
+import { extractRecords, parseNdjsonBatch, type SentBatch } from "./json-batch.ts";
 import {
   batchSources,
   bytesRecord,
@@ -44,7 +44,7 @@ export const batchInput = z
       .describe("The records to append, in order. Either all of them are stored or none."),
   })
   .meta({
-    ...z.named("BatchInput"),
+    ...z.openApiName("BatchInput"),
     example: { records: [{ json: { id: 1 } }, { data: "a text", headers: { source: "shop" } }] },
   });
 prepare(batchInput);
@@ -68,7 +68,7 @@ export async function readBatch(
   let text = "";
   try {
     text = decodeText(bytes);
-    if (isNdjson) return takeLines(bytes) ?? packBatch(ndjsonBatch(text));
+    if (isNdjson) return parseNdjsonBatch(bytes) ?? packBatch(ndjsonBatch(text));
     return onlyRecords(bytes) ?? packBatch(jsonBatch(text));
   } catch (error) {
     if (envelopePattern.test(text)) throw error;
@@ -85,7 +85,9 @@ function suggestIngest(error: unknown): never {
   throw hinted(error, "For plain JSON or many lines, use POST /v1/logs/{log}/ingest.");
 }
 
-/** Reads a body that is one record in JSON. Throws as `readBatch`, but leaves its size to `withinLimits`. */
+/**
+ * Reads a body that is one record in JSON. Throws as `readBatch`, but leaves its size to `checkRecordLimits`.
+ */
 export async function readRecord(
   contentType: string | null,
   readBody: (bytesMax: number) => Promise<Uint8Array>,
@@ -101,7 +103,7 @@ export async function readRecord(
 
 /** The fast path for an object whose only member is `records`. Returns null if the body must be parsed. */
 function onlyRecords(bytes: Uint8Array): SentBatch | null {
-  const lifted = liftRecords(bytes);
+  const lifted = extractRecords(bytes);
   return lifted?.rest.replace(/[ \t\r\n]+/g, "") === '{"records":[]}' ? lifted.batch : null;
 }
 
@@ -110,7 +112,7 @@ export function toBatch(
   inputs: readonly ParsedRecord[],
   sources: readonly JsonSource[],
 ): readonly RawRecord[] {
-  return withinLimits(inputs.map((input, at) => toRecord(input, sources[at] ?? null, at)));
+  return checkRecordLimits(inputs.map((input, at) => toRecord(input, sources[at] ?? null, at)));
 }
 
 /** A batch of these records. If all are JSON values, a log of JSON accepts it. */
@@ -156,7 +158,7 @@ function ndjsonBatch(text: string): readonly RawRecord[] {
     if (!parsed.success) throw invalidLine(parsed.error, number, at);
     return toRecord(parsed.data, lineSource(line, at), at);
   });
-  return withinLimits(records);
+  return checkRecordLimits(records);
 }
 
 /** Returns the non-blank lines, numbered from 1. Throws `too-large` as soon as there are too many. */
@@ -174,7 +176,7 @@ function nonBlankLines(text: string): readonly { readonly number: number; readon
 }
 
 /** Returns the records. Throws the problem `too-large`. */
-export function withinLimits(records: readonly RawRecord[]): readonly RawRecord[] {
+export function checkRecordLimits(records: readonly RawRecord[]): readonly RawRecord[] {
   assertSizes(records.map(recordBytes));
   return records;
 }
@@ -253,7 +255,7 @@ function framedBatch(body: Uint8Array): SentBatch {
  * check of the whole body then shows whether all records are text.
  */
 function takeSizes(body: Uint8Array): readonly number[] {
-  const view = viewOf(body);
+  const view = dataViewOf(body);
   const sizes: number[] = [];
   for (let at = 0; at < body.length; ) {
     if (sizes.length === BATCH_RECORDS_MAX) throw tooMany();

@@ -1,7 +1,7 @@
 // Writes stored records in the formats that readers get: JSON, NDJSON and framed bytes. Values are copied as
 // bytes and never parsed, so a JSON value keeps its exact digits and escapes.
 
-import { ByteWriter, keepShape } from "../../base/bytes.ts";
+import { ByteWriter, pinHiddenClass } from "../../base/bytes.ts";
 import type { StoredAppSnapshot } from "../../log/metadata.ts";
 import { BatchReader, type RawRecord } from "../../log/records.ts";
 import { CLOSE_OBJECT, COMMA, longPlainEnd, QUOTE } from "../http/json-scanner.ts";
@@ -9,19 +9,19 @@ import type { PageFormat } from "../http/media-type.ts";
 import type { PageResult } from "../transport/requests.ts";
 
 /** Formats in which many records can be read. */
-export type ManyFormat = Exclude<PageFormat, "raw">;
+export type MultiRecordFormat = Exclude<PageFormat, "raw">;
 
 /** About how much each format adds to the value of a record, in bytes. */
-const framingBytes: Readonly<Record<ManyFormat, number>> = { json: 72, ndjson: 72, framed: 4 };
+const framingBytes: Readonly<Record<MultiRecordFormat, number>> = { json: 72, ndjson: 72, framed: 4 };
 
 const NEWLINE = 0x0a;
 
 /**
  * The records of a page in a format, between the texts `before` and `after`. In JSON, commas separate them.
  */
-export function pageBytes(
+export function encodePageBody(
   page: PageRecords,
-  format: ManyFormat,
+  format: MultiRecordFormat,
   before = "",
   after = "",
 ): Uint8Array<ArrayBuffer> {
@@ -35,7 +35,7 @@ export function pageBytes(
   return out.finish();
 }
 
-function writeRecords(out: ByteWriter, page: PageRecords, format: ManyFormat): void {
+function writeRecords(out: ByteWriter, page: PageRecords, format: MultiRecordFormat): void {
   if (format === "framed") {
     eachRecord(page, ({ bytes, start, end }) => {
       out.number(end - start, 4);
@@ -108,7 +108,7 @@ export function eachRecord(
 }
 
 /** The records of a page. Their values are views on its batches. */
-export function recordsOf(page: PageResult): readonly SequencedRecord[] {
+export function recordsOfPage(page: PageResult): readonly SequencedRecord[] {
   const sequenced: SequencedRecord[] = [];
   eachRecord(page, (batch, seq, timestamp) => {
     sequenced.push({
@@ -203,7 +203,7 @@ export class RecordJson {
   }
 }
 
-keepShape(new RecordJson(new ByteWriter(0), { isLine: false }));
+pinHiddenClass(new RecordJson(new ByteWriter(0), { isLine: false }));
 
 function hasLineEnd(bytes: Uint8Array, start: number, end: number): boolean {
   for (let at = start; at < end; at += 1) if (isLineEnd(bytes[at])) return true;

@@ -1,17 +1,17 @@
 import { BATCH_RECORDS_MAX, CALL_HEADER, HEADERS_MAX } from "../../log/limits.ts";
 import type { RawRecord } from "../../log/records.ts";
 import {
-  blanksEnd,
   CLOSE_ARRAY,
+  containerEnd,
   type HeadersInput,
   isHeaders,
   JSON_DEPTH_MAX,
   membersEnd,
-  NONE,
   OPEN_ARRAY,
-  partsEnd,
+  SCAN_FAILED,
   scanRecord,
   valueEnd,
+  whitespaceEnd,
 } from "../http/json-scanner.ts";
 import { isUtf8 } from "../http/parse-json.ts";
 import { prepare } from "../http/prepare.ts";
@@ -46,7 +46,7 @@ export const recordInput = z
       ),
   })
   .meta({
-    ...z.named("RecordInput"),
+    ...z.openApiName("RecordInput"),
     example: { json: { id: 1 } },
     description: "Exactly one of `data`, `json` and `base64`.",
   });
@@ -96,21 +96,24 @@ export function batchSources(text: string): readonly JsonSource[] {
   const bytes = utf8.encode(text);
   const sources: JsonSource[] = [];
   const recordEnd = (start: number): number => {
-    if (sources.length === BATCH_RECORDS_MAX) return NONE;
+    if (sources.length === BATCH_RECORDS_MAX) return SCAN_FAILED;
     const record = scanRecord(bytes, start);
     if (typeof record === "string") throw invalidRecord(sources.length, record);
     sources.push(record.member("json"));
     return record.end;
   };
   let lists = 0;
-  const end = membersEnd(bytes, blanksEnd(bytes, 0), (name, at) => {
+  const end = membersEnd(bytes, whitespaceEnd(bytes, 0), (name, at) => {
     if (name !== "records") return valueEnd(bytes, at, JSON_DEPTH_MAX);
     lists += 1;
-    return lists === 1 && bytes[at] === OPEN_ARRAY ? partsEnd(bytes, at, CLOSE_ARRAY, recordEnd) : NONE;
+    return lists === 1 && bytes[at] === OPEN_ARRAY
+      ? containerEnd(bytes, at, CLOSE_ARRAY, recordEnd)
+      : SCAN_FAILED;
   });
   // The schema has checked the last value of each name. So the scanner can only fail here if a name occurs
   // twice.
-  if (end === NONE) throw new ProblemError("invalid-body", 'The body has "records", or another name, twice.');
+  if (end === SCAN_FAILED)
+    throw new ProblemError("invalid-body", 'The body has "records", or another name, twice.');
   return sources;
 }
 

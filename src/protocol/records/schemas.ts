@@ -29,7 +29,7 @@ export const appendOutput = z
       .optional()
       .describe("Present if this append created the log. Absent for a duplicate."),
   })
-  .meta({ ...z.named("Appended"), example: appendedExample });
+  .meta({ ...z.openApiName("Appended"), example: appendedExample });
 
 /** A record in JSON, in the form in which it was sent. */
 export const recordOutput = z
@@ -47,7 +47,7 @@ export const recordOutput = z
     base64: z.string().optional().describe("Bytes."),
   })
   .meta({
-    ...z.named("Record"),
+    ...z.openApiName("Record"),
     example: { seq: 0, timestamp: 1767225600000, headers: {}, json: { id: 1 } },
     description: "Exactly one of `data`, `json` and `base64`.",
   });
@@ -60,7 +60,7 @@ export const snapshotOutput = z
     ...recordOutput.pick({ data: true, json: true, base64: true }).shape,
   })
   .meta({
-    ...z.named("Snapshot"),
+    ...z.openApiName("Snapshot"),
     example: { before: 2, timestamp: 1767225600000, json: { count: 2 } },
     description:
       "The state of an application at a position in its log. Exactly one of `data`, `json` and `base64`.",

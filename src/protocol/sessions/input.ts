@@ -7,14 +7,14 @@ import { LOOKS_LIKE_SECONDS, looksLikeSeconds } from "../http/instant.ts";
 import { plainMessages } from "../http/issue-messages.ts";
 import { isLogName } from "../http/log-name.ts";
 import { fencingToken, logName, producerId } from "../http/parameters.ts";
-import { delimitersIn, parseJson } from "../http/parse-json.ts";
+import { countDelimiters, parseJson } from "../http/parse-json.ts";
 import { prepare } from "../http/prepare.ts";
 import type { ProblemError } from "../http/problem.ts";
 import { isProducerId } from "../http/producer-id.ts";
 import { invalidBody } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { packBatch, toBatch } from "../records/append-body.ts";
-import { liftRecords, type SentBatch } from "../records/json-batch.ts";
+import { extractRecords, type SentBatch } from "../records/json-batch.ts";
 import { batchSources, recordInput } from "../records/record-input.ts";
 import type { PageStart } from "../transport/requests.ts";
 import { READER_CREDIT, sessionLimits } from "./protocol.ts";
@@ -57,7 +57,7 @@ const append = z
       .default(false)
       .meta({ description: "Close the log permanently with this batch.", default: false }),
   })
-  .meta({ ...z.named("SessionAppend"), description: "An append, as over HTTP." });
+  .meta({ ...z.openApiName("SessionAppend"), description: "An append, as over HTTP." });
 
 const follow = z
   .strictObject({
@@ -79,7 +79,7 @@ const follow = z
       default: READER_CREDIT,
     }),
   })
-  .meta({ ...z.named("SessionFollow"), description: "Follows a log." });
+  .meta({ ...z.openApiName("SessionFollow"), description: "Follows a log." });
 
 const followState = z
   .strictObject({
@@ -92,22 +92,22 @@ const followState = z
     }),
     credit: follow.shape.credit,
   })
-  .meta({ ...z.named("SessionFollowState"), description: "Follows a handler's state in one log." });
+  .meta({ ...z.openApiName("SessionFollowState"), description: "Follows a handler's state in one log." });
 
 const credit = z
   .strictObject({ kind: z.literal("credit"), reader: readerId, bytes: natural.min(1) })
-  .meta({ ...z.named("SessionCredit"), description: "Allows the server to send `bytes` more bytes." });
+  .meta({ ...z.openApiName("SessionCredit"), description: "Allows the server to send `bytes` more bytes." });
 const unfollow = z
   .strictObject({ kind: z.literal("unfollow"), reader: readerId })
-  .meta({ ...z.named("SessionUnfollow"), description: "Ends a live reader." });
+  .meta({ ...z.openApiName("SessionUnfollow"), description: "Ends a live reader." });
 const ping = z
   .strictObject({ kind: z.literal("ping") })
-  .meta({ ...z.named("SessionPing"), description: "Asks for a `pong`." });
+  .meta({ ...z.openApiName("SessionPing"), description: "Asks for a `pong`." });
 
 /** A message from the client. */
 export const clientMessage = z
   .discriminatedUnion("kind", [append, follow, followState, credit, unfollow, ping])
-  .meta(z.named("SessionClientMessage"));
+  .meta(z.openApiName("SessionClientMessage"));
 prepare(clientMessage);
 
 /** An append from the client. `batch` packs its records, and throws the same problems as `toBatch`. */
@@ -131,7 +131,7 @@ export type RequestMessage =
   | InvalidMessage;
 
 /** The subject of an answer or an error. */
-export function subjectOf(message: RequestMessage): Subject {
+export function replySubjectOf(message: RequestMessage): Subject {
   return "id" in message ? { id: message.id } : { reader: message.reader };
 }
 
@@ -151,7 +151,7 @@ export function parseMessage(
 ): ClientMessage | InvalidMessage | null {
   const common = commonAppend(text, onParsed);
   if (common !== null) return common;
-  onParsed?.(delimitersIn(text));
+  onParsed?.(countDelimiters(text));
   const value = jsonOf(text);
   if (text.length > sessionLimits.shortCharacters && Object(value).kind !== "append") return null;
   const parsed = clientMessage.safeParse(value, plainMessages);
@@ -166,7 +166,7 @@ prepare(liftedAppend);
 
 /** The fast path for an append whose records need no parsing. Returns null for any other message. */
 function commonAppend(text: string, onParsed?: (values: number) => void): AppendMessage | null {
-  const lifted = liftRecords(utf8.encode(text), onParsed);
+  const lifted = extractRecords(utf8.encode(text), onParsed);
   if (lifted === null) return null;
   const batch = (): SentBatch => lifted.batch;
   const value = jsonOf(lifted.rest);

@@ -7,7 +7,13 @@ import { epochBefore } from "../../log/epochs.ts";
 import type { Slots } from "../../log/slot.ts";
 import { formatPosition } from "../http/position.ts";
 import { escapeLineBreaks } from "../records/line-breaks.ts";
-import { eachRecord, pageBytes, RecordJson, snapshotJson, snapshotMember } from "../records/page-body.ts";
+import {
+  eachRecord,
+  encodePageBody,
+  RecordJson,
+  snapshotJson,
+  snapshotMember,
+} from "../records/page-body.ts";
 import type { PageResult } from "../transport/requests.ts";
 import type { ServerMessage } from "./output.ts";
 import {
@@ -65,7 +71,7 @@ export interface ReaderFormat {
  * Returns undefined if the page ends earlier, if the reader has already caught up, or if the format has no
  * such message.
  */
-export function caughtUpAfter(
+export function caughtUpMessage(
   format: ReaderFormat,
   { next }: PageResult,
   catchUpTo = Infinity,
@@ -116,7 +122,7 @@ const watchFormat: ReaderFormat = {
   end: (_reader, { kind }) => (kind === "moved" ? kind : null),
 };
 
-export const formats: Readonly<Record<SocketKind, ReaderFormat>> = {
+export const readerFormats: Readonly<Record<SocketKind, ReaderFormat>> = {
   session: messageFormat,
   events: eventFormat,
   watch: watchFormat,
@@ -143,7 +149,7 @@ function pageText(page: PageResult): { readonly text: string; readonly bytes: nu
   const epoch = epochBefore(page.state, page.next);
   const epochMember = epoch === undefined ? "" : `"epoch":${epoch},`;
   const end = `],"next":${page.next},${epochMember}"log_tail":${page.tail},"bytes":`;
-  const sent = pageBytes(page, "json", `${snapshotMember(page)}"records":[`, end);
+  const sent = encodePageBody(page, "json", `${snapshotMember(page)}"records":[`, end);
   return { text: `${decoder.decode(sent)}${sent.length}}`, bytes: sent.length };
 }
 

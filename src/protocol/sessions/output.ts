@@ -17,7 +17,7 @@ const stateBytes = natural.describe("The credit that this message used.");
 
 /** A message with its name and its description in the OpenAPI document. */
 const message = <Shape extends z.ZodRawShape>(name: string, description: string, shape: Shape) =>
-  z.object(shape).meta({ ...z.named(name), description });
+  z.object(shape).meta({ ...z.openApiName(name), description });
 
 /** A message from the node. */
 export const serverMessage = z
@@ -37,7 +37,7 @@ export const serverMessage = z
     }),
 
     appendOutput.extend({ kind: z.literal("appended"), id: appendId }).meta({
-      ...z.named("SessionAppended"),
+      ...z.openApiName("SessionAppended"),
       description: "The records of an append are committed.",
       example: { kind: "appended", id: 1, ...appendedExample },
     }),
@@ -131,6 +131,6 @@ export const serverMessage = z
 
     message("SessionPong", "The answer to a `ping`.", { kind: z.literal("pong") }),
   ])
-  .meta(z.named("SessionServerMessage"));
+  .meta(z.openApiName("SessionServerMessage"));
 
 export type ServerMessage = z.infer<typeof serverMessage>;

@@ -181,7 +181,11 @@ export type ReaderEnd =
   | { readonly kind: "unreadable" };
 
 /** The position of a live reader that begins where a page begins. */
-export function positionAt(name: string, { page, index }: FoundPage, credit: number): ReaderPosition {
+export function initialReaderPosition(
+  name: string,
+  { page, index }: FoundPage,
+  credit: number,
+): ReaderPosition {
   const { log, from: next, tail, snapshot } = page;
   const epoch = epochBefore(page.state, next);
   const position = { name, log, next, epoch, credit, minIndex: toIndex(index), stalledAt: null };

@@ -77,7 +77,7 @@ export type DoneAnswer<R extends Request> =
         : Extract<Answer, { readonly kind: (typeof answerKinds)[R["kind"]][number] }>;
 
 /** Whether this version knows the request. A later version may send other kinds. */
-export function isKnown(request: Request): boolean {
+export function isKnownRequest(request: Request): boolean {
   if (!Object.hasOwn(answerKinds, request.kind)) return false;
   if (request.kind === "query") return Object.hasOwn(resultKinds, request.query.kind);
   if (request.kind === "command") return isKnownCommand(request.command);
@@ -89,7 +89,7 @@ function isKnownCommand({ kind }: Command): boolean {
 }
 
 /** Returns `answer` with its exact type. Throws `CodecError` if it can't be an answer to `request`. */
-export function answerTo<R extends Request>(request: R, answer: Answer): AnswerOf<R> {
+export function narrowAnswer<R extends Request>(request: R, answer: Answer): AnswerOf<R> {
   if (!fits(request, answer)) throw new CodecError(`a ${request.kind} was answered with a ${answer.kind}`);
   return answer as AnswerOf<R>;
 }
@@ -120,7 +120,7 @@ function isOneOf(kinds: readonly string[], kind: string): boolean {
 export const MISSING_LOG: LogId = toIndex(0);
 
 /** Whether a result is the empty page of a log that does not exist yet: see `PageQuery.allowMissing`. */
-export const isMissing = (result: QueryResult): boolean =>
+export const isMissingLogPage = (result: QueryResult): boolean =>
   result.kind === "page" && result.log === MISSING_LOG;
 
 export function isEmptyPage({ from, next }: PageResult): boolean {
@@ -128,7 +128,7 @@ export function isEmptyPage({ from, next }: PageResult): boolean {
 }
 
 /** Whether the page reaches the end of a closed log, so that nothing will ever follow it. */
-export function isEnd({ next, tail, state }: PageResult): boolean {
+export function isEndOfClosedLog({ next, tail, state }: PageResult): boolean {
   return state.closed && next >= tail;
 }
 

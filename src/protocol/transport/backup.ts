@@ -1,8 +1,8 @@
 // The queries of a backup, and the requests of a salvage, which reads what is left on a node after its shard
 // has lost its majority.
 
-import type { Changes, CopyPosition } from "../../backup/changes.ts";
-import type { Loss } from "../../backup/sections.ts";
+import type { CopyChanges, CopyPosition } from "../../backup/changes.ts";
+import type { SalvageLoss } from "../../backup/sections.ts";
 import type { Slots } from "../../log/slot.ts";
 import type { SplitPoint } from "../../log/splits.ts";
 import type { Block, LoggedBatch, LogId, Segment, Seq } from "../../log/types.ts";
@@ -16,11 +16,11 @@ export interface PartRange {
 
 /** The next changes of a copy. They are from its start if the node's log does not reach back far enough. */
 export interface BackupPart {
-  readonly changes: Changes;
+  readonly changes: CopyChanges;
   /** The segment that the changes add. A part ends there, because its records take a while to fetch. */
   readonly archived: { readonly log: LogId; readonly segment: Segment } | null;
   /** The damage that a salvage has skipped. */
-  readonly losses: readonly Loss[];
+  readonly losses: readonly SalvageLoss[];
 }
 
 export interface BackupQuery extends PartRange {
@@ -48,7 +48,7 @@ export interface ArchivedQuery {
 }
 
 /** Archived batches, except those that no reader can ask for any more. */
-export interface Archived {
+export interface ArchivedResult {
   readonly kind: "archived";
   readonly batches: readonly LoggedBatch[];
   /** Where the next batches begin. */
@@ -77,7 +77,7 @@ interface LogEnd {
 export interface SalvageSummary extends LogEnd {
   readonly kind: "salvage-summary";
   /** What the node lacks after `lastIndex`. */
-  readonly losses: readonly Loss[];
+  readonly losses: readonly SalvageLoss[];
   readonly storedBytes: number;
   /** The splits that the node knows, at any step. Null if a step is damaged. */
   readonly splits:

@@ -8,10 +8,10 @@
 // the path `//node/erase`, the outsider has chosen the origin. They can't choose an id that they don't know.
 
 /** The origin of our own calls to an object. Never show it to a client. `.invalid` is from RFC 6761 §6.4. */
-export const originOf = (id: DurableObjectId): string => `https://${id.toString()}.invalid`;
+export const internalOriginOf = (id: DurableObjectId): string => `https://${id.toString()}.invalid`;
 
 /** The path of a request to the object with this origin, or null if the request comes from outside. */
-export function ownPath({ url }: Request, origin: string): string | null {
+export function internalPathOf({ url }: Request, origin: string): string | null {
   if (!url.startsWith(origin) || url[origin.length] !== "/") return null;
   const query = url.indexOf("?");
   return url.slice(origin.length, query === -1 ? undefined : query);

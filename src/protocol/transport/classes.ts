@@ -5,12 +5,12 @@ export const NODE_CLASS = "TimberlineNode";
 export const RUNNER_CLASS = "TimberlineRunner";
 
 /** The class that each binding must lead to. */
-export const classOf = {
+export const classByBinding = {
   TIMBERLINE_NODES: NODE_CLASS,
   TIMBERLINE_RUNNERS: RUNNER_CLASS,
 } as const;
 
-export type BindingName = keyof typeof classOf;
+export type BindingName = keyof typeof classByBinding;
 
 /** Both objects answer a request for this path with the name of their class, and do nothing else. */
 export const CLASS_PATH = "/class";
@@ -18,7 +18,7 @@ export const CLASS_PATH = "/class";
 /** Tells the user how to fix a binding. */
 export const howToBind = (binding: BindingName): string =>
   `In your Wrangler configuration, durable_objects.bindings needs ` +
-  `{ "name": "${binding}", "class_name": "${classOf[binding]}" }. ` +
+  `{ "name": "${binding}", "class_name": "${classByBinding[binding]}" }. ` +
   "For a cloudflare.config.ts, run `timberline init`.";
 
 /** A node without SQLite throws this instead of starting. So no call to it can have had an effect. */

@@ -4,14 +4,14 @@
 //
 // The caller's clock and the leader's need not agree, so the time is converted to the leader's clock here.
 
-import type { Clocks } from "../../isolate/time.ts";
+import type { NodeClocks } from "../../isolate/time.ts";
 import { isRefused } from "../../log/outcome.ts";
 import type { DatedReply } from "./request-codec.ts";
 import type { Answer, Failure, Reply, Request } from "./requests.ts";
 
 /** An isolate's own clock, and what it knows of the nodes' clocks. */
 interface Caller {
-  readonly clocks: Clocks;
+  readonly clocks: NodeClocks;
   readonly now: () => number;
 }
 
@@ -19,7 +19,7 @@ interface Caller {
  * Sends a request with its `beganAt` on the node's clock (decision 19). If the node refuses it because that
  * time was missing or wrong, nothing has happened, and it is sent again with the corrected time.
  */
-export async function askDated<R extends Request, A extends Answer>(
+export async function askWithStartTime<R extends Request, A extends Answer>(
   { clocks, now }: Caller,
   node: string,
   request: R,

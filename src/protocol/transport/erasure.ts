@@ -11,7 +11,7 @@ export interface EraseRequest {
   readonly fences?: readonly ShardIndex[];
 }
 
-export const erases = ({ name, isPrefix }: EraseRequest, log: string): boolean =>
+export const erasureCovers = ({ name, isPrefix }: EraseRequest, log: string): boolean =>
   isPrefix ? log.startsWith(name) : log === name;
 
 /** An erasure deletes the logs, removes the layer's copies, and checks that no log has appeared since. */

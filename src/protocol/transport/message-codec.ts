@@ -5,7 +5,7 @@ import {
   type Codec,
   CodecError,
   type Layout,
-  listOf,
+  listCodec,
   nullable,
   pack,
   packEntry,
@@ -32,7 +32,7 @@ const fault: Codec<Fault> = {
   read: (field) => (field === 1 ? "damaged" : "storage-lost"),
 };
 const entry = { write: packEntry, read: unpackEntry };
-const entries = listOf(entry);
+const entries = listCodec(entry);
 const optional = <T>(read: (field: unknown) => T): Codec<T | undefined> => ({
   write: (given) => given ?? null,
   read: (field) => nullable(read).read(field) ?? undefined,

@@ -6,7 +6,7 @@ import { clipBatch, countInRange } from "../../log/records.ts";
 import type { StoredBatch } from "../../log/types.ts";
 import type { Members } from "../../raft/configuration.ts";
 import type { Index } from "../../raft/types.ts";
-import { type AnswerOf, answerTo, isKnown } from "./answers.ts";
+import { type AnswerOf, isKnownRequest, narrowAnswer } from "./answers.ts";
 import { failureReasons } from "./failures.ts";
 import type { Answer, Failure, PageResult, Reply, Request } from "./requests.ts";
 import { packWire, unpackWire } from "./wire-format.ts";
@@ -35,7 +35,7 @@ export const encodeRequest = (envelope: RequestEnvelope, packer = pack): Uint8Ar
 export function decodeRequest(body: Uint8Array): RequestEnvelope {
   const envelope = withField<RequestEnvelope>(unpackWire(body)[0], "request");
   // A node must not accept a request that it can't serve.
-  if (!isKnown(envelope.request)) throw new CodecError("a request is of no known kind");
+  if (!isKnownRequest(envelope.request)) throw new CodecError("a request is of no known kind");
   return envelope;
 }
 
@@ -69,7 +69,7 @@ function within({ from, next }: PageResult, batch: StoredBatch): StoredBatch {
 export function decodeReply<R extends Request>(request: R, body: Uint8Array): DatedReply<AnswerOf<R>> {
   const [answer, members, arrivedAt, shards] = unpackWire(body);
   return {
-    answer: answerTo(request, toAnswer(withField<Answer>(answer, "kind"))),
+    answer: narrowAnswer(request, toAnswer(withField<Answer>(answer, "kind"))),
     members: members === null ? null : withField<Members>(members, "configurationIndex"),
     arrivedAt: toNatural(arrivedAt),
     ...(shards !== undefined && { shards: toNatural(shards) }),

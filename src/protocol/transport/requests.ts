@@ -18,15 +18,15 @@ import type {
   StoredBatch,
 } from "../../log/types.ts";
 import type { MetadataEntry } from "../../log/view.ts";
-import type { Configuration, Identity, Members, Origin } from "../../raft/configuration.ts";
+import type { Configuration, Identity, Members, SplitOrigin } from "../../raft/configuration.ts";
 import type { ChangeRefusal, ConfigurationChange } from "../../raft/membership.ts";
 import type { InstallSnapshot, LeaderDurable } from "../../raft/messages.ts";
-import type { Asker } from "../../raft/state.ts";
+import type { ReadRequester } from "../../raft/state.ts";
 import type { Entry, Index, NodeId, Term } from "../../raft/types.ts";
 import type { AccountLimitName } from "./account-limit.ts";
 import type {
-  Archived,
   ArchivedQuery,
+  ArchivedResult,
   BackupQuery,
   BackupResult,
   SalvageAnswer,
@@ -109,7 +109,7 @@ export interface RequestHeader {
    * The follower that has forwarded the request, with its term. Such a follower accepts a
    * `ProvisionalAnswer`.
    */
-  readonly asker?: Asker;
+  readonly asker?: ReadRequester;
 }
 
 /** A request that the leader refuses if something newer has happened since it began. */
@@ -192,7 +192,7 @@ export interface BootstrapRequest {
   readonly identity: Identity;
   readonly isSplit: boolean;
   /** The old shard's current members, and one of its committed entries. */
-  readonly members: Origin["members"];
+  readonly members: SplitOrigin["members"];
   readonly index: Index;
 }
 
@@ -354,7 +354,7 @@ interface AnswerHeader {
    * The voters that the node knows, in the answer to a pull. Even a removed node reports them, so the caller
    * can follow a membership change.
    */
-  readonly voters?: Origin["members"];
+  readonly voters?: SplitOrigin["members"];
   /** In the answer to a command with an `id`: the leader, and its deduplication window for later commands. */
   readonly window?: { readonly leader: NodeId; readonly id: string };
 }
@@ -467,17 +467,17 @@ export type QueryResult =
    * left out.
    */
   | { readonly kind: "ends"; readonly ends: readonly LogEnds[] }
-  | Names
+  | NamesResult
   | LogsResult
   | MetadataList
   | BackupResult
-  | Pulled
-  | Archived
-  | Exported
+  | PullResult
+  | ArchivedResult
+  | ExportResult
   | UsagePart
   | { readonly kind: "quotas"; readonly quotas: readonly Quota[] }
   | NoLog
-  | Moved;
+  | MovedResult;
 
 export interface UsagePart extends Usage {
   readonly kind: "usage";
@@ -493,7 +493,7 @@ export interface NoLog {
 }
 
 /** The name has an alias, or a split has moved its log. The caller should ask the shard that owns `slot`. */
-export interface Moved {
+export interface MovedResult {
   readonly kind: "moved";
   readonly slot: number;
 }
@@ -554,7 +554,7 @@ export interface MetadataList {
   readonly entries: readonly MetadataEntry[];
 }
 
-export interface Names {
+export interface NamesResult {
   readonly kind: "names";
   readonly names: readonly string[];
 }
@@ -566,7 +566,7 @@ export interface LogsResult {
   readonly next: string | null;
 }
 
-export interface Pulled {
+export interface PullResult {
   readonly kind: "pulled";
   readonly part: PulledPart;
 }
@@ -588,7 +588,7 @@ export type PulledPart =
   /** The split is cancelled, or the node scans too late to be initialized. */
   | { readonly kind: "over" };
 
-export interface Exported {
+export interface ExportResult {
   readonly kind: "exported";
   readonly log: LogId;
   /** The first record: the requested one, or the earliest. */

@@ -8,15 +8,15 @@
 
 import { packShared } from "../../base/packed.ts";
 import { isolateLocal } from "../../isolate/isolate-local.ts";
-import { Clocks, inTime } from "../../isolate/time.ts";
-import type { After } from "../../isolate/timers.ts";
+import { NodeClocks, runWithTimeout } from "../../isolate/time.ts";
+import type { StartTimer } from "../../isolate/timers.ts";
 import { clusterNameOf } from "../../log/slot.ts";
 import type { Identity } from "../../raft/configuration.ts";
 import type { Message } from "../../raft/messages.ts";
 import type { AnswerOf } from "./answers.ts";
-import { originOf } from "./boundary.ts";
+import { internalOriginOf } from "./boundary.ts";
 import { CLASS_PATH } from "./classes.ts";
-import { askDated } from "./dating.ts";
+import { askWithStartTime } from "./dating.ts";
 import { decodeMessages, encodeMessages } from "./message-codec.ts";
 import { type DatedReply, decodeReply, encodeRequest, type RequestEnvelope } from "./request-codec.ts";
 import type { Failure, NodeAddress, Reply, Request } from "./requests.ts";
@@ -30,7 +30,7 @@ const GRACE_MS = 500;
 const CONTROL_TIMEOUT_MS = 5_000;
 
 /** The paths that a node's object serves. Only our own calls reach them (see `boundary.ts`). */
-export const paths = {
+export const nodePaths = {
   messages: "/messages",
   request: "/call",
   status: "/status",
@@ -87,7 +87,7 @@ export function linkToObject(
 ): ObjectLink {
   const hint = region === "" ? {} : { locationHint: region as DurableObjectLocationHint };
   const id = objects.idFromName(name);
-  return { stub: objects.get(id, { ...hint, retry }), origin: originOf(id) };
+  return { stub: objects.get(id, { ...hint, retry }), origin: internalOriginOf(id) };
 }
 
 /** Names a runner among those of its node. A handler's pool counts them from 0. */
@@ -101,7 +101,7 @@ export function linkToRunner(runners: DurableObjectNamespace, node: NodeAddress,
 /** Starts an object with a call that has no effect. If it fails, the next real call finds out why. */
 export function prestartObject({ stub, origin }: ObjectLink): void {
   const ask = async (signal: AbortSignal) => (await stub.fetch(origin + CLASS_PATH, { signal })).text();
-  inTime(CONTROL_TIMEOUT_MS, ask).catch(() => {});
+  runWithTimeout(CONTROL_TIMEOUT_MS, ask).catch(() => {});
 }
 
 /**
@@ -122,7 +122,7 @@ export async function sendMessages(
 ): Promise<readonly Message[]> {
   return await post(
     link,
-    paths.messages,
+    nodePaths.messages,
     initWith(encodeMessages(messages, packShared)),
     timeoutMs,
     decodeMessages,
@@ -130,7 +130,7 @@ export async function sendMessages(
 }
 
 /** Shared by all requests of this isolate. */
-const clocks = isolateLocal(() => new Clocks());
+const clocks = isolateLocal(() => new NodeClocks());
 
 /**
  * Asks one node, which answers within `timeoutMs`. Here the request's `beganAt` is on the caller's clock.
@@ -143,7 +143,7 @@ export function askNode<R extends Request>(
   options: Omit<RequestEnvelope, "request">,
 ): Promise<Reply<AnswerOf<R>>> {
   const caller = { clocks: clocks(), now: () => Date.now() };
-  return askDated(caller, link.name, request, options.timeoutMs, (sent, timeoutMs) =>
+  return askWithStartTime(caller, link.name, request, options.timeoutMs, (sent, timeoutMs) =>
     askOnce(link, sent, { ...options, timeoutMs }),
   );
 }
@@ -157,7 +157,7 @@ async function askOnce<R extends Request>(
   const init = initWith(encodeRequest({ request, ...options }, packShared));
   const decode = (bytes: Uint8Array): DatedReply<AnswerOf<R>> => decodeReply(request, bytes);
   try {
-    return await post(link, paths.request, init, options.timeoutMs + GRACE_MS, decode);
+    return await post(link, nodePaths.request, init, options.timeoutMs + GRACE_MS, decode);
   } catch (error) {
     if (!(error instanceof TransportError)) throw error;
     const { refusal, limit } = error;
@@ -171,7 +171,7 @@ async function askOnce<R extends Request>(
 
 /** Returns a node's status, or null if it belongs to no shard. Throws `TransportError`. */
 export function nodeStatus(nodes: DurableObjectNamespace, address: NodeAddress): Promise<Status | null> {
-  return control(nodes, address, paths.status);
+  return control(nodes, address, nodePaths.status);
 }
 
 /**
@@ -183,12 +183,12 @@ export async function prepareNode(
   address: NodeAddress,
   identity: Identity,
 ): Promise<boolean> {
-  return control(nodes, address, paths.prepare, identity);
+  return control(nodes, address, nodePaths.prepare, identity);
 }
 
 /** Starts a prepared node. False if it was never prepared. Throws `TransportError`. */
 export async function startNode(nodes: DurableObjectNamespace, address: NodeAddress): Promise<boolean> {
-  return control(nodes, address, paths.start);
+  return control(nodes, address, nodePaths.start);
 }
 
 /** The evidence that a shard was bootstrapped, kept in an object outside the shard (decision 3). */
@@ -205,7 +205,7 @@ export function askBootstrapRecord(
   address: NodeAddress,
   update: BootstrapRecord | null,
 ): Promise<BootstrapRecord | null> {
-  return control(nodes, address, paths.bootstrapRecord, { update });
+  return control(nodes, address, nodePaths.bootstrapRecord, { update });
 }
 
 /**
@@ -214,12 +214,12 @@ export function askBootstrapRecord(
  * null if the object knows of no cluster. In that case it stores `pin`, if given, and never becomes a node.
  * Throws `TransportError`.
  */
-export function jurisdictionAt(
+export function askJurisdiction(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
   pin: string | null,
 ): Promise<string | null> {
-  return control(nodes, address, paths.jurisdiction, { pin });
+  return control(nodes, address, nodePaths.jurisdiction, { pin });
 }
 
 /**
@@ -227,7 +227,7 @@ export function jurisdictionAt(
  * Throws `TransportError`.
  */
 export async function eraseNode(nodes: DurableObjectNamespace, address: NodeAddress): Promise<void> {
-  const erase = () => control(nodes, address, paths.erase);
+  const erase = () => control(nodes, address, nodePaths.erase);
   await erase().catch(erase);
 }
 
@@ -240,10 +240,10 @@ export async function openSocket(
   address: NodeAddress,
   opening: string,
   timeoutMs: number,
-  after?: After,
+  after?: StartTimer,
 ): Promise<Response> {
   const { name, stub, origin } = openLink(nodes, address);
-  const url = `${origin}${paths.socket}?${new URLSearchParams({ opening })}`;
+  const url = `${origin}${nodePaths.socket}?${new URLSearchParams({ opening })}`;
   const headers = { Upgrade: "websocket" };
   const open = (signal: AbortSignal | null) => stub.fetch(url, { headers, signal });
   const response = await reach(`node ${name}`, timeoutMs, open, { after });
@@ -263,7 +263,7 @@ export async function requestAbort(
   address: NodeAddress,
   kind: CrashKind = "restart",
 ): Promise<void> {
-  const path = `${paths.abort}?${kind}`;
+  const path = `${nodePaths.abort}?${kind}`;
   // The object may die before it can answer.
   await post(openLink(nodes, address), path, { body: "" }, GRACE_MS, parse).catch(nullIfUnreachable);
 }
@@ -290,7 +290,7 @@ function post<T>(
   const use = async (signal: AbortSignal | null): Promise<T> => {
     // Not GET: that would promise that the call changes nothing and can be sent twice (RFC 9110 §9.2).
     const response = await stub.fetch(origin + path, { method: "POST", ...init, signal });
-    const body = bodyInHeaders(response) ?? new Uint8Array(await response.arrayBuffer());
+    const body = decodeBodyFromHeaders(response) ?? new Uint8Array(await response.arrayBuffer());
     if (response.ok) return decode(body);
     // During a deployment, a node of the older version may not know the request. Then nothing has happened.
     const refusal = response.status === 400 ? "upgrade-in-progress" : null;
@@ -310,18 +310,18 @@ const BYTES_MAX = 2_048;
 const HEADER = "Short-Body";
 
 /** The headers that carry a body, or null if it is too long for them. */
-export function inHeaders(body: Uint8Array): Readonly<Record<string, string>> | null {
+export function encodeBodyAsHeaders(body: Uint8Array): Readonly<Record<string, string>> | null {
   return body.length > BYTES_MAX ? null : { [HEADER]: body.toBase64() };
 }
 
 /** Puts a short body into the headers, and copies a long one. Either way, the caller may reuse `body`. */
 function initWith(body: Uint8Array): RequestInit {
-  const headers = inHeaders(body);
+  const headers = encodeBodyAsHeaders(body);
   return headers === null ? { body: body.slice() } : { headers };
 }
 
 /** The body in a message's headers, or null if it has none there. */
-export function bodyInHeaders({ headers }: { readonly headers: Headers }): Uint8Array | null {
+export function decodeBodyFromHeaders({ headers }: { readonly headers: Headers }): Uint8Array | null {
   const text = headers.get(HEADER);
   return text === null ? null : Uint8Array.fromBase64(text);
 }

@@ -1,6 +1,6 @@
 import type { RefusedSubject } from "../../isolate/refused-subjects.ts";
 import type { SplitPoint } from "../../log/splits.ts";
-import type { Configuration, Identity, Phase, Suffrage } from "../../raft/configuration.ts";
+import type { BootstrapPhase, Configuration, Identity, Suffrage } from "../../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../raft/types.ts";
 import { reasonsInStatus } from "./failures.ts";
 
@@ -11,7 +11,7 @@ import { reasonsInStatus } from "./failures.ts";
  */
 export interface Status {
   readonly identity: Identity;
-  readonly phase: Phase;
+  readonly phase: BootstrapPhase;
   readonly role: "follower" | "pre-candidate" | "candidate" | "leader";
   readonly currentTerm: Term;
   readonly leader: NodeId | null;
@@ -211,10 +211,10 @@ export interface MemberMeasures {
   /** The tenants that caused most work. */
   readonly tenants: readonly TenantMeasures[];
   /** Refused and failed appends are not counted. */
-  readonly appends: Durations;
-  readonly reads: Durations;
+  readonly appends: DurationHistogram;
+  readonly reads: DurationHistogram;
   /** The calls of handlers whose records were stored, and how many had each status of `CallOutcome`. */
-  readonly handlerCalls: Durations;
+  readonly handlerCalls: DurationHistogram;
   readonly callOutcomes: Readonly<Record<string, number>>;
   /** Records that the member has appended for requests as the leader, not counting duplicates. */
   readonly records: number;
@@ -271,7 +271,7 @@ export interface TenantMeasures {
 }
 
 /** A histogram of durations. */
-export interface Durations {
+export interface DurationHistogram {
   /** The upper bounds of the buckets, in ascending order. The last bucket has no bound. */
   readonly boundsMs: readonly number[];
   /** How many durations lie in each bucket. */

@@ -2,8 +2,8 @@
 // request. An error only counts as a refusal if it certainly did not, because callers repeat a refused write.
 
 import { logRarely } from "../../isolate/logging.ts";
-import { inTime, type SpareController, within } from "../../isolate/time.ts";
-import type { After } from "../../isolate/timers.ts";
+import { awaitWithTimeout, runWithTimeout, type SpareController } from "../../isolate/time.ts";
+import type { StartTimer } from "../../isolate/timers.ts";
 import { type AccountLimitName, accountLimitIn } from "./account-limit.ts";
 import { unusableStorageIn } from "./classes.ts";
 import type { FailureReason } from "./failures.ts";
@@ -58,8 +58,8 @@ interface StubError {
 /** How a call that hangs is ended. */
 export interface RpcLimits {
   /** Sets the time limits. Without it, each call has a timer of its own. */
-  readonly after?: After | undefined;
-  /** Lets a link that is kept for many calls use its abort signals again: see `inTime`. */
+  readonly after?: StartTimer | undefined;
+  /** Lets a link that is kept for many calls use its abort signals again: see `runWithTimeout`. */
   readonly spares?: SpareController[];
   /**
    * The call belongs to a request of the Worker that ends soon after the time limit. The runtime then cancels
@@ -71,8 +71,8 @@ export interface RpcLimits {
 const timedOut = (): Error => new DOMException("The time is over.", "AbortError");
 
 /**
- * Makes a call to an object, as `inTime` does. Throws `TransportError`, or `UnusableStorageError` if the
- * node can't start. `callee` names the object in messages, such as "node main/1".
+ * Makes a call to an object, as `runWithTimeout` does. Throws `TransportError`, or `UnusableStorageError` if
+ * the node can't start. `callee` names the object in messages, such as "node main/1".
  */
 export async function reach<T>(
   callee: string,
@@ -81,8 +81,8 @@ export async function reach<T>(
   { after, spares, endsWithRequest }: RpcLimits = {},
 ): Promise<T> {
   try {
-    if (endsWithRequest) return await within(timeoutMs, use(null), timedOut, after);
-    return await inTime(timeoutMs, use, after, spares);
+    if (endsWithRequest) return await awaitWithTimeout(timeoutMs, use(null), timedOut, after);
+    return await runWithTimeout(timeoutMs, use, after, spares);
   } catch (error) {
     throw unusableStorageIn(error) ?? toTransportError(error, callee);
   }

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { isLoopback } from "../../protocol/http/origins.ts";
-import { addressIn, readJson, replaceJson } from "../local/data-lock.ts";
+import { readClusterAddress, readJson, replaceJson } from "../local/data-lock.ts";
 import type { GlobalOptions } from "./command.ts";
 import { CliError } from "./failure.ts";
 
@@ -59,7 +59,7 @@ export function clusterLine(options: GlobalOptions): string | null {
 function localUrl(): string {
   for (const folder of new Set([process.cwd(), projectFolder()])) {
     const data = join(folder, LOCAL_DATA);
-    const url = addressIn(data);
+    const url = readClusterAddress(data);
     if (typeof url === "string") return url;
     if (url === null)
       throw new CliError(

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 import { CommanderError } from "commander";
-import { exitCodeOf, exitCodes, sentenceOf } from "./failure.ts";
+import { exitCodeOf, exitCodes, explainError } from "./failure.ts";
 import { say } from "./output.ts";
 import { makeProgram } from "./program.ts";
 import { useProxy } from "./proxy.ts";
@@ -17,6 +17,6 @@ try {
   await makeProgram().parseAsync();
 } catch (error) {
   // Commander has already said what was wrong with the command line.
-  if (!(error instanceof CommanderError)) say(sentenceOf(error));
+  if (!(error instanceof CommanderError)) say(explainError(error));
   process.exitCode = exitCodeOf(error);
 }

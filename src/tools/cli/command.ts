@@ -8,9 +8,9 @@ import type { Region } from "../../client/cluster-status.ts";
 import { parseDuration } from "../../client/options.ts";
 import type { Start } from "../../client/reading.ts";
 import { shardCounts } from "../../log/slot.ts";
-import { instantOf } from "../../protocol/http/instant.ts";
+import { parseInstant } from "../../protocol/http/instant.ts";
 import { isShardSize, NODES_MAX } from "../../protocol/platform/placement.ts";
-import { elsewhere, regionNames } from "../../wording/settings.ts";
+import { fallbackRegions, regionNames } from "../../wording/settings.ts";
 import { CliError } from "./failure.ts";
 
 /** Configures an empty Commander command with its help, inputs and action. */
@@ -122,10 +122,10 @@ export function option<
   return { declared, valueIn: (command) => command.getOptionValue(declared.attributeName()) };
 }
 
-export const log = argument("<log>", "the name of the log");
+export const logArgument = argument("<log>", "the name of the log");
 
 /** The option of a command that destroys something. */
-export const yes = option("-y, --yes", "skip the confirmation prompt");
+export const yesOption = option("-y, --yes", "skip the confirmation prompt");
 
 /** The option of a command about the nodes of one shard. */
 export const shardOption = option(
@@ -153,7 +153,7 @@ export function parseShardId(text: string): string {
   throw new InvalidArgumentError("Expected an ID such as 0, 8 or c, as shown by `timberline shards`.");
 }
 
-export function shardCount(text: string): (typeof shardCounts)[number] {
+export function parseShardCount(text: string): (typeof shardCounts)[number] {
   const shards = shardCounts.find((count) => String(count) === text);
   if (shards !== undefined) return shards;
   throw new InvalidArgumentError(`Expected one of ${shardCounts.join(", ")}.`);
@@ -186,7 +186,7 @@ function address(text: string): string {
 }
 
 /** Returns a parser for whole numbers in a range. */
-export function whole(min = 0, max: number = Number.MAX_SAFE_INTEGER): (text: string) => number {
+export function wholeNumberParser(min = 0, max: number = Number.MAX_SAFE_INTEGER): (text: string) => number {
   return (text) => {
     const value = Number(text);
     if (/^\d+$/.test(text) && value >= min && value <= max) return value;
@@ -196,7 +196,7 @@ export function whole(min = 0, max: number = Number.MAX_SAFE_INTEGER): (text: st
 }
 
 /** Parses a duration such as `90s`, `15m`, `12h` or `7d` into milliseconds. */
-export function duration(text: string): number {
+export function parseDurationArgument(text: string): number {
   const ms = parseDuration(text) ?? 0;
   if (ms > 0 && Number.isSafeInteger(ms)) return ms;
   throw new InvalidArgumentError("Expected a duration such as 90s, 15m, 12h or 7d.");
@@ -206,8 +206,8 @@ export function duration(text: string): number {
  * Parses a time into milliseconds since the epoch, as the API does. Short numbers are refused: they are
  * probably seconds or a date such as 20260131, and would silently mean a time in 1970.
  */
-export function instant(text: string): number {
-  const ms = /^\d{1,12}$/.test(text) ? null : instantOf(text);
+export function parseTimeArgument(text: string): number {
+  const ms = /^\d{1,12}$/.test(text) ? null : parseInstant(text);
   if (ms !== null) return ms;
   throw new InvalidArgumentError(
     "Expected a date and time with its offset, such as 2026-01-31T08:00Z or " +
@@ -216,30 +216,31 @@ export function instant(text: string): number {
 }
 
 /** Refuses an empty string, which usually comes from an unset shell variable. */
-export function name(text: string): string {
+export function parseNonEmpty(text: string): string {
   if (text !== "") return text;
   throw new InvalidArgumentError("It must not be empty.");
 }
 
 /** Parses a position in a log. */
-export function position(text: string): Start {
+export function parsePositionArgument(text: string): Start {
   if (text === "earliest" || text === "tail" || text === "snapshot") return text;
-  if (/^-?\d+$/.test(text)) return text.startsWith("-") ? { last: whole()(text.slice(1)) } : whole()(text);
-  if (text.startsWith("time:")) return { time: instant(text.slice("time:".length)) };
+  if (/^-?\d+$/.test(text))
+    return text.startsWith("-") ? { last: wholeNumberParser()(text.slice(1)) } : wholeNumberParser()(text);
+  if (text.startsWith("time:")) return { time: parseTimeArgument(text.slice("time:".length)) };
   throw new InvalidArgumentError(
     "Expected a sequence number, earliest, tail, snapshot, -N for the last N records, or " +
       "time:2026-01-31T08:00Z.",
   );
 }
 
-export function region(text: string): Region {
+export function parseRegion(text: string): Region {
   if (Object.hasOwn(regionNames, text)) return text as Region;
   throw new InvalidArgumentError(`The regions are ${Object.keys(regionNames).join(", ")}.`);
 }
 
 /** Parses the regions of a shard's nodes, written as in `TIMBERLINE_REGIONS`. */
-export function regionList(text: string): readonly Region[] {
-  const regions = text.split(",").map((one) => region(one.trim()));
+export function parseRegionList(text: string): readonly Region[] {
+  const regions = text.split(",").map((one) => parseRegion(one.trim()));
   if (isShardSize(regions.length)) return regions;
   throw new InvalidArgumentError(
     `Expected an odd number of regions, at most ${NODES_MAX}. For example: weur,eeur,enam.`,
@@ -247,7 +248,7 @@ export function regionList(text: string): readonly Region[] {
 }
 
 const noteOn = (region: string): string =>
-  region in elsewhere ? ` (no objects there: the node starts in ${elsewhere[region]})` : "";
+  region in fallbackRegions ? ` (no objects there: the node starts in ${fallbackRegions[region]})` : "";
 
 export const REGION_HELP = `Regions:\n${Object.entries(regionNames)
   .map(([region, name]) => `  ${region.padEnd(8)} ${name}${noteOn(region)}`)
@@ -257,7 +258,7 @@ export const REGION_HELP = `Regions:\n${Object.entries(regionNames)
  * Reads a secret from the standard input if `isInput`, or else from the environment. A secret in an argument
  * would be visible to other users of the machine, and would stay in the shell's history.
  */
-export async function secretFrom(
+export async function readSecret(
   variable: string | undefined,
   isInput: true | undefined,
 ): Promise<string | undefined> {

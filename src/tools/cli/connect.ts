@@ -8,7 +8,7 @@ import { healthOf } from "../../wording/health.ts";
 import { lacksMajority } from "../../wording/members.ts";
 import { type ClusterAddress, clusterAddressOf, clusterLine } from "./address.ts";
 import { type GlobalOptions, globalOptions } from "./command.ts";
-import { sentenceOf } from "./failure.ts";
+import { explainError } from "./failure.ts";
 import { say } from "./output.ts";
 
 /** The connections of a command to its cluster. */
@@ -81,7 +81,7 @@ function reportRetries(target: ClusterAddress): (attempt: Attempt) => void {
     // An account limit ends most commands. Seeing it twice means that a live reader or a consumer is
     // retrying.
     limited = isProblem(error, "account-limit") ? limited + 1 : 0;
-    if (limited === 2) say(`${sentenceOf(error)} Trying again.`);
+    if (limited === 2) say(`${explainError(error)} Trying again.`);
     before = error;
     if (attempt === 1 && isProblem(error, "no-leader")) void explain();
     if (attempt === 1) return;

@@ -4,7 +4,7 @@
  */
 
 import { EVICTION_MS, PRESTARTS_MAX } from "../../protocol/platform/eviction.ts";
-import { optionsFrom, pools } from "../../protocol/platform/node-options.ts";
+import { nodeOptionsFrom, runnerPoolsByPlan } from "../../protocol/platform/node-options.ts";
 import { OBJECT_GB } from "../strict/rules.ts";
 
 /** A steady load: appends at a constant rate. */
@@ -42,7 +42,7 @@ export interface Workload {
 /** How long an object spends on a request, not counting the calls that it waits for. */
 const HANDLED_S = 0.002;
 
-const { heartbeatMs, sleepAfterMs, electionTimeoutMs } = optionsFrom({});
+const { heartbeatMs, sleepAfterMs, electionTimeoutMs } = nodeOptionsFrom({});
 
 /** How long a timer keeps a node active after its last work. */
 const LINGER_S = 0.1;
@@ -59,7 +59,7 @@ const BUSY_PER_S = 8 / 1.5;
 const SHARING_S = 0.25;
 
 /** What happens per second. A cycle with entries costs a row on each node, and a round of messages. */
-export function cyclesOf(load: Workload) {
+export function cycleRatesOf(load: Workload) {
   const { appendsPerS, logs = 1, handlers = 0, waitMs = 0, commitMs = load.roundTripMs } = load;
   const writes = appendsPerS + (load.otherWritesPerS ?? 0);
   const hasEffects = Boolean(load.emitting || load.setsTimers || load.hasState || load.areCalls);
@@ -80,9 +80,9 @@ export function cyclesOf(load: Workload) {
 }
 
 /** The billed work per second of a cluster with production settings, between two checkpoints. */
-export function workOf(load: Workload): Work {
+export function billedWorkOf(load: Workload): BilledWork {
   const { appendsPerS, nodes, roundTripMs, forwardMs = [0] } = load;
-  const { writes, background: rounds, invocations, sleeps } = cyclesOf(load);
+  const { writes, background: rounds, invocations, sleeps } = cycleRatesOf(load);
   const base = (sleeps ? asleepBetween : awake)({ ...load, appendsPerS: writes });
   // A follower that forwards an append wakes first, which costs a row.
   const forwards = nodes === 3 ? forwardMs.filter((ms) => ms > 0) : [];
@@ -105,10 +105,11 @@ export function workOf(load: Workload): Work {
 }
 
 /** How many runners of a handler are active on average. The pool fills one before it starts the next. */
-const runnersFor = (jobs: number): number => Math.min(jobs, Math.ceil(jobs / pools.paid.connections));
+const runnersFor = (jobs: number): number =>
+  Math.min(jobs, Math.ceil(jobs / runnerPoolsByPlan.paid.connections));
 
 /** Work per second, excluding the rows of entries. `calls` counts the leader's rounds of messages. */
-type Rates = Omit<Work, "activeS"> & { readonly rpcs: number };
+type Rates = Omit<BilledWork, "activeS"> & { readonly rpcs: number };
 
 /**
  * The rates if each append wakes the cluster. Each node writes its sleep state when it falls asleep again.
@@ -147,7 +148,7 @@ function awake({ appendsPerS, nodes, readers, handlers = 0 }: Workload): Rates {
 const readersAtFollowers = (nodes: number, readers: number): number => Math.min(nodes - 1, readers);
 
 /** The work of a cluster that Cloudflare bills. */
-export interface Work {
+export interface BilledWork {
   /** Requests to objects, and alarms that fired. 20 WebSocket messages count as one request. */
   readonly requests: number;
   /** Rows written, with index rows and each alarm that was set. */
@@ -182,5 +183,5 @@ export const priceOf = ({ included, each, step }: Price, amount: number): number
   Math.ceil(Math.max(0, amount - included) / step) * step * each;
 
 /** The cost of work in dollars, without the plan's allowance and without rounding. */
-export const fullPriceOf = ({ requests, rows, activeS }: Work): number =>
+export const fullPriceOf = ({ requests, rows, activeS }: BilledWork): number =>
   requests * prices.requests.each + rows * prices.rows.each + activeS * prices.activeS.each;

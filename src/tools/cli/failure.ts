@@ -4,7 +4,7 @@
  */
 import { CommanderError } from "commander";
 import { isProblem, OutcomeUnknownError, type Problem, TimberlineError } from "../../client/errors.ts";
-import { visible } from "../../wording/text.ts";
+import { sanitizeText } from "../../wording/text.ts";
 
 /** How a command ended, for scripts. docs/reference/cli.md lists them. */
 export const exitCodes = {
@@ -33,7 +33,8 @@ export class CliError extends Error {
 export const HELP_ADVICE = "Add --help for usage.";
 
 /** The error for an invalid combination of options. */
-export const misuse = (message: string) => new CliError(`${message}\n${HELP_ADVICE}`, exitCodes.wrongUsage);
+export const usageError = (message: string) =>
+  new CliError(`${message}\n${HELP_ADVICE}`, exitCodes.wrongUsage);
 
 /** Advice for the problems whose own text is written for programs. */
 const advice: Partial<Readonly<Record<Problem["kind"], string>>> = {
@@ -72,10 +73,10 @@ const refusals: readonly Problem["kind"][] = [
 const wrongName = /^path "(\w+)": /;
 
 /** An error in one or two sentences. */
-export function sentenceOf(error: unknown): string {
+export function explainError(error: unknown): string {
   if (!(error instanceof TimberlineError)) return describeError(error);
-  const detail = visible(error.problem.detail).replace(wrongName, "The name of the $1 ");
-  const last = error.cause instanceof TimberlineError ? visible(error.cause.problem.detail) : "";
+  const detail = sanitizeText(error.problem.detail).replace(wrongName, "The name of the $1 ");
+  const last = error.cause instanceof TimberlineError ? sanitizeText(error.cause.problem.detail) : "";
   const extra = last.replace(detail, "").trim();
   const cause = detail.includes(extra) ? "" : ` The last answer: ${extra}`;
   return [`${detail}${cause}`, adviceFor(error)].filter((part) => part !== undefined).join(" ");

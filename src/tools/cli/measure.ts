@@ -1,7 +1,7 @@
 import { setTimeout } from "node:timers/promises";
 
 /** The throughput and latency of a series of requests. */
-export interface Measured {
+export interface LoadMeasurement {
   readonly perSecond: number;
   readonly medianMs: number;
   readonly p99Ms: number;
@@ -14,7 +14,7 @@ export async function measure(
   writers: number,
   shouldContinue: (passedMs: number) => boolean,
   request: () => Promise<unknown>,
-): Promise<Measured> {
+): Promise<LoadMeasurement> {
   const tookMs: number[] = [];
   const startedAt = performance.now();
   const write = async (): Promise<void> => {
@@ -35,7 +35,7 @@ export async function measure(
 const rounded = (value: number): number => Math.round(value * 10) / 10;
 
 /** Starts `action` at a fixed rate without waiting for earlier calls, and resolves with all the results. */
-export async function steadily<T>(
+export async function runAtFixedRate<T>(
   {
     rate,
     seconds,

@@ -9,14 +9,14 @@ import { createInterface } from "node:readline/promises";
 import { styleText } from "node:util";
 import { Presets, SingleBar } from "cli-progress";
 import Table from "cli-table3";
-import { visible, visibleLines } from "../../wording/text.ts";
+import { sanitizeLines, sanitizeText } from "../../wording/text.ts";
 import { clusterLine } from "./address.ts";
 import { globalOptions } from "./command.ts";
 import { CliError, exitCodes } from "./failure.ts";
 
 /** Prints a message to standard error. Does nothing for null. */
 export function say(message: string | null): void {
-  if (message !== null) process.stderr.write(`${visibleLines(message)}\n`);
+  if (message !== null) process.stderr.write(`${sanitizeLines(message)}\n`);
 }
 
 /** Writes to standard output, respecting backpressure. */
@@ -29,7 +29,7 @@ export async function writeOutput(chunk: string | Uint8Array): Promise<void> {
  * `timberline tail -f | head -1` would hang on a quiet log. GNU `tail` notices without writing, so we run it
  * on the same pipe and watch for its SIGPIPE. Without GNU `tail`, we exit at the next record.
  */
-export function endWithReader(): void {
+export function exitOnBrokenPipe(): void {
   if (!fstatSync(process.stdout.fd).isFIFO()) return;
   const args = ["-f", `--pid=${process.pid}`, "/dev/null"];
   const watcher = spawn("tail", args, { stdio: ["ignore", "inherit", "ignore"] });
@@ -42,15 +42,16 @@ export function endWithReader(): void {
 /**
  * Prints the answer of a command. With `--json` it is one line of JSON, or one line for each value of a list.
  * Otherwise `text` formats it. Anyone may have written the strings in the value, so they pass through
- * `visible` before `text` gets them.
+ * `sanitizeText` before `text` gets them.
  */
 export async function printOutput<T>(value: T, text: (value: T) => string): Promise<void> {
   if (globalOptions.json)
-    for (const one of [value].flat()) await writeOutput(`${visible(JSON.stringify(one))}\n`);
+    for (const one of [value].flat()) await writeOutput(`${sanitizeText(JSON.stringify(one))}\n`);
   else await writeOutput(`${text(JSON.parse(JSON.stringify(value), escapeStrings))}\n`);
 }
 
-const escapeStrings = (_key: string, value: unknown) => (typeof value === "string" ? visible(value) : value);
+const escapeStrings = (_key: string, value: unknown) =>
+  typeof value === "string" ? sanitizeText(value) : value;
 
 type Style = Parameters<typeof styleText>[0];
 
@@ -66,7 +67,10 @@ const noLines = Object.fromEntries(
 );
 
 /** Formats a table without borders. */
-export function table(head: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
+export function formatTable(
+  head: readonly string[],
+  rows: readonly (readonly (string | number)[])[],
+): string {
   const lines = new Table({
     head: head.map((name) => styled("bold", name)),
     chars: { ...noLines, middle: "  " },
@@ -77,11 +81,11 @@ export function table(head: readonly string[], rows: readonly (readonly (string 
 }
 
 /** Formats one name and value per line, leaving out falsy values. */
-export function pairs(facts: Readonly<Record<string, string | number | false | null>>): string {
+export function formatPairs(facts: Readonly<Record<string, string | number | false | null>>): string {
   const rows = Object.entries(facts).flatMap(([name, value]) =>
     value ? [[styled("bold", name), value]] : [],
   );
-  return table([], rows);
+  return formatTable([], rows);
 }
 
 /**
@@ -94,7 +98,7 @@ export function onInterrupt(handler: () => void): () => void {
 }
 
 /** Runs resumable work. If the user interrupts it, prints how to resume and exits. */
-export function resumable<T>(
+export function runResumable<T>(
   body: () => Promise<T>,
   how = "Run the same command again to resume.",
 ): Promise<T> {
@@ -137,7 +141,7 @@ export function withProgress<T>(
 }
 
 /** Quotes an argument so that it can be pasted into a shell. */
-export function quoted(word: string): string {
+export function shellQuote(word: string): string {
   return /^[\w./:=@%+,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 

@@ -4,13 +4,13 @@
  * never deployed. See docs/guides/local.md.
  */
 import type { DurableObject, WorkerEntrypoint } from "cloudflare:workers";
-import { isRegion, locations, regions } from "../../protocol/platform/regions.ts";
-import { originOf, ownPath } from "../../protocol/transport/boundary.ts";
+import { isRegion, regionLocations, regions } from "../../protocol/platform/regions.ts";
+import { internalOriginOf, internalPathOf } from "../../protocol/transport/boundary.ts";
 import { overlay } from "../strict/account.ts";
 import { mayControl } from "../strict/rules.ts";
-import { carry, DELAY_HEADER, type Endpoint, network, Path } from "./network.ts";
+import { DELAY_HEADER, type Endpoint, fetchOverPaths, network, Path } from "./network.ts";
 import { DISTANCE_PATH, ISOLATE_HEADER, REGION_HEADER, regionFaults } from "./protocol.ts";
-import { sharedWait, type Wait, waitAlone } from "./timers.ts";
+import { sharedWait, type Wait, waitWithOwnTimer } from "./timers.ts";
 
 interface Env {
   readonly TIMBERLINE_REGIONS: string;
@@ -35,7 +35,7 @@ function endpointOf(id: DurableObjectId): ObjectEndpoint {
 }
 
 /** Wraps the Durable Object bindings, so that their calls travel the simulated network from `here`. */
-function seenFrom(here: Endpoint, env: Env, wait = waitAlone): Env {
+function seenFrom(here: Endpoint, env: Env, wait = waitWithOwnTimer): Env {
   const distant = (name: string, namespace: DurableObjectNamespace): DurableObjectNamespace => {
     const get: DurableObjectNamespace["get"] = (id, options) => {
       const end = endpointOf(id);
@@ -44,12 +44,12 @@ function seenFrom(here: Endpoint, env: Env, wait = waitAlone): Env {
       end.restart ??= (other) =>
         Reflect.get(other, name)
           .get(id, { retry: { maxRetries: 0 } })
-          .fetch(originOf(id) + RESTART_PATH, { method: "POST" });
+          .fetch(internalOriginOf(id) + RESTART_PATH, { method: "POST" });
       const stub = namespace.get(id, options);
       const there = new Path(here, end, wait);
       const back = new Path(end, here, wait);
       const fetch = (input: RequestInfo, init?: RequestInit) =>
-        carry(stub, new Request(input, init), there, back);
+        fetchOverPaths(stub, new Request(input, init), there, back);
       return overlay(stub, { fetch });
     };
     // The strict runtime recognizes a namespace by its constructor.
@@ -83,7 +83,8 @@ export function distantObject(Near: ObjectClass): ObjectClass {
     }
 
     override async fetch(request: Request): Promise<Response> {
-      if (ownPath(request, originOf(this.ctx.id)) === RESTART_PATH) this.ctx.abort("a crash was asked for");
+      if (internalPathOf(request, internalOriginOf(this.ctx.id)) === RESTART_PATH)
+        this.ctx.abort("a crash was asked for");
       const delayMs = Number(request.headers.get(DELAY_HEADER));
       if (delayMs > 0) await this.#wait(delayMs);
       if (this.#started === undefined)
@@ -119,7 +120,7 @@ export function distantWorker(program: Program): Program {
       if (new URL(request.url).pathname.startsWith(DISTANCE_PATH)) return control(request, env);
       const region = request.headers.get(REGION_HEADER) ?? defaultRegion(env);
       if (!isRegion(region)) return expected(regions);
-      const { latitude, longitude } = locations[region];
+      const { latitude, longitude } = regionLocations[region];
       const cf = { latitude: String(latitude), longitude: String(longitude) };
       const placed = new Request(request, { cf, signal: request.signal });
       return program.fetch(placed, seenFrom({ region, isObject: false }, env), ctx);
@@ -134,7 +135,7 @@ const ISOLATES_MAX = 64;
  * Simulates several isolates of a Worker, each with its own module state. `start` evaluates the module again.
  * `first` serves the requests that specify neither a region nor an isolate.
  */
-export function inIsolates(first: Program, start: () => Program): Program {
+export function multiIsolateWorker(first: Program, start: () => Program): Program {
   const isolates = new Map<string, Program>();
   return {
     ...first,

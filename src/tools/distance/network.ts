@@ -118,7 +118,7 @@ export const DELAY_HEADER = "Local-Delay";
  * the meantime. A leader sends entries before it writes them, so its disk would then delay replication in a
  * way that it doesn't in production.
  */
-export async function carry(
+export async function fetchOverPaths(
   stub: DurableObjectStub,
   request: Request,
   there: Path,

@@ -4,7 +4,7 @@ import { machineNow } from "../strict/account.ts";
 export type Wait = (ms: number, signal?: AbortSignal) => Promise<void>;
 
 /** Waits with `scheduler`, because the strict runtime bills `setTimeout`. */
-export const waitAlone: Wait = (ms, signal) => scheduler.wait(ms, signal && { signal });
+export const waitWithOwnTimer: Wait = (ms, signal) => scheduler.wait(ms, signal && { signal });
 
 /**
  * Returns a `Wait` for one instance of an object, whose waits share their timers.

@@ -1,10 +1,10 @@
 /** Starts a local cluster and waits until it is ready, for `timberline dev` and for tests. */
 import { resolve } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { optionsFrom } from "../../protocol/platform/node-options.ts";
+import { nodeOptionsFrom } from "../../protocol/platform/node-options.ts";
 import { type DataDirectory, lockDataDirectory } from "./data-lock.ts";
 import { type ProjectWorker, startProjectWorker } from "./project-worker.ts";
-import { attempt, bearer } from "./requests.ts";
+import { bearerHeaders, tryFetch } from "./requests.ts";
 import { diskQuota, type Runtime, type RuntimeOptions, startRuntime } from "./runtime.ts";
 import { workerScript } from "./worker-script.ts";
 
@@ -52,7 +52,7 @@ interface LockedOptions extends Omit<ClusterOptions, "data"> {
  * data directory can't be used, or workerd does not start.
  */
 export async function startCluster(options: ClusterOptions): Promise<Runtime> {
-  const data = lockDataDirectory(resolve(options.data), options.nodes, shardsAsked(options.vars));
+  const data = lockDataDirectory(resolve(options.data), options.nodes, requestedShardCount(options.vars));
   try {
     const started = await startLocked(options, data);
     return { ...started, stop: () => started.stop().finally(data.unlock) };
@@ -63,7 +63,7 @@ export async function startCluster(options: ClusterOptions): Promise<Runtime> {
 }
 
 /** The number of shards that the variable `TIMBERLINE_SHARDS` asks for, if it is set. */
-export const shardsAsked = (vars: ClusterOptions["vars"]): number | undefined =>
+export const requestedShardCount = (vars: ClusterOptions["vars"]): number | undefined =>
   Number(vars?.TIMBERLINE_SHARDS) || undefined;
 
 /** Starts a cluster as `startCluster` does, and stops it when `use` ends or throws. */
@@ -127,14 +127,14 @@ function variables(options: LockedOptions, { path, shards }: DataDirectory) {
     TIMBERLINE_SHARDS: String(shards),
     ...(options.vars?.TIMBERLINE_DISTANT !== "on" && nearTiming),
     // The nodes, the Worker and the runners share one thread here.
-    TIMBERLINE_TENANT_QUOTA: String(optionsFrom({}).tenantQuota / (options.nodes + 2)),
+    TIMBERLINE_TENANT_QUOTA: String(nodeOptionsFrom({}).tenantQuota / (options.nodes + 2)),
     TIMBERLINE_LOCAL: "on",
     TIMBERLINE_PLAN: "paid",
     TIMBERLINE_PUBLIC_LOGS: "on",
     TIMBERLINE_STORAGE_MAX_BYTES: String(diskQuota(path, options.nodes * shards)),
     ...options.vars,
   };
-  optionsFrom(vars);
+  nodeOptionsFrom(vars);
   return vars;
 }
 
@@ -145,7 +145,7 @@ async function untilReady(url: string, { signal, vars = {}, onLate }: Partial<Lo
   let isBootstrapped = false;
   for (;;) {
     const stopped = signal === undefined ? deadline : AbortSignal.any([deadline, signal]);
-    const { status, text } = await attempt(new URL(`${url}/readyz`), {}, stopped);
+    const { status, text } = await tryFetch(new URL(`${url}/readyz`), {}, stopped);
     if (status === 200 && text.includes('"ready"')) return;
     // A full cluster must still start, or nobody could delete its logs.
     if (text.includes("takes no appends")) return;
@@ -169,7 +169,7 @@ async function untilReady(url: string, { signal, vars = {}, onLate }: Partial<Lo
  */
 async function bootstrap(url: string, token: string | undefined, signal: AbortSignal): Promise<boolean> {
   const list = new URL(`${url}/v1/logs?limit=1`);
-  const { status, text } = await attempt(list, { headers: bearer(token) }, signal);
+  const { status, text } = await tryFetch(list, { headers: bearerHeaders(token) }, signal);
   if (status === 401 || text.includes("/problems/misconfigured")) throw new Error(`${status} ${text}`);
   return status === 200;
 }

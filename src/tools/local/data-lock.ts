@@ -85,7 +85,7 @@ export function lockDataDirectory(directory: string, wanted: number | null, want
  * The address of a data directory's cluster. Null if it is stopped, and undefined if the directory holds no
  * cluster.
  */
-export function addressIn(directory: string): string | null | undefined {
+export function readClusterAddress(directory: string): string | null | undefined {
   const stored = readJson<ClusterFile>(join(directory, "cluster.json"));
   if (stored === null || stored.nodes === null) return undefined;
   // A process that was killed leaves its address in the file.

@@ -12,7 +12,7 @@ const RETRY_FOR_MS = 60_000;
 const PAUSE_MS = 50;
 
 /** The header that carries a token; no header if there is no token. */
-export function bearer(token: string | undefined): Headers {
+export function bearerHeaders(token: string | undefined): Headers {
   return token === undefined ? {} : { Authorization: `Bearer ${token}` };
 }
 
@@ -20,10 +20,10 @@ export function bearer(token: string | undefined): Headers {
  * Retries a request until it succeeds, so it must be idempotent. Returns the response's JSON, or undefined
  * for an empty body. Throws if the cluster refuses the request, or after a minute.
  */
-export async function untilServed<T>(url: URL, init: RequestInit = {}): Promise<T> {
+export async function fetchUntilOk<T>(url: URL, init: RequestInit = {}): Promise<T> {
   const deadline = performance.now() + RETRY_FOR_MS;
   for (;;) {
-    const { status, text } = await attempt(url, init, AbortSignal.timeout(ATTEMPT_TIMEOUT_MS));
+    const { status, text } = await tryFetch(url, init, AbortSignal.timeout(ATTEMPT_TIMEOUT_MS));
     if (status >= 200 && status < 300) return (text === "" ? undefined : JSON.parse(text)) as T;
     // A timeout (408) and overload (429) are temporary, so they are retried.
     const isRefused = status >= 400 && status < 500 && status !== 408 && status !== 429;
@@ -43,7 +43,7 @@ function problemIn(text: string): string | undefined {
 }
 
 /** Sends a request once. The status is 0 if there was no answer. */
-export async function attempt(url: URL, init: RequestInit, signal: AbortSignal) {
+export async function tryFetch(url: URL, init: RequestInit, signal: AbortSignal) {
   try {
     const response = await fetch(url, { ...init, signal });
     return { status: response.status, text: await response.text() };
@@ -54,7 +54,7 @@ export async function attempt(url: URL, init: RequestInit, signal: AbortSignal) 
 
 /** Sends a request once, and returns the JSON of the answer. Throws if it is refused. */
 export async function askOnce<T>(url: URL, token: string | undefined, init: RequestInit): Promise<T> {
-  const response = await fetch(url, { ...init, headers: bearer(token) });
+  const response = await fetch(url, { ...init, headers: bearerHeaders(token) });
   const text = await response.text();
   if (!response.ok) throw new Error(`${url.pathname} answered ${response.status}.`);
   return JSON.parse(text) as T;
@@ -70,7 +70,7 @@ export async function currentLeader(url: string, headers: Headers = {}, query = 
   const deadline = performance.now() + LEADER_TIMEOUT_MS;
   while (performance.now() < deadline) {
     const status = new URL(`${url}/v1/cluster${query}`);
-    const { leader, term } = await untilServed<{ leader: number | null; term: number }>(status, { headers });
+    const { leader, term } = await fetchUntilOk<{ leader: number | null; term: number }>(status, { headers });
     if (leader !== null) return { leader, term };
     await setTimeout(POLL_MS);
   }
@@ -79,7 +79,7 @@ export async function currentLeader(url: string, headers: Headers = {}, query = 
 
 /** Crashes a node of a local cluster: it loses its memory, and its requests are cut off. */
 export function crashNode(url: string, node: number, headers: Headers = {}): Promise<void> {
-  return untilServed(new URL(`${url}/v1/local/nodes/${node}/abort`), { method: "POST", headers });
+  return fetchUntilOk(new URL(`${url}/v1/local/nodes/${node}/abort`), { method: "POST", headers });
 }
 
 /** Crashes the leader of a local cluster. Returns which node it was. */
@@ -91,7 +91,7 @@ export async function crashLeader(url: string, headers: Headers = {}): Promise<L
 
 /** Hands leadership to a node. Resolves once it leads. */
 export async function moveLeadership(url: string, node: number, headers: Headers = {}): Promise<void> {
-  await untilServed(new URL(`${url}/v1/cluster/leader`), {
+  await fetchUntilOk(new URL(`${url}/v1/cluster/leader`), {
     method: "POST",
     headers: { ...headers, "Content-Type": "application/json" },
     body: JSON.stringify({ node }),

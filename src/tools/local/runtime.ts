@@ -11,7 +11,7 @@ import type { MiniflareOptions } from "miniflare";
 import { type Conditions, REFUSAL_NOTICE } from "../strict/rules.ts";
 import { COMPATIBILITY_DATE } from "./manifest.ts";
 import { loadMiniflare } from "./miniflare.ts";
-import { modulesOf } from "./worker-script.ts";
+import { miniflareModules } from "./worker-script.ts";
 
 const HOST = "127.0.0.1";
 
@@ -129,7 +129,7 @@ async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
           name,
           compatibilityDate: COMPATIBILITY_DATE,
           compatibilityFlags: ["enable_request_signal", "no_web_socket_compression"],
-          manifest: await modulesOf(
+          manifest: await miniflareModules(
             options.script,
             classes,
             options.vars.TIMBERLINE_DISTANT === "on",

@@ -4,12 +4,12 @@ import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import getPort from "get-port";
-import { asksForToken } from "../../protocol/auth/asks-for-token.ts";
-import { count } from "../../wording/text.ts";
+import { requiresToken } from "../../protocol/auth/asks-for-token.ts";
+import { formatCount } from "../../wording/text.ts";
 import { DISTANCE_PATH } from "../distance/protocol.ts";
-import { type ClusterOptions, shardsAsked, startLocked } from "./cluster.ts";
+import { type ClusterOptions, requestedShardCount, startLocked } from "./cluster.ts";
 import { lockDataDirectory } from "./data-lock.ts";
-import { bearer, currentLeader, untilServed } from "./requests.ts";
+import { bearerHeaders, currentLeader, fetchUntilOk } from "./requests.ts";
 
 const DEFAULT_PORT = 8787;
 const PARENT_POLL_MS = 100;
@@ -35,14 +35,14 @@ interface ServeOptions {
 export async function serveLocally(options: ServeOptions): Promise<void> {
   const signal = interruption();
   const path = resolve(options.data);
-  const shards = shardsAsked(options.vars);
+  const shards = requestedShardCount(options.vars);
   // Lock before choosing a port. If the cluster is already running, the error should say so instead of
   // blaming the port.
   const data = lockDataDirectory(path, options.nodes, shards);
   try {
     if (shards !== undefined && shards !== data.shards)
       throw new Error(
-        `${path} holds a cluster that began with ${count(data.shards, "shard")}, not ${shards}: ` +
+        `${path} holds a cluster that began with ${formatCount(data.shards, "shard")}, not ${shards}: ` +
           `start it with --shards ${data.shards}, or use another --data directory`,
       );
     const port = await choosePort(options.port);
@@ -113,7 +113,7 @@ function adminToken(directory: string): string {
 }
 
 function modeOf(vars: Vars): string {
-  const authorized = asksForToken(vars) ? "authorization is on" : "authorization is off";
+  const authorized = requiresToken(vars) ? "authorization is on" : "authorization is off";
   return `Local mode: ${authorized}, and nodes can be crashed by request. Do not expose it publicly.`;
 }
 
@@ -129,9 +129,11 @@ async function choosePort(wanted: number | null): Promise<number> {
 }
 
 async function welcome(url: string, token: string | undefined, { isTarget }: ServeOptions): Promise<string> {
-  const { leader, term } = await currentLeader(url, bearer(token));
+  const { leader, term } = await currentLeader(url, bearerHeaders(token));
   const status = new URL(`${url}/v1/cluster`);
-  const { shards } = await untilServed<{ shards?: readonly unknown[] }>(status, { headers: bearer(token) });
+  const { shards } = await fetchUntilOk<{ shards?: readonly unknown[] }>(status, {
+    headers: bearerHeaders(token),
+  });
   const led =
     shards === undefined
       ? `led by node ${leader} in term ${term}`

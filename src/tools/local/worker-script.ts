@@ -23,7 +23,7 @@ export function trialScript(): Promise<string> {
  * A Worker's modules for Miniflare. The Worker and its `classes` are wrapped in the strict runtime unless
  * `conditions` is false, and then in the simulated distance if `isDistant` is set.
  */
-export async function modulesOf(
+export async function miniflareModules(
   script: string,
   classes: readonly string[],
   isDistant: boolean,
@@ -70,11 +70,11 @@ function withIsolates(script: string): string {
     `function evaluate() {${script.slice(0, exportsAt).replaceAll(imports, "")}`,
     `return { ${exported.map(({ local, name }) => `${name}: ${local}`).join()} }; }`,
     ...(script.match(imports) ?? []),
-    'import { inIsolates } from "./distant.js";',
+    'import { multiIsolateWorker } from "./distant.js";',
     "const first = evaluate();",
     ...exported.map(({ name }) =>
       name === "default"
-        ? "export default inIsolates(first.default, () => evaluate().default);"
+        ? "export default multiIsolateWorker(first.default, () => evaluate().default);"
         : `export const ${name} = first.${name};`,
     ),
   ].join("\n");

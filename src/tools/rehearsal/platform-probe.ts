@@ -3,7 +3,7 @@
  * returns under the strict runtime, and a rehearsal runs them on Cloudflare.
  */
 import { DurableObject } from "cloudflare:workers";
-import { originOf, ownPath, refuseOutsider } from "../../protocol/transport/boundary.ts";
+import { internalOriginOf, internalPathOf, refuseOutsider } from "../../protocol/transport/boundary.ts";
 import { linkToObject } from "../../protocol/transport/rpcs.ts";
 import { type Assumption, SLOW_RPCS } from "./assumptions.ts";
 
@@ -49,7 +49,7 @@ export class PlatformProbe extends DurableObject<PlatformProbeEnv> {
   };
 
   override async fetch(request: Request): Promise<Response> {
-    if (ownPath(request, originOf(this.ctx.id)) === null) return refuseOutsider();
+    if (internalPathOf(request, internalOriginOf(this.ctx.id)) === null) return refuseOutsider();
     const op = (await request.text()) as Parameters<typeof rpc>[2];
     if (op === "echo") return new Response(null);
     return Response.json(await (op === "hold" ? this.#hold() : this.#programs[op]()));

@@ -77,7 +77,7 @@ export interface ProbeRequest {
 /** The size of each record in a rehearsal. */
 export const TRIAL_RECORD_BYTES = 100;
 
-export function perform(
+export function performOperation(
   client: Timberline,
   name: string,
   op: TimedOperation,
@@ -90,7 +90,7 @@ export function perform(
 }
 
 /** How long an action takes, in milliseconds. */
-export async function timed(action: () => Promise<unknown>): Promise<number> {
+export async function measureMs(action: () => Promise<unknown>): Promise<number> {
   const beganAt = performance.now();
   await action();
   return performance.now() - beganAt;

@@ -6,20 +6,27 @@
 import { DurableObject } from "cloudflare:workers";
 import { timingSafeEqual } from "hono/utils/buffer";
 import { Timberline } from "../../client/timberline.ts";
-import { serveOwn } from "../../entry/own-client.ts";
+import { serveOwnRequest } from "../../entry/own-client.ts";
 import type { NodeEnv } from "../../node/node-object.ts";
 import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
-import { locations, type Region } from "../../protocol/platform/regions.ts";
-import { originOf, ownPath, refuseOutsider } from "../../protocol/transport/boundary.ts";
-import { linkTo, linkToObject, paths, requestAbort } from "../../protocol/transport/rpcs.ts";
+import { type Region, regionLocations } from "../../protocol/platform/regions.ts";
+import { internalOriginOf, internalPathOf, refuseOutsider } from "../../protocol/transport/boundary.ts";
+import { linkTo, linkToObject, nodePaths, requestAbort } from "../../protocol/transport/rpcs.ts";
 import type { NodeId } from "../../raft/types.ts";
 import plain, { TimberlineNode as PlainNode } from "../../worker.ts";
 import type { Assumption } from "./assumptions.ts";
 import { slowestOfBurst } from "./burst.ts";
 import { declareHandlers, holdRun, placeOrder } from "./handlers.ts";
 import { type PlatformProbeEnv, runProgram } from "./platform-probe.ts";
-import { type Outage, PROBED_LOG, type ProbeRequest, perform, timed, trialPaths } from "./protocol.ts";
+import {
+  measureMs,
+  type Outage,
+  PROBED_LOG,
+  type ProbeRequest,
+  performOperation,
+  trialPaths,
+} from "./protocol.ts";
 
 export { TimberlineCache, TimberlineRunner } from "../../worker.ts";
 export { PlatformProbe } from "./platform-probe.ts";
@@ -47,7 +54,7 @@ export default {
     const sent = request.headers.get("Authorization") ?? "";
     if (!env.TIMBERLINE_ADMIN_TOKEN || !(await timingSafeEqual(sent, `Bearer ${env.TIMBERLINE_ADMIN_TOKEN}`)))
       return new Response(null, { status: 401 });
-    if (pathname === trialPaths.order) return Response.json(await timed(() => placeOrder(env)));
+    if (pathname === trialPaths.order) return Response.json(await measureMs(() => placeOrder(env)));
     if (pathname === trialPaths.program) return runProgram(env, await request.json<Assumption>());
     if (pathname === trialPaths.reset) {
       await requestAbort(env.TIMBERLINE_NODES, addressOf(env, await request.json<number>()));
@@ -92,7 +99,7 @@ class Uplink {
 }
 
 export class TimberlineNode extends PlainNode {
-  readonly #origin = originOf(this.ctx.id);
+  readonly #origin = internalOriginOf(this.ctx.id);
   readonly #uplink: Uplink;
 
   constructor(ctx: DurableObjectState, env: NodeEnv) {
@@ -102,9 +109,9 @@ export class TimberlineNode extends PlainNode {
   }
 
   override async fetch(request: Request): Promise<Response> {
-    const path = ownPath(request, this.#origin);
+    const path = internalPathOf(request, this.#origin);
     if (path === null) return refuseOutsider();
-    if (path === paths.abort) this.ctx.abort("a crash was asked for");
+    if (path === nodePaths.abort) this.ctx.abort("a crash was asked for");
     if (path === OUTAGE_PATH) this.#uplink.cut(await request.json<Outage>());
     if (path === OUTAGE_PATH || path === ECHO_PATH) return new Response(null);
     return this.#uplink.pass(() => super.fetch(request));
@@ -120,22 +127,23 @@ const traceAt = async (origin: string): Promise<string> => (await fetch(`${origi
 /** A client in a region. Each call does one thing, so that no invocation comes near the platform's limits. */
 export class Probe extends DurableObject<TrialEnv> {
   override async fetch(request: Request): Promise<Response> {
-    if (ownPath(request, originOf(this.ctx.id)) === null) return refuseOutsider();
+    if (internalPathOf(request, internalOriginOf(this.ctx.id)) === null) return refuseOutsider();
     return Response.json(await this.#measure(await request.json<ProbeRequest>()));
   }
 
   async #measure({ region, op }: ProbeRequest): Promise<number | string> {
     if (typeof op === "object" && "trace" in op) return traceAt(op.trace);
-    if (typeof op === "number") return timed(() => this.#rpc(op, ECHO_PATH));
+    if (typeof op === "number") return measureMs(() => this.#rpc(op, ECHO_PATH));
     if (typeof op === "object" && "hold" in op)
-      return timed(() => holdRun(op.hold, AbortSignal.timeout(HOLD_MS_MAX)));
+      return measureMs(() => holdRun(op.hold, AbortSignal.timeout(HOLD_MS_MAX)));
     // The router finds the nearest node by `cf`, which the platform adds only to requests from outside.
-    const { latitude, longitude } = locations[region as Region];
+    const { latitude, longitude } = regionLocations[region as Region];
     const cf = { latitude: String(latitude), longitude: String(longitude) };
-    const fetch = (url: string, init: RequestInit) => serveOwn(new Request(url, { ...init, cf }), this.env);
+    const fetch = (url: string, init: RequestInit) =>
+      serveOwnRequest(new Request(url, { ...init, cf }), this.env);
     const client = new Timberline({ url: OWN_URL, fetch });
     if (typeof op === "object") return this.#during(op, client);
-    if (op !== "burst") return timed(() => perform(client, PROBED_LOG, op));
+    if (op !== "burst") return measureMs(() => performOperation(client, PROBED_LOG, op));
     const { webSocket, status } = await fetch(`${OWN_URL}/v1/sessions`, {
       headers: { Upgrade: "websocket" },
     });
@@ -146,13 +154,13 @@ export class Probe extends DurableObject<TrialEnv> {
 
   /** Times requests during an outage. The probe starts the outage itself, so that they run into all of it. */
   async #during(outage: Outage, client: Timberline): Promise<number> {
-    const append = () => perform(client, PROBED_LOG, "append");
+    const append = () => performOperation(client, PROBED_LOG, "append");
     if (outage.isAwake) await append().then(append);
     await this.#rpc(outage.node, OUTAGE_PATH, { method: "POST", body: JSON.stringify(outage) });
-    return timed(() =>
+    return measureMs(() =>
       Promise.all([
         append(),
-        perform(client, PROBED_LOG, "linearizable"),
+        performOperation(client, PROBED_LOG, "linearizable"),
         client.logsPage({ limit: 1 }),
         client.cluster().status(),
       ]),

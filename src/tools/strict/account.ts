@@ -1,13 +1,13 @@
 /** The simulated Cloudflare account: its plan, its usage so far, and the objects that it runs. */
 import {
-  type Billed,
+  type BilledAmounts,
   type BilledUsage,
   type Conditions,
   limits,
   plans,
   REFUSAL_NOTICE,
   type Rule,
-  refusals,
+  refusalMessages,
 } from "./rules.ts";
 
 /**
@@ -77,13 +77,13 @@ class SimulatedAccount {
     this.#activeObjects += change;
   }
 
-  isSpent(item: keyof Billed): boolean {
+  isSpent(item: keyof BilledAmounts): boolean {
     const budget = this.conditions.budget?.[item] ?? this.plan.budget[item];
     return budget !== undefined && this.usage()[item] >= budget;
   }
 
   /** Throws if the budget of one of these items is spent. */
-  assertBudget(...items: readonly (keyof Billed)[]): void {
+  assertBudget(...items: readonly (keyof BilledAmounts)[]): void {
     for (const item of items) if (this.isSpent(item)) throw this.refuse(item);
   }
 
@@ -93,8 +93,8 @@ class SimulatedAccount {
   refuse(rule: Rule): Error {
     const before = this.used.refused[rule] ?? 0;
     this.used.refused[rule] = before + 1;
-    if (before === 0) console.error(REFUSAL_NOTICE, refusals[rule]);
-    return new Error(refusals[rule]);
+    if (before === 0) console.error(REFUSAL_NOTICE, refusalMessages[rule]);
+    return new Error(refusalMessages[rule]);
   }
 
   placementOf(id: DurableObjectId): ObjectPlacement {

@@ -18,7 +18,7 @@ const deriving = ["withSession", "prepare", "bind"];
  * @param connect makes a subrequest that needs a connection
  * @param charge counts a subrequest that needs none, or throws
  */
-export function metered(
+export function meterBinding(
   binding: object,
   connect: (send: () => Promise<unknown>) => Promise<unknown>,
   charge: () => void,
@@ -32,7 +32,7 @@ export function metered(
     (...parameters: unknown[]) => {
       const run = () =>
         (Reflect.get(binding, name) as (...all: unknown[]) => never).apply(binding, parameters);
-      return calls.includes(name) ? connect(run) : metered(run(), connect, charge);
+      return calls.includes(name) ? connect(run) : meterBinding(run(), connect, charge);
     },
   ]);
   return overlay(binding, Object.fromEntries(methods));

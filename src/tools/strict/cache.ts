@@ -1,4 +1,4 @@
-import { inPieces } from "../../protocol/http/constant-body.ts";
+import { chunkedBody } from "../../protocol/http/constant-body.ts";
 import { limits } from "./rules.ts";
 
 /** An answer as the cache holds it. */
@@ -105,4 +105,4 @@ async function storedOf(response: Response, now: number): Promise<Stored> {
  * isolate's memory.
  */
 const responseOf = ({ body, status, headers }: Stored): Response =>
-  new Response(body.length === 0 ? null : inPieces(body), { status, headers });
+  new Response(body.length === 0 ? null : chunkedBody(body), { status, headers });

@@ -5,9 +5,9 @@
 import { env as currentEnv, withEnv } from "cloudflare:workers";
 import { isVersionMetadata } from "../../protocol/platform/version.ts";
 import { type Activity, account, overlay } from "./account.ts";
-import { metered } from "./bindings.ts";
+import { meterBinding } from "./bindings.ts";
 import { clearTimer, StrictClock } from "./clock.ts";
-import { failures, limits } from "./rules.ts";
+import { failureMessages, limits } from "./rules.ts";
 
 /** Tells an object the depth of the call that it receives. */
 export const DEPTH_HEADER = "Strict-Depth";
@@ -116,7 +116,7 @@ export class IoContext<E extends object = object> {
     if (isVersionMetadata(binding)) return { ...binding, timestamp: account.updatedAt ?? binding.timestamp };
     const kind = binding.constructor?.name;
     if (kind === "DurableObjectNamespace") return this.#namespace(binding as DurableObjectNamespace);
-    return metered(
+    return meterBinding(
       binding,
       (send) => this.connect("calls", send),
       () => this.#charge("calls"),
@@ -125,10 +125,10 @@ export class IoContext<E extends object = object> {
 
   /**
    * Wraps a namespace. workerd has no jurisdictions, so they are simulated with a prefix on the object's
-   * name, which makes it a different object. `placed` hides that prefix again.
+   * name, which makes it a different object. `withPlacementFields` hides that prefix again.
    */
   #namespace(objects: DurableObjectNamespace, prefix = ""): DurableObjectNamespace {
-    const idFromName = (name: string) => placed(objects.idFromName(prefix + name));
+    const idFromName = (name: string) => withPlacementFields(objects.idFromName(prefix + name));
     const get = (id: DurableObjectId, options?: StubOptions) => this.#stub(objects.get(id, options), options);
     const getByName = (name: string, options?: StubOptions) => get(idFromName(name), options);
     const jurisdiction = (name?: string) => this.#namespace(objects, name ? `jurisdiction=${name}/` : "");
@@ -162,7 +162,7 @@ export class IoContext<E extends object = object> {
 /**
  * Gives the id of an object in a jurisdiction the `name` and the `jurisdiction` that it has on Cloudflare.
  */
-export function placed(id: DurableObjectId): DurableObjectId {
+export function withPlacementFields(id: DurableObjectId): DurableObjectId {
   const [, jurisdiction, name] = /^jurisdiction=([\w-]+)\/(.*)$/s.exec(id.name ?? "") ?? [];
   if (jurisdiction === undefined) return id;
   return Object.defineProperties(id, { jurisdiction: { value: jurisdiction }, name: { value: name } });
@@ -179,7 +179,7 @@ async function travel(stub: DurableObjectStub, request: Request, options?: StubO
     const pauseMs = Math.random() * BACKOFF_MS * 2 ** retries;
     waitedMs += pauseMs;
     if (retries === maxRetries || waitedMs > timeoutMs)
-      throw Object.assign(new Error(failures.dropped), { retryable: true });
+      throw Object.assign(new Error(failureMessages.dropped), { retryable: true });
     await wait(pauseMs);
     account.used.retries += 1;
   }

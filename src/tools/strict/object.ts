@@ -4,8 +4,8 @@
  */
 import { DurableObject } from "cloudflare:workers";
 import { Activity, account, type ObjectPlacement, overlay } from "./account.ts";
-import { DEPTH_HEADER, IoContext, placed } from "./io-context.ts";
-import { failures } from "./rules.ts";
+import { DEPTH_HEADER, IoContext, withPlacementFields } from "./io-context.ts";
+import { failureMessages } from "./rules.ts";
 import { type StorageAccess, strictStorage } from "./storage.ts";
 
 type ObjectClass<E> = new (ctx: DurableObjectState, env: E) => DurableObject<unknown>;
@@ -60,7 +60,7 @@ export function strictObject<E extends object>(Program: ObjectClass<E>): ObjectC
     async #event<T>(billed: number, request: Request | null, handle: Handle<T>): Promise<T> {
       account.used.requests += billed;
       const { updateAt, isMoved } = this.#placement;
-      if (updateAt !== null && updateAt <= performance.now()) this.#instance.abort(failures.updated);
+      if (updateAt !== null && updateAt <= performance.now()) this.#instance.abort(failureMessages.updated);
       if (isMoved) {
         this.#instance = this.#instance.supersede(
           () => new Instance(Program, this.ctx, this.env, this.#placement),
@@ -118,7 +118,7 @@ class Instance<E extends object> {
   supersede(start: () => Instance<E>): Instance<E> {
     for (const socket of this.#real.getWebSockets()) {
       leftSockets.add(socket);
-      if (socket.readyState === WebSocket.OPEN) socket.close(1012, failures.moved);
+      if (socket.readyState === WebSocket.OPEN) socket.close(1012, failureMessages.moved);
     }
     this.#successor = start();
     return this.#successor;
@@ -141,15 +141,15 @@ class Instance<E extends object> {
     const next = this.#successor;
     if (next === null) this.#hasWritten ||= access === "write";
     else if (access !== "select" || next.#hasWritten || next.#successor !== null) {
-      this.abort(failures.moved);
-      throw new Error(failures.moved);
+      this.abort(failureMessages.moved);
+      throw new Error(failureMessages.moved);
     }
   }
 
   #state(placement: ObjectPlacement): DurableObjectState {
     const real = this.#real;
     return overlay(real, {
-      id: placed(real.id),
+      id: withPlacementFields(real.id),
       storage: strictStorage(real.storage, placement, (access) => this.#touch(access)),
       abort: this.abort.bind(this),
       waitUntil: (work: Promise<unknown>) => real.waitUntil(this.#activity.until(work)),

@@ -4,7 +4,7 @@
  */
 
 /** What Cloudflare bills an account for. */
-export interface Billed {
+export interface BilledAmounts {
   readonly workerRequests: number;
   /** Requests to objects, and alarms. 20 WebSocket messages count as one request. */
   readonly requests: number;
@@ -16,7 +16,7 @@ export interface Billed {
 }
 
 /** What has happened since the runtime started, or since its day began. */
-export interface BilledUsage extends Billed {
+export interface BilledUsage extends BilledAmounts {
   /** The written rows that are new. */
   readonly rowsInserted: number;
   /** The longest chain of calls. The Worker's call to an object has depth 1. */
@@ -36,7 +36,7 @@ export interface Conditions {
   /** The default is `paid`. */
   readonly plan?: "free" | "paid";
   /** Replaces amounts of the plan's daily budget. */
-  readonly budget?: Partial<Billed>;
+  readonly budget?: Partial<BilledAmounts>;
   /** The size at which the database of an object is full. */
   readonly objectBytes?: number;
   /** The size of all databases together at which every one of them is full. */
@@ -51,7 +51,7 @@ export interface Conditions {
 /** The memory that is billed for an object. */
 export const OBJECT_GB = 0.128;
 
-export const freeDay: Billed = {
+export const freeDailyLimits: BilledAmounts = {
   workerRequests: 100_000,
   requests: 100_000,
   rowsRead: 5_000_000,
@@ -60,7 +60,7 @@ export const freeDay: Billed = {
 };
 
 export interface CloudflarePlan {
-  readonly budget: Partial<Billed>;
+  readonly budget: Partial<BilledAmounts>;
   /** Subrequests of one invocation to the internet. */
   readonly fetches: number;
   /** Subrequests of one invocation to objects, R2, KV, D1 and other Workers. */
@@ -69,7 +69,7 @@ export interface CloudflarePlan {
 }
 
 export const plans: Readonly<Record<"free" | "paid", CloudflarePlan>> = {
-  free: { budget: freeDay, fetches: 50, calls: 1_000, accountBytes: 5e9 },
+  free: { budget: freeDailyLimits, fetches: 50, calls: 1_000, accountBytes: 5e9 },
   paid: { budget: {}, fetches: 10_000, calls: 10_000, accountBytes: Number.POSITIVE_INFINITY },
 };
 
@@ -93,7 +93,7 @@ const tooMany = (what: string): string =>
 const exceeded = (what: string): string => `Exceeded allowed ${what} in Durable Objects free tier.`;
 
 /** The platform's message for each rule. */
-export const refusals = {
+export const refusalMessages = {
   depth:
     "Subrequest depth limit exceeded. This request recursed through Workers too many times. This can " +
     "happen e.g. if you have a Worker or Durable Object that calls other Workers or objects recursively.",
@@ -113,10 +113,10 @@ export const refusals = {
   runningAlarm: "An alarm was set to the time of the running alarm, so it will never fire.",
 } as const;
 
-export type Rule = keyof typeof refusals;
+export type Rule = keyof typeof refusalMessages;
 
 /** The platform's message for each fault that no program causes. */
-export const failures = {
+export const failureMessages = {
   dropped: "Network connection lost.",
   overloaded: "Durable Object is overloaded. Too many requests queued.",
   updated: "Durable Object reset because its code was updated.",

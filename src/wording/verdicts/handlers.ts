@@ -1,7 +1,7 @@
 /** The verdicts on handlers. */
 import type { HandlerSummary } from "../../client/handler-status.ts";
-import { heldBackText, overdueTimerText, STRANDED, slowLogText } from "../handlers.ts";
-import { count, span } from "../text.ts";
+import { heldBackText, overdueTimerText, STRANDED_TEXT, slowLogText } from "../handlers.ts";
+import { formatCount, formatDuration } from "../text.ts";
 import type { VerdictDraft } from "./kinds.ts";
 
 /** A handler gets a warning once a record has waited this long for it. */
@@ -32,14 +32,14 @@ const checks: readonly Check[] = [
       advice: "Wait for the deployment to end, or declare it in the Worker that exports the objects.",
     },
   // Each rollout of a new version can cause this for a moment, so it alone needs no operator.
-  ({ stranded }) => stranded !== null && { kind: "handler-blocked", text: STRANDED, advice: stranded },
+  ({ stranded }) => stranded !== null && { kind: "handler-blocked", text: STRANDED_TEXT, advice: stranded },
   ({ name, status, stoppedLogs, lastError }) =>
     stoppedLogs > 0 &&
     status !== "paused" && {
       kind: "handler-stopped",
       mustAct: true,
       log: lastError?.retryAt === null ? lastError.log : undefined,
-      text: `has stopped in ${count(stoppedLogs, "log")}`,
+      text: `has stopped in ${formatCount(stoppedLogs, "log")}`,
       advice: see("why", name),
     },
   ({ name, status, failingLogs, lastError, lagAgeMs }) =>
@@ -48,7 +48,7 @@ const checks: readonly Check[] = [
       kind: "handler-failing",
       mustAct: lagAgeMs > STUCK_MS,
       log: lastError?.retryAt ? lastError.log : undefined,
-      text: `is failing in ${count(failingLogs, "log")}, and keeps trying`,
+      text: `is failing in ${formatCount(failingLogs, "log")}, and keeps trying`,
       advice: see("why", name),
     },
   ({ name, status, lagAgeMs, slowLog }) =>
@@ -57,7 +57,7 @@ const checks: readonly Check[] = [
       kind: "handler-behind",
       mustAct: lagAgeMs > STUCK_MS,
       log: slowLog?.name,
-      text: `is ${span(lagAgeMs)} behind`,
+      text: `is ${formatDuration(lagAgeMs)} behind`,
       advice: slowLog ? `${slowLogText(slowLog)}.` : see("where", name),
     },
   (handler) => handler.heldBack?.refusesAppends === false && heldRetention(handler),
@@ -73,7 +73,7 @@ const checks: readonly Check[] = [
   ({ name, deadLetters }) =>
     deadLetters > 0 && {
       kind: "dead-letters",
-      text: `has ${count(deadLetters, "dead letter")} to retry or dismiss`,
+      text: `has ${formatCount(deadLetters, "dead letter")} to retry or dismiss`,
       advice: `See them: \`timberline handlers dead-letters ${name}\`.`,
     },
 ];

@@ -4,7 +4,7 @@ import type { ClusterVerdict, VerdictKind } from "../../client/verdict.ts";
 export type VerdictDraft = Pick<ClusterVerdict, "kind" | "text" | "advice"> & Partial<ClusterVerdict>;
 
 /** A shard that takes no appends, and has no way around that. */
-export const outage = { level: "down", mustAct: true } as const;
+export const outageFields = { level: "down", mustAct: true } as const;
 
 export const SEE_LOG = "Check the Worker's log in the Cloudflare dashboard.";
 

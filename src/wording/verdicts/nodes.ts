@@ -1,7 +1,6 @@
 /** The verdicts on single members. */
 import type { ClusterMember, ShardSummary } from "../../client/cluster-status.ts";
 import {
-  idsOf,
   isBehind,
   isFaulty,
   isUnstarted,
@@ -9,11 +8,12 @@ import {
   keepsCrashing,
   keepsThrowing,
   lostQuorum,
+  memberIds,
   nodeList,
-  nodeListWith,
+  nodeSentence,
   type ShardWording,
 } from "../members.ts";
-import { count, size } from "../text.ts";
+import { formatBytes, formatCount } from "../text.ts";
 import { SEE_LOG, type VerdictDraft } from "./kinds.ts";
 
 const symptoms = {
@@ -41,7 +41,7 @@ export function* nodeVerdicts(shard: ShardSummary, ofShard: ShardWording): Gener
   if (configuration !== null && !lostQuorum(shard, (member) => !isUp(member)))
     yield* absences(members, wording);
   yield* handicaps(members.filter(takesPart), wording);
-  yield* about(
+  yield* verdictForMembers(
     members,
     ({ receivedDamage }) => receivedDamage,
     (nodes) => ({
@@ -50,7 +50,7 @@ export function* nodeVerdicts(shard: ShardSummary, ofShard: ShardWording): Gener
       advice: wording.hasDispute ? REPLACE_NONE : "If that happens again, replace the leader.",
     }),
   );
-  yield* about(
+  yield* verdictForMembers(
     members,
     ({ archiveFailing }) => archiveFailing,
     () => ({
@@ -66,17 +66,17 @@ const takesPart = (member: ClusterMember): boolean =>
   !member.cutOff && (isUp(member) || (member.sickness ?? member.catchUp) !== undefined);
 
 /** One verdict for all members that have a fault, or none. */
-export function about(
+export function verdictForMembers(
   members: readonly ClusterMember[],
   hasFault: (member: ClusterMember) => boolean | undefined,
   describe: (nodes: readonly ClusterMember[]) => VerdictDraft,
 ): readonly VerdictDraft[] {
   const nodes = members.filter(hasFault);
-  return nodes.length === 0 ? [] : [{ ...describe(nodes), nodes: idsOf(nodes) }];
+  return nodes.length === 0 ? [] : [{ ...describe(nodes), nodes: memberIds(nodes) }];
 }
 
 /** Why one of these members is unreachable, in brackets. It shows the error of a node that can't start. */
-export function errorOf(members: readonly ClusterMember[]): string {
+export function unreachableReason(members: readonly ClusterMember[]): string {
   const error = members.find((member) => member.error !== undefined)?.error;
   return error === undefined ? "" : ` (${error})`;
 }
@@ -85,8 +85,8 @@ const replaceAdvice = ([first]: readonly ClusterMember[], { flag, hasDispute }: 
   hasDispute ? REPLACE_NONE : `If this persists, run \`timberline members replace ${first?.id}${flag}\`.`;
 
 function crashes(shard: ShardSummary, wording: NodeWording): readonly VerdictDraft[] {
-  return about(shard.members, keepsCrashing, (nodes) => {
-    const times = count(
+  return verdictForMembers(shard.members, keepsCrashing, (nodes) => {
+    const times = formatCount(
       nodes.reduce((sum, { crashes }) => sum + (crashes?.count ?? 0), 0),
       "time",
     );
@@ -99,7 +99,7 @@ function crashes(shard: ShardSummary, wording: NodeWording): readonly VerdictDra
       level: throws && hasNoMajority ? "down" : "warning",
       mustAct: throws,
       text:
-        `${nodeListWith(nodes, "keeps", "keep")} crashing, ${times} in the last minute ` +
+        `${nodeSentence(nodes, "keeps", "keep")} crashing, ${times} in the last minute ` +
         `(${errors || "restarted by the platform"}).`,
       advice: `${SEE_LOG} ${step}`,
     };
@@ -109,7 +109,7 @@ function crashes(shard: ShardSummary, wording: NodeWording): readonly VerdictDra
 /** Nothing is replaced automatically, because two nodes with a bad build could outvote the right one. */
 function* differences(members: readonly ClusterMember[], { flag }: ShardWording): Generator<VerdictDraft> {
   const alarm = { kind: "replicas-differ", mustAct: true } as const;
-  yield* about(
+  yield* verdictForMembers(
     members,
     ({ diverged }) => diverged,
     (nodes) => ({
@@ -134,7 +134,7 @@ function* differences(members: readonly ClusterMember[], { flag }: ShardWording)
 }
 
 function disputedAmong(members: readonly ClusterMember[]): readonly ClusterMember[] {
-  const blamed = idsOf(members.filter(({ diverged }) => diverged));
+  const blamed = memberIds(members.filter(({ diverged }) => diverged));
   return members.filter(
     ({ diverged, differsFrom = [] }) => !diverged && differsFrom.some((id) => !blamed.includes(id)),
   );
@@ -142,31 +142,31 @@ function disputedAmong(members: readonly ClusterMember[]): readonly ClusterMembe
 
 /** The members that take no part. */
 function* absences(members: readonly ClusterMember[], wording: NodeWording): Generator<VerdictDraft> {
-  yield* about(members, isFaulty, (nodes) => ({
+  yield* verdictForMembers(members, isFaulty, (nodes) => ({
     kind: "node-faulty",
     text: `The storage of ${nodeList(nodes)} is lost or damaged.`,
     advice: `The ${wording.noun} replaces such nodes automatically.`,
   }));
-  yield* about(
+  yield* verdictForMembers(
     members,
     (member) => member.state === "unreachable" && !takesPart(member),
     (nodes) => ({
       kind: "node-down",
-      text: `${nodeList(nodes)} can't be reached${errorOf(nodes)}.`,
+      text: `${nodeList(nodes)} can't be reached${unreachableReason(nodes)}.`,
       advice: replaceAdvice(nodes, wording),
     }),
   );
-  yield* about(members, isUnstarted, (nodes) => ({
+  yield* verdictForMembers(members, isUnstarted, (nodes) => ({
     kind: "node-down",
-    text: `${nodeListWith(nodes, "has", "have")} not started.`,
+    text: `${nodeSentence(nodes, "has", "have")} not started.`,
     advice: replaceAdvice(nodes, wording),
   }));
-  yield* about(
+  yield* verdictForMembers(
     members,
     (one) => one.state === "started" && one.cutOff && !keepsThrowing(one),
     (nodes) => ({
       kind: "node-cut-off",
-      text: `${nodeListWith(nodes, "is", "are")} running, but cut off from the leader.`,
+      text: `${nodeSentence(nodes, "is", "are")} running, but cut off from the leader.`,
       advice: replaceAdvice(nodes, wording),
     }),
   );
@@ -190,16 +190,16 @@ function* handicaps(members: readonly ClusterMember[], wording: NodeWording): Ge
         nodes: [id],
         text:
           `${nodeList([member])} is catching up from ${catchUp.by === "log" ? "the log" : "a snapshot"}: ` +
-          `${size(catchUp.doneBytes)} done, about ${size(catchUp.leftBytes)} to go.`,
+          `${formatBytes(catchUp.doneBytes)} done, about ${formatBytes(catchUp.leftBytes)} to go.`,
         advice: "Wait for it.",
       };
   }
-  yield* about(
+  yield* verdictForMembers(
     members,
     (member) => isBehind(member) && member.catchUp === undefined,
     (nodes) => ({
       kind: "node-catching-up",
-      text: `${nodeListWith(nodes, "is", "are")} far behind and still catching up.`,
+      text: `${nodeSentence(nodes, "is", "are")} far behind and still catching up.`,
       advice: replaceAdvice(nodes, wording),
     }),
   );

@@ -1,19 +1,19 @@
 /** The verdicts on a shard as a whole: its majority, its leader, its configuration and its splits. */
 import type { ClusterMember, ShardSummary } from "../../client/cluster-status.ts";
 import {
-  idsOf,
   isFaulty,
   isUnstarted,
   isUp,
   keepsCrashing,
   lostQuorum,
+  memberIds,
   nodeList,
-  nodeListWith,
+  nodeSentence,
   type ShardWording,
 } from "../members.ts";
-import { cannotSplit, stuckSplit } from "../splits.ts";
-import { outage, SEE_LOG, type VerdictDraft } from "./kinds.ts";
-import { errorOf } from "./nodes.ts";
+import { explainNoSplit, explainStuckSplit } from "../splits.ts";
+import { outageFields, SEE_LOG, type VerdictDraft } from "./kinds.ts";
+import { unreachableReason } from "./nodes.ts";
 
 /** More recent elections than this get a warning. */
 const ELECTIONS_MAX = 3;
@@ -24,7 +24,7 @@ export function* shardVerdicts(shard: ShardSummary, { noun, flag }: ShardWording
   const { configuration, members, split, overload, erasure } = shard;
   const unavailability =
     afterRollback(withoutMajority(shard)) ?? (shard.leader === null ? leaderless(shard) : null);
-  if (unavailability !== null) yield { ...unavailability, ...outage };
+  if (unavailability !== null) yield { ...unavailability, ...outageFields };
 
   const elections = Math.max(0, ...members.map(({ recentElections = 0 }) => recentElections));
   if (elections > ELECTIONS_MAX)
@@ -56,9 +56,9 @@ export function* shardVerdicts(shard: ShardSummary, { noun, flag }: ShardWording
       advice: `It can't be read, and the other nodes remove it by ${new Date(until).toISOString()}.`,
     };
   }
-  const stuck = split && stuckSplit(split);
+  const stuck = split && explainStuckSplit(split);
   if (stuck) yield { kind: "split-stuck", mustAct: true, ...stuck };
-  if (overload) yield { kind: "cannot-split", ...cannotSplit(overload) };
+  if (overload) yield { kind: "cannot-split", ...explainNoSplit(overload) };
 }
 
 /**
@@ -75,15 +75,15 @@ function withoutMajority(shard: ShardSummary): VerdictDraft | null {
   if (storageLost)
     return {
       kind: "majority-lost",
-      nodes: idsOf(members),
+      nodes: memberIds(members),
       text: "All nodes have lost their storage, so waiting does not help.",
       advice: "salvage the other shards, or restore a backup: see `timberline backup --help`.",
     };
   if (configuration === null)
     return {
       kind: "no-majority",
-      nodes: idsOf(members),
-      text: `No node answers${errorOf(members)}.`,
+      nodes: memberIds(members),
+      text: `No node answers${unreachableReason(members)}.`,
       advice: "check Cloudflare's status page, and the Worker's log in the Cloudflare dashboard.",
     };
   const voters = lostQuorum(shard, (member) => !isUp(member));
@@ -98,8 +98,8 @@ function tooFewOf(voters: readonly ClusterMember[]): VerdictDraft {
   const needed = Math.floor(voters.length / 2) + 1;
   const text =
     `Only ${answering} of ${voters.length} nodes ${answering === 1 ? "answers" : "answer"}, ` +
-    `and it takes ${needed} to append or to read${errorOf(silent)}.`;
-  const nodes = idsOf(silent);
+    `and it takes ${needed} to append or to read${unreachableReason(silent)}.`;
+  const nodes = memberIds(silent);
   if (answering + recoverable.length >= needed) {
     const they = recoverable.length === 1 ? "it is" : "they are";
     const advice = `wait for ${nodeList(recoverable)}; only if ${they} lost for good, ${SALVAGE}.`;
@@ -120,7 +120,7 @@ function leaderless(shard: ShardSummary): VerdictDraft {
 
 function whyLeaderless({ members, term }: ShardSummary): string {
   const waiting = members.filter(isUnstarted);
-  if (waiting.length > 0) return `${nodeListWith(waiting, "has", "have")} not started yet`;
+  if (waiting.length > 0) return `${nodeSentence(waiting, "has", "have")} not started yet`;
   if (members.some(({ storageExhausted }) => storageExhausted)) return "nodes are out of storage";
   if (members.some(keepsCrashing)) return "nodes keep crashing";
   if (members.some((one) => one.role === "leader" && one.asleep && one.term === term))

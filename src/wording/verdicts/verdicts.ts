@@ -7,10 +7,10 @@
  */
 import type { BackupStatus } from "../../client/cluster-status.ts";
 import type { ClusterVerdict } from "../../client/verdict.ts";
-import { type ClusterFacts, hasOneNode, shardsIn, wordingOf } from "../members.ts";
-import { span, visible } from "../text.ts";
+import { type ClusterFacts, hasOneNode, reportedShards, shardWordingOf } from "../members.ts";
+import { formatDuration, sanitizeText } from "../text.ts";
 import { handlerVerdicts } from "./handlers.ts";
-import { outage, runbooks, SEE_LOG, type VerdictDraft, verdictKinds } from "./kinds.ts";
+import { outageFields, runbooks, SEE_LOG, type VerdictDraft, verdictKinds } from "./kinds.ts";
 import { nodeVerdicts } from "./nodes.ts";
 import { shardVerdicts } from "./shard.ts";
 import { writeVerdicts } from "./writes.ts";
@@ -25,12 +25,13 @@ function* draftsIn(status: ClusterFacts): Generator<VerdictDraft> {
   // Every node looks down then, and the advice to replace it would be wrong.
   if (accountLimit !== undefined) {
     const advice = "No node is lost, and the cluster will then recover automatically.";
-    yield { kind: "account-limit", ...outage, text: accountLimit.detail, advice };
+    yield { kind: "account-limit", ...outageFields, text: accountLimit.detail, advice };
     return;
   }
-  for (const shard of shardsIn(status))
+  for (const shard of reportedShards(status))
     for (const check of [shardVerdicts, nodeVerdicts, writeVerdicts])
-      for (const verdict of check(shard, wordingOf(status, shard.id))) yield { ...verdict, shard: shard.id };
+      for (const verdict of check(shard, shardWordingOf(status, shard.id)))
+        yield { ...verdict, shard: shard.id };
   yield* partlyGrown(status);
   for (const handler of handlers) yield* handlerVerdicts(handler);
   if (backup !== undefined) yield* backupVerdicts(backup);
@@ -44,7 +45,7 @@ function toVerdict({
   nodes = [],
   ...rest
 }: VerdictDraft): ClusterVerdict {
-  const text = visible(rest.text.charAt(0).toUpperCase() + rest.text.slice(1));
+  const text = sanitizeText(rest.text.charAt(0).toUpperCase() + rest.text.slice(1));
   return {
     kind,
     level,
@@ -52,7 +53,7 @@ function toVerdict({
     nodes,
     ...rest,
     text,
-    advice: visible(rest.advice),
+    advice: sanitizeText(rest.advice),
     runbook: runbooks[kind],
   };
 }
@@ -64,9 +65,9 @@ const worstFirst = (a: ClusterVerdict, b: ClusterVerdict): number =>
 
 /** A single node is a valid setup. But if other shards have more, growing the cluster stopped halfway. */
 function* partlyGrown(status: ClusterFacts): Generator<VerdictDraft> {
-  const grown = shardsIn(status).find((shard) => shard.configuration !== null && !hasOneNode(shard));
+  const grown = reportedShards(status).find((shard) => shard.configuration !== null && !hasOneNode(shard));
   if (grown === undefined) return;
-  for (const { id } of shardsIn(status).filter(hasOneNode))
+  for (const { id } of reportedShards(status).filter(hasOneNode))
     yield {
       kind: "too-few-nodes",
       shard: id,
@@ -76,7 +77,8 @@ function* partlyGrown(status: ClusterFacts): Generator<VerdictDraft> {
 }
 
 function* backupVerdicts({ state, ageMs, error }: BackupStatus): Generator<VerdictDraft> {
-  const last = ageMs === null ? "None has succeeded yet." : `The last good one is ${span(ageMs)} old.`;
+  const last =
+    ageMs === null ? "None has succeeded yet." : `The last good one is ${formatDuration(ageMs)} old.`;
   if (state === "failed")
     yield {
       kind: "backup-failed",

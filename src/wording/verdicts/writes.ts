@@ -3,9 +3,9 @@
  * on the moment, so they are judged by what the nodes have answered lately.
  */
 import type { ClusterMember, RefusedWrites, ShardSummary } from "../../client/cluster-status.ts";
-import { idsOf, nodeList, type ShardWording, storageShare } from "../members.ts";
-import { outage, SEE_LOG, type VerdictDraft } from "./kinds.ts";
-import { about } from "./nodes.ts";
+import { memberIds, nodeList, type ShardWording, storageUsedFraction } from "../members.ts";
+import { outageFields, SEE_LOG, type VerdictDraft } from "./kinds.ts";
+import { verdictForMembers } from "./nodes.ts";
 
 /** Above this share of its storage, a node is nearly full. */
 const STORAGE_SHARE_MAX = 0.8;
@@ -67,9 +67,9 @@ export function* writeVerdicts(shard: ShardSummary, wording: ShardWording): Gene
   const held = exhausted(shard, wording) ?? heldByLeader(shard, wording);
   if (held !== null) yield held;
   if (held?.kind !== "storage-full")
-    yield* about(
+    yield* verdictForMembers(
       members,
-      (member) => (storageShare(member) ?? 0) > STORAGE_SHARE_MAX,
+      (member) => (storageUsedFraction(member) ?? 0) > STORAGE_SHARE_MAX,
       (nodes) => ({
         kind: "storage-nearly-full",
         mustAct: true,
@@ -106,7 +106,7 @@ function heldByLeader(shard: ShardSummary, wording: ShardWording): VerdictDraft 
   return { kind: "writes-refused", level: "down", mustAct, reason, text, advice };
 }
 
-const storageIsFull = { kind: "storage-full", reason: "storage-full", ...outage } as const;
+const storageIsFull = { kind: "storage-full", reason: "storage-full", ...outageFields } as const;
 
 function exhausted({ members, leader }: ShardSummary, { noun }: ShardWording): VerdictDraft | null {
   const nodes = members.filter(({ storageExhausted }) => storageExhausted);
@@ -119,14 +119,14 @@ function exhausted({ members, leader }: ShardSummary, { noun }: ShardWording): V
       ? "If this persists, free up other storage in the account or upgrade your plan."
       : `The ${noun} refuses records and new logs, but serves other requests. ` +
         "Delete or trim logs, or upgrade your plan.";
-  return { ...storageIsFull, nodes: idsOf(nodes), text, advice };
+  return { ...storageIsFull, nodes: memberIds(nodes), text, advice };
 }
 
 function full(members: readonly ClusterMember[], { noun }: ShardWording): VerdictDraft {
-  const most = Math.max(...members.map((member) => storageShare(member) ?? 0));
-  const nodes = members.filter((member) => (storageShare(member) ?? 0) >= most - FULL_SHARE_SPREAD);
+  const most = Math.max(...members.map((member) => storageUsedFraction(member) ?? 0));
+  const nodes = members.filter((member) => (storageUsedFraction(member) ?? 0) >= most - FULL_SHARE_SPREAD);
   const text =
     `The storage of ${nodeList(nodes)} is full, so the ${noun} refuses records and new logs, but ` +
     "serves other requests.";
-  return { ...storageIsFull, nodes: idsOf(nodes), text, advice: MAKE_ROOM };
+  return { ...storageIsFull, nodes: memberIds(nodes), text, advice: MAKE_ROOM };
 }

@@ -4,11 +4,11 @@ import type { Context, Hono } from "hono";
 import { TrieRouter } from "hono/router/trie-router";
 import { getPath } from "hono/utils/url";
 import { ProblemError, problemResponse } from "../../protocol/http/problem.ts";
-import { type Env, prefixOf } from "../../protocol/platform/env.ts";
+import { basePathOf, type Env } from "../../protocol/platform/env.ts";
 import type { Api } from "../../routing/context.ts";
-import { ApiApp, routesIn, routesWith } from "../http/api-app.ts";
+import { ApiApp, layerModuleRoutes, moduleRoutes } from "../http/api-app.ts";
 import { methodsAt } from "../http/cross-origin.ts";
-import { aroundRoutes, onError } from "../http/middleware.ts";
+import { commonMiddleware, onError } from "../http/middleware.ts";
 import type { AppEnv } from "../http/request-context.ts";
 import * as backup from "./backup/backup.ts";
 import * as backupHold from "./backup/backup-hold.ts";
@@ -37,7 +37,7 @@ const CLUSTER = "/v1/cluster";
 
 /** The routes, in the order of the OpenAPI document. */
 const modules = (layer: LayerApi) => [
-  routesIn(logs, "logs", {
+  moduleRoutes(logs, "logs", {
     createLog: `put ${LOG}`,
     headLog: `head ${LOG}`,
     describeLog: `get ${LOG}`,
@@ -47,65 +47,65 @@ const modules = (layer: LayerApi) => [
     closeLog: `post ${LOG}/close`,
     deleteLog: `delete ${LOG}`,
   }),
-  routesIn(erase, "logs", { eraseLogs: "post /v1/erase" }),
-  routesIn(appSnapshot, "logs", {
+  moduleRoutes(erase, "logs", { eraseLogs: "post /v1/erase" }),
+  moduleRoutes(appSnapshot, "logs", {
     putSnapshot: `put ${LOG}/snapshot`,
     getSnapshot: `get ${LOG}/snapshot`,
     deleteSnapshot: `delete ${LOG}/snapshot`,
   }),
-  routesIn({ appendRecords }, "records", { appendRecords: `post ${LOG}/records` }),
-  routesIn({ ingestRecords }, "records", { ingestRecords: `post ${LOG}/ingest` }),
-  routesIn({ readRecords }, "records", { readRecords: `get ${LOG}/records` }),
-  routesIn(exporting, "records", { exportRecords: `get ${LOG}/export` }),
-  routesIn(openSession, "records", { openSession: "get /v1/sessions" }),
-  routesIn(consumers, "consumers", {
+  moduleRoutes({ appendRecords }, "records", { appendRecords: `post ${LOG}/records` }),
+  moduleRoutes({ ingestRecords }, "records", { ingestRecords: `post ${LOG}/ingest` }),
+  moduleRoutes({ readRecords }, "records", { readRecords: `get ${LOG}/records` }),
+  moduleRoutes(exporting, "records", { exportRecords: `get ${LOG}/export` }),
+  moduleRoutes(openSession, "records", { openSession: "get /v1/sessions" }),
+  moduleRoutes(consumers, "consumers", {
     putConsumer: `put ${LOG}/consumers/{consumer}`,
     getConsumer: `get ${LOG}/consumers/{consumer}`,
     listConsumers: `get ${LOG}/consumers`,
     deleteConsumer: `delete ${LOG}/consumers/{consumer}`,
   }),
   ...layer.routes,
-  routesWith(layer.status, status, "cluster", {
+  layerModuleRoutes(layer.status, status, "cluster", {
     clusterStatus: `get ${CLUSTER}`,
   }),
-  routesIn(leadership, "cluster", {
+  moduleRoutes(leadership, "cluster", {
     transferLeadership: `post ${CLUSTER}/leader`,
     abortNode: "post /v1/local/nodes/{id}/abort",
   }),
-  routesIn(comparison, "cluster", {
+  moduleRoutes(comparison, "cluster", {
     compareReplicas: `post ${CLUSTER}/comparisons`,
   }),
-  routesIn(members, "cluster", {
+  moduleRoutes(members, "cluster", {
     changeMembers: `post ${CLUSTER}/members`,
   }),
-  routesIn(splits, "cluster", {
+  moduleRoutes(splits, "cluster", {
     splitShard: `post ${CLUSTER}/shards/{shard}/splits`,
     cancelSplit: `delete ${CLUSTER}/shards/{shard}/splits/{into}`,
   }),
-  routesIn(tenants, "cluster", {
+  moduleRoutes(tenants, "cluster", {
     listTenants: `get ${CLUSTER}/tenants`,
     getTenant: `get ${CLUSTER}/tenants/{prefix}`,
     limitTenant: `put ${CLUSTER}/tenants/{prefix}/limits`,
   }),
-  routesIn(backup, "cluster", { backupCluster: `get ${CLUSTER}/backup` }),
-  routesIn(backupHold, "cluster", {
+  moduleRoutes(backup, "cluster", { backupCluster: `get ${CLUSTER}/backup` }),
+  moduleRoutes(backupHold, "cluster", {
     holdOutputs: `post ${CLUSTER}/backup/hold`,
     releaseOutputs: `post ${CLUSTER}/backup/release`,
   }),
-  routesWith(layer.restore, restore, "cluster", {
+  layerModuleRoutes(layer.restore, restore, "cluster", {
     restoreLogs: `post ${CLUSTER}/restore`,
   }),
-  routesIn(purge, "cluster", { purgeCluster: `post ${CLUSTER}/purge` }),
-  routesWith(layer.status, metrics, "health", { metrics: "get /metrics" }),
+  moduleRoutes(purge, "cluster", { purgeCluster: `post ${CLUSTER}/purge` }),
+  layerModuleRoutes(layer.status, metrics, "health", { metrics: "get /metrics" }),
 ];
 
 /** The routes of the native HTTP API that the client uses. `createWholeApp` adds all others. */
 export function createApp(api: Api, layer: LayerApi): ApiApp {
   // Hono's default router builds itself in the first request, and stays broken if that one is stopped.
   const app = new ApiApp({ getPath: pathBelowMount, router: new TrieRouter() });
-  app.use(aroundRoutes(app, api));
+  app.use(commonMiddleware(app, api));
   for (const addTo of modules(layer)) addTo(app, api);
-  app.notFound((c) => problemResponse(notFound(app, c), prefixOf(c.env)));
+  app.notFound((c) => problemResponse(notFound(app, c), basePathOf(c.env)));
   app.onError(onError);
   return app;
 }
@@ -124,7 +124,7 @@ const PATH_LENGTH_MAX = 2_000;
  */
 function notFound(app: Hono<AppEnv>, c: Context<AppEnv>): ProblemError {
   const { path, method } = c.req;
-  const prefix = prefixOf(c.env);
+  const prefix = basePathOf(c.env);
   const supported = methodsAt(app, path);
   if (supported.length > 0 && !supported.includes(method)) {
     const allow = supported.join(", ");

@@ -2,7 +2,7 @@
 // a metadata entry of that log. Only the leader decides whether a lease has expired, by its own clock.
 
 import { LEASE_MS_MAX } from "../../log/limits.ts";
-import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../../log/metadata.ts";
+import { CONSUMER_PREFIX, consumerKey, toConsumerOffset } from "../../log/metadata.ts";
 import type { ConsumerOffset } from "../../log/outcome.ts";
 import type { MetadataEntry } from "../../log/view.ts";
 import {
@@ -18,19 +18,25 @@ import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import type { MetadataQuery } from "../../protocol/transport/requests.ts";
 import {
-  ask,
-  execute,
+  executeCommand,
   type Freshness,
   fetchDescription,
-  found,
-  newest,
+  linearizableRead,
   notOlderThan,
+  queryLog,
   type RequestContext,
+  requireLogFound,
 } from "../../routing/context.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
-import { json, noLog, noWrite, queryWith, route } from "../http/api-route.ts";
-import { cursorOf, cursorOutput, listQuery } from "../http/query-and-headers.ts";
-import { header } from "../reading/page-header-docs.ts";
+import {
+  jsonResponseDoc,
+  missingLogProblems,
+  queryWithTimeout,
+  route,
+  writeProblems,
+} from "../http/api-route.ts";
+import { cursorOutput, encodeListCursor, listQuery } from "../http/query-and-headers.ts";
+import { headerDoc } from "../reading/page-header-docs.ts";
 
 /** The body that moves, leases or releases a consumer. */
 const consumerInput = z
@@ -65,7 +71,7 @@ const consumerInput = z
     ({ lease, holder }) => lease === undefined || holder === undefined,
     "accepts lease or holder, not both",
   )
-  .meta({ ...z.named("ConsumerInput"), example: { lease: { holder: "worker-1", ttl_ms: 30000 } } });
+  .meta({ ...z.openApiName("ConsumerInput"), example: { lease: { holder: "worker-1", ttl_ms: 30000 } } });
 
 /** The version of a consumer that a write expects. */
 const versionHeaders = z.object({
@@ -114,7 +120,7 @@ export const consumerOutput = z
       .nullable()
       .describe("The lease, if there is one. An expired lease is shown until the next write."),
   })
-  .meta({ ...z.named("Consumer"), example });
+  .meta({ ...z.openApiName("Consumer"), example });
 
 type ConsumerOutput = z.infer<typeof consumerOutput>;
 
@@ -127,13 +133,13 @@ function consumerOf(name: string, { position, version, lease }: ConsumerOffset):
 
 /** The consumer in one of a log's metadata entries. */
 function entryOutput(entry: MetadataEntry): ConsumerOutput {
-  return consumerOf(entry.key.slice(CONSUMER_PREFIX.length), consumerIn(entry));
+  return consumerOf(entry.key.slice(CONSUMER_PREFIX.length), toConsumerOffset(entry));
 }
 
 /** Documents the answer of a route for one consumer. */
 const consumerAnswer = (description: string) => ({
-  ...json(description, consumerOutput),
-  headers: { ETag: header("string", "The version, for `If-Match` of the next write.") },
+  ...jsonResponseDoc(description, consumerOutput),
+  headers: { ETag: headerDoc("string", "The version, for `If-Match` of the next write.") },
 });
 
 /** `PUT …/logs/{log}/consumers/{consumer}`. */
@@ -145,7 +151,7 @@ export const putConsumer = route({
     "expires, the holder must acquire it again to move the position. Send `If-Match` when you do, " +
     "because another client may have moved the position since.",
   allows: "append",
-  problems: [...noWrite, "not-found", "lease-held", "version-mismatch", "beyond-tail"],
+  problems: [...writeProblems, "not-found", "lease-held", "version-mismatch", "beyond-tail"],
   params: consumerParams,
   headers: versionHeaders,
   body: consumerInput,
@@ -158,7 +164,7 @@ export const putConsumer = route({
       leaseMs: lease?.ttl_ms ?? null,
       expectedVersion: expectedVersion(headers),
     };
-    const outcome = await execute(await context(), { kind: "consumer", name, consumer, ...change });
+    const outcome = await executeCommand(await context(), { kind: "consumer", name, consumer, ...change });
     if (outcome.consumer === null) throw consumerNotFound(name, consumer);
     return c.json(consumerOf(consumer, outcome.consumer), 200, { ETag: versionTag(outcome.consumer) });
   },
@@ -168,7 +174,7 @@ export const putConsumer = route({
 export const getConsumer = route({
   summary: "Get a consumer's position and lease",
   allows: "read",
-  problems: [...noLog, "not-found"],
+  problems: [...missingLogProblems, "not-found"],
   params: consumerParams,
   query: z.strictObject(consistencyQuery),
   responses: { 200: consumerAnswer("The consumer.") },
@@ -180,16 +186,16 @@ export const getConsumer = route({
 
 const consumersOutput = z
   .object({ consumers: z.array(consumerOutput), cursor: cursorOutput })
-  .meta({ ...z.named("Consumers"), example: { consumers: [example], cursor: null } });
+  .meta({ ...z.openApiName("Consumers"), example: { consumers: [example], cursor: null } });
 
 /** `GET …/logs/{log}/consumers`. */
 export const listConsumers = route({
   summary: "List a log's consumers",
   allows: "read",
-  problems: noLog,
+  problems: missingLogProblems,
   params: logParams,
   query: z.strictObject({ ...consistencyQuery, ...listQuery("consumers", consumerName) }),
-  responses: { 200: json("Consumers, in the order of their names.", consumersOutput) },
+  responses: { 200: jsonResponseDoc("Consumers, in the order of their names.", consumersOutput) },
   async handle({ c, params, query: { limit, cursor, ...options }, context }) {
     const after = cursor === undefined ? null : consumerKey(cursor);
     // One extra consumer shows whether a next page exists.
@@ -197,11 +203,11 @@ export const listConsumers = route({
     const entries = await consumerEntries(await context(), params.log, asked, options);
     const consumers = entries.slice(0, limit).map(entryOutput);
     const last = entries.length > limit ? consumers.at(-1) : undefined;
-    return c.json({ consumers, cursor: last === undefined ? null : cursorOf(last.name) });
+    return c.json({ consumers, cursor: last === undefined ? null : encodeListCursor(last.name) });
   },
 });
 
-const deleteQuery = queryWith({
+const deleteQuery = queryWithTimeout({
   holder: leaseHolder
     .optional()
     .meta({ description: "The holder of the lease, if there is one.", example: "worker-1" }),
@@ -214,14 +220,14 @@ export const deleteConsumer = route({
     "While there is a lease, only its holder may delete the consumer. If another write comes in " +
     "between, the consumer is not deleted (`version-mismatch`).",
   allows: "append",
-  problems: [...noWrite, "not-found", "lease-held", "version-mismatch"],
+  problems: [...writeProblems, "not-found", "lease-held", "version-mismatch"],
   params: consumerParams,
   query: deleteQuery,
   headers: versionHeaders.pick({ "if-match": true }),
   responses: { 204: { description: "The consumer is deleted." } },
   async handle({ c, params: { log: name, consumer }, query: { holder = null }, headers, context }) {
     const ctx = await context();
-    const entry = await consumerEntry(ctx, name, consumer, newest);
+    const entry = await consumerEntry(ctx, name, consumer, linearizableRead);
     const { version: present } = entry;
     if ((expectedVersion(headers) ?? present) !== present)
       throw refusalProblem({ reason: "version-mismatch", version: present }, name);
@@ -230,7 +236,7 @@ export const deleteConsumer = route({
     // If we have just released the lease, the consumer has changed since this request began. With the
     // original `beganAt`, the leader would refuse the deletion as `overtaken` by our own release.
     const scope = version === present ? ctx.scope : { ...ctx.scope, beganAt: null };
-    await execute({ ...ctx, scope }, { ...deletion, key: entry.key });
+    await executeCommand({ ...ctx, scope }, { ...deletion, key: entry.key });
     return c.body(null, 204);
   },
 });
@@ -247,10 +253,10 @@ async function released(
   holder: string | null,
   entry: MetadataEntry,
 ): Promise<number> {
-  const { lease, version } = consumerIn(entry);
+  const { lease, version } = toConsumerOffset(entry);
   if (lease === null) return version;
   const release = { kind: "consumer", name, consumer, position: null, holder, leaseMs: 0 } as const;
-  const outcome = await execute(ctx, { ...release, expectedVersion: version });
+  const outcome = await executeCommand(ctx, { ...release, expectedVersion: version });
   // Another client has deleted the consumer meanwhile.
   if (outcome.consumer === null) throw consumerNotFound(name, consumer);
   return outcome.consumer.version;
@@ -265,8 +271,8 @@ async function consumerEntries(
 ): Promise<readonly MetadataEntry[]> {
   const { index } = await fetchDescription(ctx, name, options, false);
   // The first answer had the requested consistency, and the second one is not older.
-  const answer = await ask(ctx, { kind: "metadata-list", name, ...asked }, notOlderThan(index));
-  return found(answer, name).entries;
+  const answer = await queryLog(ctx, { kind: "metadata-list", name, ...asked }, notOlderThan(index));
+  return requireLogFound(answer, name).entries;
 }
 
 /** One of a log's consumers. Throws the problem `not-found`, and those of `fetchDescription`. */

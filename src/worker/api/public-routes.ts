@@ -1,5 +1,5 @@
 import type { Api } from "../../routing/context.ts";
-import { type ApiApp, routesIn, routesWith } from "../http/api-app.ts";
+import { type ApiApp, layerModuleRoutes, moduleRoutes } from "../http/api-app.ts";
 import type { LayerApi } from "./layer-api.ts";
 import * as about from "./service/about.ts";
 import { serveDocument } from "./service/document.ts";
@@ -8,14 +8,14 @@ import * as root from "./service/root.ts";
 
 /** The routes, in the order of the OpenAPI document. */
 const modules = (layer: LayerApi) => [
-  routesIn(root, "health", { root: "get /" }),
-  routesIn(root, "dashboard", { dashboardFile: "get /dashboard/{file}" }),
-  routesIn(about, "health", { healthz: "get /healthz" }),
-  routesWith(layer.status, probes, "health", {
+  moduleRoutes(root, "health", { root: "get /" }),
+  moduleRoutes(root, "dashboard", { dashboardFile: "get /dashboard/{file}" }),
+  moduleRoutes(about, "health", { healthz: "get /healthz" }),
+  layerModuleRoutes(layer.status, probes, "health", {
     readyz: "get /readyz",
     alertz: "get /alertz",
   }),
-  routesIn(about, "problems", {
+  moduleRoutes(about, "problems", {
     listProblems: "get /problems",
     describeProblem: "get /problems/{name}",
   }),

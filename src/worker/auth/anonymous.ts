@@ -46,7 +46,7 @@ export async function authorizeReader(
  * The address of a request's sender, as Cloudflare reports it, or undefined on other platforms. Only the
  * first 64 bits of an IPv6 address count, because a host chooses the rest itself (RFC 8981).
  */
-export function addressOf({ headers }: Request): string | undefined {
+export function clientAddressOf({ headers }: Request): string | undefined {
   const address = headers.get("CF-Connecting-IP") ?? undefined;
   if (!address?.includes(":")) return address;
   const [before = [], after = []] = address.split("::").map((part) => part.split(":").filter(Boolean));

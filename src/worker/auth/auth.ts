@@ -7,24 +7,24 @@ import { timingSafeEqual } from "hono/utils/buffer";
 import { snakeCase, snakeCased } from "../../client/errors.ts";
 import { CALLS_PER_SECOND_MIN, type CallRate } from "../../log/call-rate.ts";
 import { fingerprintOf } from "../../log/fingerprint.ts";
-import { asksForToken } from "../../protocol/auth/asks-for-token.ts";
-import { callRateSchema, claims } from "../../protocol/auth/claims.ts";
+import { requiresToken } from "../../protocol/auth/asks-for-token.ts";
+import { callRateSchema, claimsSchema } from "../../protocol/auth/claims.ts";
 import {
   type Action,
+  adminGrant,
   assertAllowed,
-  everything,
   type Grant,
   type Permissions,
 } from "../../protocol/auth/grant.ts";
 import { LOOKS_LIKE_SECONDS, looksLikeSeconds } from "../../protocol/http/instant.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
-import { type Env, isOpen } from "../../protocol/platform/env.ts";
+import { type Env, isAuthDisabled } from "../../protocol/platform/env.ts";
 import { keysUrlOf } from "../../protocol/platform/variables.ts";
 import { isLocal } from "../../protocol/platform/vars.ts";
 import { withoutForeignCookie } from "../http/origins.ts";
 import type { AppEnv } from "../http/request-context.ts";
 import { ACCESS_TOKEN, type Credential, credentialInHeader, QUERY_TOKEN_S } from "./credential.ts";
-import { CLOCK_TOLERANCE_S, unauthorized, verified } from "./signed-token.ts";
+import { CLOCK_TOLERANCE_S, unauthorized, verifyToken } from "./signed-token.ts";
 
 /**
  * Returns the caller's permissions, after checking that they allow this action. Throws the problems
@@ -70,12 +70,12 @@ function subjectIn({ subject }: Grant): string | undefined {
 async function grantIn({ env, req }: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
   // The admin token comes first: an operator needs it most when the site's login is broken.
   if (credential !== null && (await isAdminToken(credential.token, env))) {
-    if (credential.isInQuery) assertShortLived(everything);
-    return everything;
+    if (credential.isInQuery) assertShortLived(adminGrant);
+    return adminGrant;
   }
   if (env.mount?.authorize) return grantBySite(await env.mount.authorize(withoutForeignCookie(req.raw)));
   assertConfigured(env);
-  if (isOpen(env)) return everything;
+  if (isAuthDisabled(env)) return adminGrant;
   const keysUrl = keysUrlOf(env);
   if (credential === null) throw unauthorized("The request carries no bearer token.");
   const grant = await grantOf(credential.token, env, keysUrl);
@@ -111,7 +111,7 @@ function rateBySite(rate: Partial<CallRate>): CallRate {
 
 /** If no tokens are configured, only a local cluster serves requests. Throws `misconfigured`. */
 function assertConfigured(env: Env): void {
-  if (env.mount?.authorize || asksForToken(env) || isLocal(env)) return;
+  if (env.mount?.authorize || requiresToken(env) || isLocal(env)) return;
   const how =
     "On your own machine, put the line TIMBERLINE_ADMIN_TOKEN=<a secret> into .dev.vars. " +
     "For a deployment, run `wrangler secret put TIMBERLINE_ADMIN_TOKEN`. " +
@@ -127,9 +127,9 @@ async function isAdminToken(token: string, env: Env): Promise<boolean> {
 }
 
 async function grantOf(token: string, env: Env, keysUrl: string | null): Promise<Grant> {
-  const { exp, sub: subject, ...payload } = await verified(token, env, keysUrl);
+  const { exp, sub: subject, ...payload } = await verifyToken(token, env, keysUrl);
   const claim = env.TIMBERLINE_JWT_CLAIM || null;
-  const parsed = claims.safeParse(claim === null ? payload : payload[claim]);
+  const parsed = claimsSchema.safeParse(claim === null ? payload : payload[claim]);
   if (parsed.error?.issues.every(({ path }) => path[0] === "limits"))
     throw unauthorized(
       "The claim `limits` accepts only the whole numbers appends_per_second, bytes and logs.",
@@ -137,7 +137,7 @@ async function grantOf(token: string, env: Env, keysUrl: string | null): Promise
   if (parsed.error?.issues.some(({ path }) => path[0] === "call_rate"))
     throw unauthorized(`The claim \`call_rate\` ${snakeCase(CALL_RATE_RULE)}`);
   if (!parsed.success) {
-    const known = everything.actions.join(", ");
+    const known = adminGrant.actions.join(", ");
     const where = claim === null ? "" : ` in "${claim}"`;
     throw unauthorized(`The token lacks the claims \`actions\` (a list of ${known}) and \`prefix\`${where}.`);
   }

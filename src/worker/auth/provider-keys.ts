@@ -1,6 +1,6 @@
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTVerifyGetKey } from "jose";
-import { inTime } from "../../isolate/time.ts";
-import { byTimer } from "../../isolate/timers.ts";
+import { runWithTimeout } from "../../isolate/time.ts";
+import { startPlainTimer } from "../../isolate/timers.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { boundedText } from "../../protocol/http/response-text.ts";
 
@@ -121,7 +121,7 @@ export class ProviderKeys {
   }
 
   #fetched(): Promise<JSONWebKeySet> {
-    return inTime(keyTimes.fetchMs, async (signal) => {
+    return runWithTimeout(keyTimes.fetchMs, async (signal) => {
       const headers = { Accept: "application/jwk-set+json, application/json" };
       // A redirect is not followed, because its address has not been checked.
       const response = await this.#deps.fetch(this.#url, { headers, signal, redirect: "manual" });
@@ -142,7 +142,7 @@ export class ProviderKeys {
 const runtimeDeps: ProviderDeps = {
   fetch: (url, init) => fetch(url, init),
   now: () => Date.now(),
-  sleep: (ms) => new Promise((resolve) => byTimer(ms, resolve)),
+  sleep: (ms) => new Promise((resolve) => startPlainTimer(ms, resolve)),
 };
 
 /** The keys by address. There is only one address, unless the configuration changes. */

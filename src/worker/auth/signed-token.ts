@@ -16,7 +16,7 @@ const algorithms = { secret: ["HS256"], provider: ["RS256", "ES256", "EdDSA"] };
  * Verifies a JWT (RFC 7519) and returns its claims. `keysUrl` comes from `keysUrlOf`. Throws the problems
  * `unauthorized` and `unavailable`.
  */
-export async function verified(token: string, env: Env, keysUrl: string | null): Promise<JWTPayload> {
+export async function verifyToken(token: string, env: Env, keysUrl: string | null): Promise<JWTPayload> {
   try {
     return await verify(token, env, keysUrl);
   } catch (error) {

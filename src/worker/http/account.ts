@@ -105,9 +105,9 @@ export async function settleAccount(c: Context): Promise<void> {
   const { res } = c;
   if (res.status !== 200 || !res.headers.get("Content-Type")?.startsWith("application/json")) return;
   const bytes = new Uint8Array(await res.arrayBuffer());
-  // Otherwise Hono would copy the headers to the problem that `paidBody` may throw.
+  // Otherwise Hono would copy the headers to the problem that `meteredBody` may throw.
   c.res = undefined;
-  c.res = new Response(paidBody(raw, bytes), res);
+  c.res = new Response(meteredBody(raw, bytes), res);
 }
 
 /** The problem of a tenant that gets no permit. */
@@ -191,7 +191,7 @@ export class UnreadBytes {
 }
 
 /** The error of a response whose bytes were dropped. */
-export function readTooLate(): Error {
+export function slowReaderError(): Error {
   return new Error("the reader took nothing for too long, and its room was needed");
 }
 
@@ -201,7 +201,7 @@ type Bytes = Uint8Array<ArrayBuffer>;
  * Wraps bytes in a response body. The tenant is charged for them, and holds a permit until it has read them.
  * Throws `too-many-requests`.
  */
-export function paidBody(request: Request, bytes: Bytes): Bytes | ReadableStream<Uint8Array> {
+export function meteredBody(request: Request, bytes: Bytes): Bytes | ReadableStream<Uint8Array> {
   const account = accounts.get(request);
   if (account !== undefined) paid.add(request);
   if (account === undefined || bytes.length <= SMALL_BYTES) return bytes;
@@ -211,11 +211,11 @@ export function paidBody(request: Request, bytes: Bytes): Bytes | ReadableStream
 }
 
 /**
- * Like `paidBody`, for a stream with one chunk for each page. The stream must have a first page immediately,
- * and must not read ahead. Later pages wait for the tenant's time quota. If a later page gets no permit,
- * `whenFull` says what happens.
+ * Like `meteredBody`, for a stream with one chunk for each page. The stream must have a first page
+ * immediately, and must not read ahead. Later pages wait for the tenant's time quota. If a later page gets no
+ * permit, `whenFull` says what happens.
  */
-export async function paidPages(
+export async function meteredPages(
   request: Request,
   stream: ReadableStream<Uint8Array>,
   whenFull: Pages["whenFull"],
@@ -278,7 +278,7 @@ class PaidAnswer {
   }
 
   async #pull(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
-    if (this.#unread.isDropped) throw readTooLate();
+    if (this.#unread.isDropped) throw slowReaderError();
     while (this.#unread.isRead && this.#later !== null) await this.#readPage(this.#later);
     if (this.#unread.isRead) controller.close();
     else this.#unread.giveTo(controller);

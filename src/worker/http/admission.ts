@@ -1,12 +1,12 @@
 import type { Context } from "hono";
 import { costMs, RateLimiter } from "../../isolate/rate-limiter.ts";
 import type { Sender } from "../../isolate/sender.ts";
-import { byTimer } from "../../isolate/timers.ts";
+import { startPlainTimer } from "../../isolate/timers.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { tenantQuotaOf } from "../../protocol/platform/node-options.ts";
 import type { Api } from "../../routing/context.ts";
-import { ANONYMOUS, addressOf } from "../auth/anonymous.ts";
+import { ANONYMOUS, clientAddressOf } from "../auth/anonymous.ts";
 import { accounts, WorkingSet, workingSets } from "./account.ts";
 import { type HttpSender, heldBytesOf } from "./held-bytes.ts";
 import type { AppEnv } from "./request-context.ts";
@@ -50,7 +50,7 @@ export class Admission {
     const { raw } = c.req;
     this.#limiters ??= this.#limitersFor(c.env);
     const limiters = this.#limiters;
-    const address = tenant === ANONYMOUS ? addressOf(raw) : undefined;
+    const address = tenant === ANONYMOUS ? clientAddressOf(raw) : undefined;
     if (address !== undefined) {
       await this.#enter(c, limiters.addresses, { tenant: address });
       // Check again, because responses to this address were charged while we waited. Allow one request of
@@ -81,7 +81,7 @@ export class Admission {
 
   #limitersFor(env: Env): RateLimiters {
     const quota = tenantQuotaOf(env);
-    const clock = { now: () => this.#api.world.now(), after: byTimer };
+    const clock = { now: () => this.#api.world.now(), after: startPlainTimer };
     return {
       tenants: new RateLimiter({ ...clock, quota, seesAll: () => true }),
       // Even an address that is alone must leave time for the next one.

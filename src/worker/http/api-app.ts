@@ -38,7 +38,7 @@ type Method = RouteConfig["method"];
 export type RouteModule = (app: ApiApp, api: Api) => void;
 
 /** Each route has the name under which its module exports it, which is also its `operationId`. */
-export function routesIn<Name extends string>(
+export function moduleRoutes<Name extends string>(
   module: Record<NoInfer<Name>, Route>,
   tag: string,
   endpoints: Record<Name, `${Method} /${string}`>,
@@ -57,8 +57,8 @@ export function routesIn<Name extends string>(
   };
 }
 
-/** Like `routesIn`, for routes that are made from a part of the layer: see `LayerApi`. */
-export function routesWith<Part, Name extends string>(
+/** Like `moduleRoutes`, for routes that are made from a part of the layer: see `LayerApi`. */
+export function layerModuleRoutes<Part, Name extends string>(
   part: Part,
   module: Record<NoInfer<Name>, (part: Part) => Route>,
   tag: string,
@@ -66,7 +66,7 @@ export function routesWith<Part, Name extends string>(
 ): RouteModule {
   const routes = {} as Record<Name, Route>;
   for (const name in endpoints) routes[name] = module[name](part);
-  return routesIn(routes, tag, endpoints);
+  return moduleRoutes(routes, tag, endpoints);
 }
 
 /**
@@ -86,7 +86,7 @@ export function isStreamPath(path: string): boolean {
 
 /**
  * A route of either API. It adds itself to the app, with the method and path that its table gives it: see
- * `routesIn`.
+ * `moduleRoutes`.
  */
 export type Route = (
   routes: Routes,

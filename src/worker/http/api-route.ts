@@ -13,14 +13,14 @@ import { decodeText, parseJson } from "../../protocol/http/parse-json.ts";
 import { prepare } from "../../protocol/http/prepare.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import type { ProblemName } from "../../protocol/http/problem-table.ts";
-import { invalidBody, validated } from "../../protocol/http/validation.ts";
+import { invalidBody, parseRequestPart } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import type { Api, RequestContext } from "../../routing/context.ts";
 import { authorize } from "../auth/auth.ts";
 import type { OpenApiPart, Route, Routes } from "./api-app.ts";
 import { readBody } from "./body.ts";
-import { queryOf, validatedHeaders } from "./query-and-headers.ts";
-import { type AppEnv, contextOf } from "./request-context.ts";
+import { parseQuery, validatedHeaders } from "./query-and-headers.ts";
+import { type AppEnv, createRequestContext } from "./request-context.ts";
 
 /** One operation of the OpenAPI document. */
 export interface Operation extends Omit<RouteConfig, "request"> {
@@ -71,7 +71,7 @@ interface Checked<Params, Query, Headers, Body> {
 }
 
 /** A query of `timeout_ms` and these parameters. */
-export const queryWith = <Shape extends z.ZodRawShape>(shape: Shape) =>
+export const queryWithTimeout = <Shape extends z.ZodRawShape>(shape: Shape) =>
   z.strictObject({ ...deadlineQuery, ...shape });
 
 const timeoutQuery = z.strictObject(deadlineQuery);
@@ -95,7 +95,7 @@ export function route<
 }: Definition<Params, Query, Headers, Body>): Route {
   const { allows, params, headers, body, query = allows ? timeoutQuery : noQuery } = definition;
   const responses = { ...definition.responses, ...(!neverFails && errorResponses) };
-  const named = Object.entries(schemas).map(([name, schema]) => schema.meta(z.named(name)));
+  const named = Object.entries(schemas).map(([name, schema]) => schema.meta(z.openApiName(name)));
   prepare([params, query, headers, body, definition.content, responses, named]);
   return (routes, api, endpoint) => {
     documentOperation(routes, {
@@ -108,16 +108,18 @@ export function route<
     for (const schema of named) routes.descriptions.push(() => ({ type: "schema", schema }));
     routes.on(endpoint.method, endpoint.path, async (c) => {
       const grant = await grantOf(c, allows);
-      const asked = (query ? validated(query, "query", queryOf(c)) : {}) as { readonly timeout_ms?: number };
+      const asked = (query ? parseRequestPart(query, "query", parseQuery(c)) : {}) as {
+        readonly timeout_ms?: number;
+      };
       return await handle({
         c,
         api,
         grant,
         query: asked,
-        params: params && validated(params, "path", c.req.param()),
+        params: params && parseRequestPart(params, "path", c.req.param()),
         headers: headers && validatedHeaders(c, headers),
         body: body && (await bodyOf(c.req.raw, body, bodyBytesMax)),
-        context: (timeoutMs = asked.timeout_ms ?? TIMEOUT_MS) => contextOf(c, api, timeoutMs),
+        context: (timeoutMs = asked.timeout_ms ?? TIMEOUT_MS) => createRequestContext(c, api, timeoutMs),
       } as Checked<Params, Query, Headers, Body>);
     });
   };
@@ -150,18 +152,18 @@ async function bodyOf(request: Request, schema: z.ZodType, bytesMax = BODY_BYTES
 }
 
 /** Documents a JSON response. */
-export function json(description: string, schema: z.ZodType): ResponseConfig {
+export function jsonResponseDoc(description: string, schema: z.ZodType): ResponseConfig {
   return { description, content: { "application/json": { schema } } };
 }
 
 /** Documents a body of bytes. */
-export function binary(description?: string) {
+export function binaryBodyDoc(description?: string) {
   return { schema: { type: "string", format: "binary", ...(description && { description }) } } as const;
 }
 
 /** The problems of any request to an existing log, and of any write to one. */
-export const noLog = ["log-not-found", "log-gone"] as const;
-export const noWrite = [...noLog, "log-incomplete"] as const;
+export const missingLogProblems = ["log-not-found", "log-gone"] as const;
+export const writeProblems = [...missingLogProblems, "log-incomplete"] as const;
 
 /** Adds an operation to the document. */
 export function documentOperation(routes: Routes, operation: Operation): void {

@@ -1,7 +1,7 @@
 // Reads request bodies within limits on size, time and number of chunks, and charges them to their tenant.
 
 import { concat } from "../../base/bytes.ts";
-import { within } from "../../isolate/time.ts";
+import { awaitWithTimeout } from "../../isolate/time.ts";
 import { BATCH_BYTES_MAX } from "../../log/limits.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { CHUNK_BYTES_MIN } from "../../protocol/http/response-text.ts";
@@ -42,7 +42,7 @@ export async function readBody(request: Request, bytesMax: number): Promise<Uint
     const detail = "This route accepts no compressed body. POST /v1/logs/{log}/ingest accepts gzip.";
     throw new ProblemError("unsupported-media-type", detail);
   }
-  const body = await readAsSent(request, bytesMax);
+  const body = await readRawBody(request, bytesMax);
   if (body.length > SMALL_BYTES) workingSets.get(request)?.add(bytesInFlight(body));
   return body;
 }
@@ -54,7 +54,7 @@ export const encodingOf = ({ headers }: Request): string =>
 export const bytesInFlight = (body: Uint8Array): number => 2 * Math.min(body.length, BATCH_BYTES_MAX);
 
 /** Like `readBody`, but ignores the body's encoding, and does not count `bytesInFlight`. */
-export async function readAsSent(request: Request, bytesMax: number): Promise<Uint8Array> {
+export async function readRawBody(request: Request, bytesMax: number): Promise<Uint8Array> {
   const { headers } = request;
   const own = ownBodies.get(request);
   const declared = own?.length ?? headers.get("Content-Length");
@@ -125,7 +125,7 @@ async function readChunks(
 async function inTime<T>(reading: Promise<T>): Promise<T> {
   const late = (): ProblemError => new ProblemError("body-timeout", "The body did not arrive in time.");
   try {
-    return await within(BODY_TIMEOUT_MS, reading, late);
+    return await awaitWithTimeout(BODY_TIMEOUT_MS, reading, late);
   } catch (cause) {
     throw cause instanceof ProblemError ? cause : cutOff(cause);
   }
@@ -156,7 +156,7 @@ const UNWANTED_BYTES_MAX = 16_777_216;
  * body never reads the response. So the rest that the route did not read is read and dropped here: up to 16
  * MiB, for 30 s.
  */
-export async function dropRestOf(request: Request): Promise<void> {
+export async function drainBody(request: Request): Promise<void> {
   if (Number(request.headers.get("Content-Length")) > UNWANTED_BYTES_MAX) return;
   const { body } = request;
   if (body === null || body.locked) return;
@@ -165,7 +165,7 @@ export async function dropRestOf(request: Request): Promise<void> {
   await inTime(dropped).catch(() => undefined);
 }
 
-/** Whether `dropRestOf` may have something to do. */
+/** Whether `drainBody` may have something to do. */
 export function hasUnreadBody(request: Request): boolean {
   const { method } = request;
   // Reads have no body. Waiting for one would only keep the response in memory.

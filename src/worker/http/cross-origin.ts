@@ -1,6 +1,6 @@
 import type { Context, Hono, MiddlewareHandler, Next } from "hono";
 import { cors } from "hono/cors";
-import { type Origins, originsOf } from "../../protocol/http/origins.ts";
+import { allowedOrigins, type Origins } from "../../protocol/http/origins.ts";
 import { cacheHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../reading/page-header-docs.ts";
 import type { AppEnv } from "./request-context.ts";
 
@@ -68,7 +68,7 @@ export function crossOrigin(app: Hono<AppEnv>, policy: CorsPolicy): MiddlewareHa
     return preflight;
   };
   return (c, next) => {
-    const origins = originsOf(c.env) ?? policy.originsByDefault;
+    const origins = allowedOrigins(c.env) ?? policy.originsByDefault;
     // Browsers do not apply CORS to WebSockets.
     if (origins === null || c.req.header("Upgrade") !== undefined) return next();
     return shared(c, next, origins);

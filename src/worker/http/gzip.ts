@@ -5,7 +5,7 @@
 
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { accounts, workingSets } from "./account.ts";
-import { encodingOf, readAsSent } from "./body.ts";
+import { encodingOf, readRawBody } from "./body.ts";
 
 interface Zlib {
   gunzipSync(
@@ -35,19 +35,19 @@ const RATIO_MAX = 1_032;
 const PACKED_BYTE_COST = 3;
 
 /**
- * Like `readAsSent`, but unpacks gzip. `bytesMax` applies after unpacking, and the tenant also pays for the
+ * Like `readRawBody`, but unpacks gzip. `bytesMax` applies after unpacking, and the tenant also pays for the
  * unpacked bytes. Throws the problems of `readBody`, and `invalid-body`.
  */
-export async function readUnpacked(request: Request, bytesMax: number): Promise<Uint8Array> {
+export async function readDecompressed(request: Request, bytesMax: number): Promise<Uint8Array> {
   const encoding = encodingOf(request);
   if (encoding === "identity") {
-    const sent = await readAsSent(request, bytesMax);
+    const sent = await readRawBody(request, bytesMax);
     // Suppose that someone sends app.log.gz without the header. Cut into lines, it could never be unpacked.
     return gzipStart.every((byte, at) => sent[at] === byte) ? unpack(request, sent, bytesMax) : sent;
   }
   if (encoding !== "gzip" && encoding !== "x-gzip")
     throw new ProblemError("unsupported-media-type", "The only accepted Content-Encoding is gzip.");
-  return unpack(request, await readAsSent(request, bytesMax + OVERHEAD_BYTES), bytesMax);
+  return unpack(request, await readRawBody(request, bytesMax + OVERHEAD_BYTES), bytesMax);
 }
 
 function unpack(request: Request, packed: Uint8Array, bytesMax: number): Uint8Array {

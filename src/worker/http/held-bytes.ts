@@ -1,6 +1,6 @@
-import { viewOf } from "../../base/bytes.ts";
+import { dataViewOf } from "../../base/bytes.ts";
 import { memoize } from "../../isolate/memoize.ts";
-import { isLargePart } from "../../isolate/permit-pool.ts";
+import { holdsLargeShare } from "../../isolate/permit-pool.ts";
 import type { Sender } from "../../isolate/sender.ts";
 import { Clock, REQUEST_LAG_MS_MAX } from "../../isolate/time.ts";
 import type { Api } from "../../routing/context.ts";
@@ -117,7 +117,7 @@ export class HeldBytes {
 
   #makeRoom(permit: Reservation, bytes: number, shared: SharedBuffer | null): boolean {
     if (this.#reclaimUntil(() => this.#fits(permit, bytes, shared))) return true;
-    if (isLargePart(sumOf(ofSameUser([...this.#reservations], permit)), HELD_BYTES_MAX))
+    if (holdsLargeShare(sumOf(ofSameUser([...this.#reservations], permit)), HELD_BYTES_MAX))
       this.#onRefusal?.(permit);
     return false;
   }
@@ -165,8 +165,8 @@ const sizeOf = ({ length }: Uint8Array): number => Math.min(length, HELD_BYTES_M
 
 /** Compares arrays of the same length, four bytes at a time. The first word may overlap the second. */
 function isEqual(one: Uint8Array, other: Uint8Array): boolean {
-  const a = viewOf(one);
-  const b = viewOf(other);
+  const a = dataViewOf(one);
+  const b = dataViewOf(other);
   for (let at = one.length - 4; at > 0; at -= 4)
     if (a.getInt32(at, true) !== b.getInt32(at, true)) return false;
   return a.getInt32(0, true) === b.getInt32(0, true);

@@ -1,14 +1,14 @@
 import type { Context, Hono, MiddlewareHandler, Next } from "hono";
 import { internalProblem, ProblemError, problemResponse } from "../../protocol/http/problem.ts";
-import { prefixOf } from "../../protocol/platform/env.ts";
+import { basePathOf } from "../../protocol/platform/env.ts";
 import type { Api } from "../../routing/context.ts";
 import { hideQueryToken } from "../auth/credential.ts";
 import { accounts, settleAccount, workingSets } from "./account.ts";
 import { Admission } from "./admission.ts";
 import { isStreamPath } from "./api-app.ts";
-import { dropRestOf, hasUnreadBody } from "./body.ts";
+import { drainBody, hasUnreadBody } from "./body.ts";
 import { crossOrigin, nativeCors } from "./cross-origin.ts";
-import { guardSiteLogin, protectAnswer, refuseForeignPages } from "./origins.ts";
+import { addProtectiveHeaders, guardSiteLogin, refuseForeignPages } from "./origins.ts";
 import type { AppEnv } from "./request-context.ts";
 import { logRequests } from "./request-log.ts";
 
@@ -16,7 +16,7 @@ import { logRequests } from "./request-log.ts";
  * What happens before and after each route of both APIs. It is one middleware, because Hono creates several
  * promises for each layer, even for one that has nothing to do.
  */
-export function aroundRoutes(app: Hono<AppEnv>, api: Api): MiddlewareHandler<AppEnv> {
+export function commonMiddleware(app: Hono<AppEnv>, api: Api): MiddlewareHandler<AppEnv> {
   const nativeRules = crossOrigin(app, nativeCors);
   const { admit } = new Admission(api);
   const serve = async (c: Context<AppEnv>, next: Next): Promise<void> => {
@@ -32,7 +32,7 @@ export function aroundRoutes(app: Hono<AppEnv>, api: Api): MiddlewareHandler<App
     }
     hideQueryToken(c);
     keepOutOfCaches(c.res);
-    if (hasUnreadBody(raw)) await dropRestOf(raw);
+    if (hasUnreadBody(raw)) await drainBody(raw);
   };
   return (c, next) => logRequests(c, () => serve(c, next));
 }
@@ -50,11 +50,11 @@ async function guarded(c: Context<AppEnv>, next: Next): Promise<void> {
   } catch (error) {
     fail(c, error);
   }
-  protectAnswer(c);
+  addProtectiveHeaders(c);
 }
 
 export function onError(error: unknown, c: Context<AppEnv>): Response {
-  return problemResponse(error instanceof ProblemError ? error : internalProblem(error), prefixOf(c.env));
+  return problemResponse(error instanceof ProblemError ? error : internalProblem(error), basePathOf(c.env));
 }
 
 /** Does what Hono does when a route throws. */

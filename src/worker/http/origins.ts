@@ -2,9 +2,9 @@
 // authenticates by cookie. In both cases, the user's browser would lend its access to any page.
 
 import type { Context } from "hono";
-import { includesOrigin, isLoopback, isOrigin, originsOf } from "../../protocol/http/origins.ts";
+import { allowedOrigins, includesOrigin, isLoopback, isOrigin } from "../../protocol/http/origins.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
-import { isOpen } from "../../protocol/platform/env.ts";
+import { isAuthDisabled } from "../../protocol/platform/env.ts";
 import type { AppEnv } from "./request-context.ts";
 
 /**
@@ -15,8 +15,8 @@ import type { AppEnv } from "./request-context.ts";
  * the same origin. A preflight changes nothing, and passes. Throws the problem `forbidden`.
  */
 export function refuseForeignPages(c: Context<AppEnv>): void {
-  if (!isOpen(c.env)) return;
-  const allowed = originsOf(c.env);
+  if (!isAuthDisabled(c.env)) return;
+  const allowed = allowedOrigins(c.env);
   const { method, url } = c.req;
   const page = c.req.header("Origin");
   if (method !== "OPTIONS") {
@@ -62,7 +62,7 @@ export function guardSiteLogin(c: Context<AppEnv>): void {
   if (c.env.mount?.authorize === undefined) return;
   const own = new URL(c.req.url).origin;
   const origin = c.req.header("Origin") ?? own;
-  if (c.req.method !== "OPTIONS" && origin !== own && !includesOrigin(originsOf(c.env), origin)) {
+  if (c.req.method !== "OPTIONS" && origin !== own && !includesOrigin(allowedOrigins(c.env), origin)) {
     const detail =
       `The request comes from ${origin}, which is neither this site nor one of ` +
       "its TIMBERLINE_CORS_ORIGINS.";
@@ -71,9 +71,9 @@ export function guardSiteLogin(c: Context<AppEnv>): void {
 }
 
 /** Adds the headers that a response needs if its caller needed no token. */
-export function protectAnswer(c: Context<AppEnv>): void {
+export function addProtectiveHeaders(c: Context<AppEnv>): void {
   if (c.env.mount?.authorize !== undefined) keepPrivate(c);
-  else if (isOpen(c.env)) sandbox(c);
+  else if (isAuthDisabled(c.env)) sandbox(c);
 }
 
 /**

@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import { decodeBase64Url, encodeBase64Url } from "hono/utils/encode";
 import { naturalParameter, parsedText } from "../../protocol/http/parameters.ts";
-import { invalidRequest, validated } from "../../protocol/http/validation.ts";
+import { invalidRequest, parseRequestPart } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { ACCESS_TOKEN } from "../auth/credential.ts";
 
@@ -13,14 +13,14 @@ export function validatedHeaders<T extends z.ZodObject>(c: Context, schema: T): 
     const value = headers.get(name);
     if (value !== null) given[name] = value;
   }
-  return validated(schema, "header", given);
+  return parseRequestPart(schema, "header", given);
 }
 
 /**
  * Returns the query parameters. Throws the problem `invalid-request` if one is repeated, because we can't
  * know which value was meant.
  */
-export function queryOf(c: Context): Readonly<Record<string, string | undefined>> {
+export function parseQuery(c: Context): Readonly<Record<string, string | undefined>> {
   if (!c.req.url.includes("?")) return {};
   const twice = Object.entries(c.req.queries()).filter(([, values = []]) => values.length > 1);
   const issues = twice.map(([name]) => ({ path: [name], message: "is given more than once" }));
@@ -44,7 +44,7 @@ export const listQuery = (things: string, name: z.ZodType<string>) => ({
     .default(100)
     .meta({ description: `The maximum number of ${things} in a page.`, default: 100 }),
   cursor: parsedText(
-    (cursor) => name.safeParse(nameIn(cursor)).data ?? null,
+    (cursor) => name.safeParse(decodeListCursor(cursor)).data ?? null,
     "is not a cursor from this server",
   )
     .optional()
@@ -60,12 +60,12 @@ export const cursorOutput = z
 const cursorPattern = /^[A-Za-z0-9_-]+={0,2}$/;
 
 /** The cursor of the next page, for a page that ends with `name`. */
-export function cursorOf(name: string): string {
+export function encodeListCursor(name: string): string {
   return encodeBase64Url(new TextEncoder().encode(name).buffer);
 }
 
 /** The name in a cursor; empty if the cursor is malformed. */
-export function nameIn(cursor: string): string {
+export function decodeListCursor(cursor: string): string {
   const isBase64 = cursor.length % 4 === 0 && cursorPattern.test(cursor);
   return isBase64 ? new TextDecoder().decode(decodeBase64Url(cursor)) : "";
 }

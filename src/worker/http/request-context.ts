@@ -51,7 +51,7 @@ export function ownSource(
 }
 
 /** The runtime's context of a request. Hono throws if the app's caller gave it none. */
-export function executionOf(c: Pick<RequestSource, "executionCtx">): ExecutionContext | undefined {
+export function executionContextOf(c: Pick<RequestSource, "executionCtx">): ExecutionContext | undefined {
   try {
     return c.executionCtx as ExecutionContext;
   } catch {
@@ -100,8 +100,12 @@ export function scopeOf(
 }
 
 /** A new context that ends within `timeoutMs`. Throws the problem `misconfigured`. */
-export async function contextOf(c: RequestSource, api: Api, timeoutMs: number): Promise<RequestContext> {
-  const checking = api.world.checkSetup?.(c.env, () => executionOf(c));
+export async function createRequestContext(
+  c: RequestSource,
+  api: Api,
+  timeoutMs: number,
+): Promise<RequestContext> {
+  const checking = api.world.checkSetup?.(c.env, () => executionContextOf(c));
   if (checking) await checking;
   const plain = scopeOf(c, api.world, timeoutMs, api.world.views?.());
   const { header = {} } = plain;
@@ -119,7 +123,7 @@ export async function contextOf(c: RequestSource, api: Api, timeoutMs: number): 
  * the object billed. So we check for the runtime's own `ExecutionContext`, which no object has.
  */
 export function endingWithRequest(c: Context, { api, scope, shard }: RequestContext): RequestContext {
-  const endsWithRequest = executionOf(c)?.passThroughOnException !== undefined;
+  const endsWithRequest = executionContextOf(c)?.passThroughOnException !== undefined;
   return { api, scope: { ...scope, endsWithRequest }, shard };
 }
 

@@ -1,7 +1,7 @@
 import { bytesToHex, randomBytes } from "@noble/hashes/utils.js";
 import type { Context, MiddlewareHandler, Next } from "hono";
 import { ProblemError } from "../../protocol/http/problem.ts";
-import { loggedShare } from "../../protocol/platform/variables.ts";
+import { requestLogSampleRate } from "../../protocol/platform/variables.ts";
 import type { Vars } from "../../protocol/platform/vars.ts";
 import type { AppEnv } from "./request-context.ts";
 
@@ -38,7 +38,7 @@ export interface LogLine {
 
 /** Returns null if the request is not among those that are logged. Throws the problem `misconfigured`. */
 export function beginLogLine(vars: Vars, traceparent?: () => string | undefined): LogLine | null {
-  const share = loggedShare(vars);
+  const share = requestLogSampleRate(vars);
   if (share === 0) return null;
   const trace = traceContextOf(traceparent?.());
   if (!isSampled(trace, share)) return null;

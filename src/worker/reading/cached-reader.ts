@@ -6,7 +6,7 @@
 
 import type { Context } from "hono";
 import { unpack } from "../../base/packed.ts";
-import { within } from "../../isolate/time.ts";
+import { awaitWithTimeout } from "../../isolate/time.ts";
 import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
 import { ProblemError, problemOfResponse } from "../../protocol/http/problem.ts";
 import type { ProblemName } from "../../protocol/http/problem-table.ts";
@@ -22,13 +22,13 @@ import {
   type CacheKey,
   cacheOf,
   cacheRequestOf,
-  freshS,
+  cacheTtlS,
   METADATA_HEADER,
   type PageCache,
   type PageMetadata,
   readUncached,
 } from "./page-cache.ts";
-import { mayGrow, type Pages } from "./page-reader.ts";
+import { mayGrow, type PageSource } from "./page-reader.ts";
 import { Renewals } from "./renewals.ts";
 
 type Options = Pick<CacheKey, "limit" | "max_bytes" | "until" | "allowMissing"> & {
@@ -83,7 +83,7 @@ const absences: readonly ProblemName[] = ["log-not-found", "log-gone"];
  * Reads pages of one log through the cache, for one request that is already authorized. If the Worker has no
  * cache, it reads from the nodes by the same rules.
  */
-export class CachedReader implements Pages {
+export class CachedReader implements PageSource {
   readonly #c: Context<AppEnv>;
   readonly #api: Api;
   readonly #options: Options;
@@ -120,7 +120,7 @@ export class CachedReader implements Pages {
     const { page, index } = await this.#read({ ...key, allowMissing, isRenewed });
     this.#renewals.note(page.state, now);
     // A reader that gets an empty page too early would ask for it again and again, until the cache drops it.
-    const restMs = Math.min((endsAt ?? latest) - world.now(), freshS(page) * 1_000);
+    const restMs = Math.min((endsAt ?? latest) - world.now(), cacheTtlS(page) * 1_000);
     if (restMs > 0 && from.at !== "snapshot" && mayGrow(page, until)) await world.sleep(restMs);
     // The index would tell an anonymous reader how busy the other logs are.
     return { page, index: this.#scope.tenant === ANONYMOUS ? 0 : index };
@@ -220,9 +220,11 @@ export class CachedReader implements Pages {
   #inTime<T>(answer: Promise<T>, waitMs = 0): Promise<T> {
     const unavailable = (cause?: unknown) =>
       new ProblemError("unavailable", "The cache did not answer.", { cause });
-    return within(this.#options.timeout_ms + waitMs, answer, unavailable).catch((cause: unknown) => {
-      throw unavailable(cause);
-    });
+    return awaitWithTimeout(this.#options.timeout_ms + waitMs, answer, unavailable).catch(
+      (cause: unknown) => {
+        throw unavailable(cause);
+      },
+    );
   }
 }
 

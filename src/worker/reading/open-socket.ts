@@ -1,14 +1,14 @@
 // Opens WebSockets from the Worker to a node, either to hand to a client or to wait for changes itself.
 
-import { atIntervals } from "../../isolate/timers.ts";
+import { startInterval } from "../../isolate/timers.ts";
 import { clusterNameOf } from "../../log/slot.ts";
 import { nullIfProblem } from "../../protocol/http/problem.ts";
-import { prefixOf } from "../../protocol/platform/env.ts";
+import { basePathOf } from "../../protocol/platform/env.ts";
 import { PING_TEXT, PONG_TEXT } from "../../protocol/sessions/messages.ts";
 import {
   closeCodes,
   encodeOpening,
-  positionAt,
+  initialReaderPosition,
   type SocketOpening,
 } from "../../protocol/sessions/protocol.ts";
 import type { FoundPage } from "../../protocol/transport/answers.ts";
@@ -30,7 +30,7 @@ export async function openNearestSocket(
   const { views: _, ...header } = scope.header ?? {};
   // A socket has little room. The header has the subject already, and no call comes through a socket.
   const { subject: _subject, callRate: _callRate, ...grant } = opening.grant;
-  const text = encodeOpening({ ...opening, ...header, grant, cluster, prefix: prefixOf(scope.env) });
+  const text = encodeOpening({ ...opening, ...header, grant, cluster, prefix: basePathOf(scope.env) });
   return api.router.socket(scope, shard, text, opening.kind === "session");
 }
 
@@ -41,7 +41,12 @@ export async function openNearestSocket(
 export async function openWatch(ctx: RequestContext, log: string, after: FoundPage): Promise<Watch | null> {
   // The Worker ends the wait when the token expires. Ending it at the node would cost an alarm.
   const grant = { actions: [], prefix: log, expiresAt: null };
-  const opening = { kind: "watch", grant, protocol: null, position: positionAt(log, after, 1) } as const;
+  const opening = {
+    kind: "watch",
+    grant,
+    protocol: null,
+    position: initialReaderPosition(log, after, 1),
+  } as const;
   const socket = (await openNearestSocket(ctx, opening).catch(nullIfProblem))?.webSocket ?? null;
   if (socket === null) return null;
   const firing = new AbortController();
@@ -73,7 +78,7 @@ export function keepAlive(
   onSilent: () => void,
 ): () => void {
   let missed = 0;
-  const stop = atIntervals(everyMs, () => {
+  const stop = startInterval(everyMs, () => {
     missed += 1;
     if (missed <= MISSED_MAX) return socket.send(PING_TEXT);
     stop();

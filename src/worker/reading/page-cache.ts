@@ -10,11 +10,11 @@ import { internalProblem, ProblemError, problemResponse } from "../../protocol/h
 import type { Env } from "../../protocol/platform/env.ts";
 import { type FoundPage, isEmptyPage } from "../../protocol/transport/answers.ts";
 import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
-import { type Api, firstShardFor, newest } from "../../routing/context.ts";
+import { type Api, firstShardFor, linearizableRead } from "../../routing/context.ts";
 import { ANONYMOUS } from "../auth/anonymous.ts";
 import { WorkingSet, workingSets } from "../http/account.ts";
 import { heldBytesOf } from "../http/held-bytes.ts";
-import { type AppEnv, executionOf, scopeOf } from "../http/request-context.ts";
+import { type AppEnv, executionContextOf, scopeOf } from "../http/request-context.ts";
 import { type OpenWatch, PageReader, type PageReadOptions } from "./page-reader.ts";
 
 /**
@@ -90,7 +90,7 @@ export const cacheRequestOf = (key: CacheKey, subject?: string): Request =>
  */
 export function cacheOf(c: Context<AppEnv>): PageCache | null {
   if (c.env.TIMBERLINE_JURISDICTION) return null;
-  return Reflect.get(executionOf(c)?.exports ?? {}, "TimberlineCache") ?? null;
+  return Reflect.get(executionContextOf(c)?.exports ?? {}, "TimberlineCache") ?? null;
 }
 
 /**
@@ -106,13 +106,13 @@ export function purgeCachedPages(c: Context<AppEnv>, log: string): void {
  * How long a page that may change is kept, in seconds. Only a read at a node renews a time to live, so a log
  * with a short one is not cached: it could expire while it is being read.
  */
-export const freshS = ({ state }: PageResult): number =>
+export const cacheTtlS = ({ state }: PageResult): number =>
   (state.ttlS ?? Infinity) < 10 * FRESH_S ? 0 : FRESH_S;
 
 /**
  * Answers a request of `cacheRequestOf` with a packed `PageResult`, or with a problem, which no cache keeps.
  */
-export async function answerMiss(
+export async function serveCacheMiss(
   request: Request,
   env: Env,
   api: Api,
@@ -136,7 +136,7 @@ export async function answerMiss(
     const metadata: PageMetadata = { index, incarnation, isImmutable, bytes: body.length };
     const headers = {
       // With `max-age`, Cloudflare would serve an expired page whenever the next read fails.
-      "Cache-Control": `s-maxage=${isImmutable ? IMMUTABLE_S : freshS(page)}`,
+      "Cache-Control": `s-maxage=${isImmutable ? IMMUTABLE_S : cacheTtlS(page)}`,
       "Cache-Tag": `${key.cluster}/${key.log}`,
       [METADATA_HEADER]: JSON.stringify(metadata),
     };
@@ -164,7 +164,7 @@ export async function readUncached(
   const onlyPublic = tenant === ANONYMOUS;
   const scope = scopeOf(c, world, terms.timeout_ms);
   const shard = await firstShardFor(api, scope);
-  const options = { ...key, ...newest, ...terms, onlyPublic };
+  const options = { ...key, ...linearizableRead, ...terms, onlyPublic };
   const reader = new PageReader(c, { api, scope, shard }, log, options, openWatch);
   const { page, index } = await reader.page(from, Math.max(0, endsAt - world.now()));
   const incarnation = `${reader.shard.name} ${page.log} ${page.state.changedAt.incarnation}`;

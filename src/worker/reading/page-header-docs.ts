@@ -1,23 +1,23 @@
 /** Documents a header of a response. */
-export function header(type: "integer" | "boolean" | "string", description: string) {
+export function headerDoc(type: "integer" | "boolean" | "string", description: string) {
   return { description, schema: { type } };
 }
 
 /** The headers of a page, in every format. */
 export const pageHeaderDocs = {
-  "Timberline-Index": header(
+  "Timberline-Index": headerDoc(
     "integer",
     "The commit index at which the page was read. You can pass it as `min_index`.",
   ),
-  "Timberline-Next": header("integer", "Where the next page begins."),
-  "Timberline-Epoch": header(
+  "Timberline-Next": headerDoc("integer", "Where the next page begins."),
+  "Timberline-Epoch": headerDoc(
     "integer",
     "The epoch of the record before `Timberline-Next`, if there is one. Continue with `from=NEXT@EPOCH`.",
   ),
-  "Timberline-Tail": header("integer", "The log's next sequence number."),
-  "Timberline-Complete": header("boolean", "False if a limit cut the page short."),
-  "Timberline-Closed": header("boolean", "True if the log is closed and this page reaches its end."),
-  "Timberline-TTL": header(
+  "Timberline-Tail": headerDoc("integer", "The log's next sequence number."),
+  "Timberline-Complete": headerDoc("boolean", "False if a limit cut the page short."),
+  "Timberline-Closed": headerDoc("boolean", "True if the log is closed and this page reaches its end."),
+  "Timberline-TTL": headerDoc(
     "integer",
     "The log's `ttl_s`, if it has one. Read again within this time to keep it alive.",
   ),
@@ -25,9 +25,9 @@ export const pageHeaderDocs = {
 
 /** The headers of a page that can be cached. */
 export const cacheHeaderDocs = {
-  ETag: header("string", "The tag of a page that never changes, for `If-None-Match`."),
-  "Cache-Control": header("string", "`private, no-cache` for a page that never changes, else `no-store`."),
-  "Timberline-Crowded": header(
+  ETag: headerDoc("string", "The tag of a page that never changes, for `If-None-Match`."),
+  "Cache-Control": headerDoc("string", "`private, no-cache` for a page that never changes, else `no-store`."),
+  "Timberline-Crowded": headerDoc(
     "boolean",
     "If present: follow this log by long polls with `consistency=cached`.",
   ),
@@ -35,6 +35,9 @@ export const cacheHeaderDocs = {
 
 /** The additional headers of raw bytes. */
 export const rawHeaderDocs = {
-  "Timberline-Seq": header("integer", "Only for raw bytes: the record's sequence number."),
-  "Timberline-Timestamp": header("integer", "Only for raw bytes: the record's time, in ms since the epoch."),
+  "Timberline-Seq": headerDoc("integer", "Only for raw bytes: the record's sequence number."),
+  "Timberline-Timestamp": headerDoc(
+    "integer",
+    "Only for raw bytes: the record's time, in ms since the epoch.",
+  ),
 };

@@ -3,16 +3,21 @@
 
 import type { Context } from "hono";
 import { epochBefore } from "../../log/epochs.ts";
-import { type FoundPage, isEnd, isMissing, withoutRecords } from "../../protocol/transport/answers.ts";
+import {
+  type FoundPage,
+  isEndOfClosedLog,
+  isMissingLogPage,
+  withoutRecords,
+} from "../../protocol/transport/answers.ts";
 import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
 import { type NodeId, toIndex } from "../../raft/types.ts";
 import {
   type Consistency,
-  found,
+  capLongPollMs,
   RENEWALS_MAX,
   type RequestContext,
-  renew,
-  waitWithin,
+  renewLog,
+  requireLogFound,
 } from "../../routing/context.ts";
 import { assertContinues, refusalProblem } from "../../routing/refusal.ts";
 import type { Shard } from "../../routing/shard.ts";
@@ -35,7 +40,7 @@ export interface PageReadOptions extends Consistency {
 }
 
 /** Reads pages of one log: from the nodes, or through the cache. */
-export type Pages = Pick<PageReader, "page" | "follow" | "close">;
+export type PageSource = Pick<PageReader, "page" | "follow" | "close">;
 
 /** Notifies a reader when a log changes. */
 export interface Watch {
@@ -155,7 +160,7 @@ export class PageReader {
     if (waitMs === 0 || from.at === "snapshot" || !mayGrow(first.page, until)) return first;
     // A fixed deadline keeps the wait from starting over if it moves to another node or shard. Otherwise a
     // log with a time to live could expire while its reader waits.
-    const ms = waitWithin(first.page.state, waitMs);
+    const ms = capLongPollMs(first.page.state, waitMs);
     const second = await this.#wait({ ...scope, deadline: scope.deadline + ms }, first, ms);
     // Records that came meanwhile may be trimmed already.
     assertContinues(from, second.page, this.#log);
@@ -170,7 +175,7 @@ export class PageReader {
     const now = this.#ctx.api.world.now();
     const isCovered = this.#renewals.covers(now) || this.#options.isRenewedElsewhere?.(page);
     this.#renewals.note(page.state, now);
-    return renew(this.#context(scope), this.#log, page.state, !isCovered);
+    return renewLog(this.#context(scope), this.#log, page.state, !isCovered);
   }
 
   /**
@@ -182,7 +187,7 @@ export class PageReader {
     const endsAt = Math.min(world.now() + waitMs, scope.deadline - this.#options.timeout_ms);
     const inNode = (ms: number): Promise<FoundPage> => this.#ask(scope, { at: "seq", seq }, ms, "local");
     const isChanged = ({ page }: FoundPage): boolean =>
-      page.tail !== seq || isEnd(page) || isMissing(page) !== isMissing(empty.page);
+      page.tail !== seq || isEndOfClosedLog(page) || isMissingLogPage(page) !== isMissingLogPage(empty.page);
     if (this.#watch === null) {
       if (waitMs <= BRIEF_MS) return inNode(waitMs);
       const soon = Math.abs(world.now() - timestamp) < BRIEF_MS ? await inNode(BRIEF_MS) : empty;
@@ -234,11 +239,11 @@ export class PageReader {
     this.#seenIndex = answer.index;
     this.#shard = answer.shard;
     this.#node = answer.node;
-    const page = found(answer, this.#log);
+    const page = requireLogFound(answer, this.#log);
     const { index } = answer;
     // The node checks this too, but no private page may ever reach the shared cache of anonymous readers.
     if (onlyPublic && !page.state.public) throw refusalProblem({ reason: "log-not-found" }, this.#log);
-    this.#allowMissing = isMissing(page);
+    this.#allowMissing = isMissingLogPage(page);
     this.#end =
       page.next === page.tail ? { page: { ...withoutRecords(page), from: page.next }, index } : null;
     return { page, index };
@@ -247,5 +252,5 @@ export class PageReader {
 
 /** Whether a page is empty, but more records can come. */
 export function mayGrow(page: PageResult, until: number = Number.POSITIVE_INFINITY): boolean {
-  return page.from === page.tail && page.from < until && !isEnd(page);
+  return page.from === page.tail && page.from < until && !isEndOfClosedLog(page);
 }

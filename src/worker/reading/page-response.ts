@@ -1,36 +1,41 @@
 // Turns pages into HTTP responses, with their caching headers. A long read streams many pages as one
 // response.
 
-import { streamOf } from "../../client/stream-of.ts";
+import { toReadableStream } from "../../client/stream-of.ts";
 import { epochBefore } from "../../log/epochs.ts";
 import { incarnationTag } from "../../log/state.ts";
 import { toSeq } from "../../log/types.ts";
 import { mediaTypes, type PageFormat } from "../../protocol/http/media-type.ts";
 import {
-  type ManyFormat,
-  pageBytes,
-  recordsOf,
+  encodePageBody,
+  type MultiRecordFormat,
+  recordsOfPage,
   snapshotJson,
   snapshotMember,
 } from "../../protocol/records/page-body.ts";
-import { isEnd, withoutRecords } from "../../protocol/transport/answers.ts";
+import { isEndOfClosedLog, withoutRecords } from "../../protocol/transport/answers.ts";
 import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
-import { accounts, paidBody, paidPages } from "../http/account.ts";
+import { accounts, meteredBody, meteredPages } from "../http/account.ts";
 
 /**
  * A page as a response in one of its formats. `index` is the committed index at which it was read. Throws as
- * `paidBody`.
+ * `meteredBody`.
  */
-export function pageResponse(request: Request, asked: AskedPage, page: PageResult, index: number): Response {
+export function pageResponse(
+  request: Request,
+  asked: RequestedPage,
+  page: PageResult,
+  index: number,
+): Response {
   const headers = headersOf(asked, page, index);
   if (asked.format === "raw") return rawRecord(request, page, headers);
   const { before, after } = envelope(asked.format, page);
-  return new Response(paidBody(request, pageBytes(page, asked.format, before, after)), { headers });
+  return new Response(meteredBody(request, encodePageBody(page, asked.format, before, after)), { headers });
 }
 
 type HeaderValues = Readonly<Record<string, string>>;
 
-function headersOf(asked: AskedPage, page: PageResult, index: number): HeaderValues {
+function headersOf(asked: RequestedPage, page: PageResult, index: number): HeaderValues {
   const headers = { ...pageHeaders(page, index), "Content-Type": mediaTypes[asked.format] };
   return isImmutable(asked, page) ? { ...headers, ...immutableHeaders(asked, page) } : headers;
 }
@@ -46,41 +51,41 @@ export function pageHeaders(page: PageResult, index: number): HeaderValues {
     ...(epoch !== undefined && { "Timberline-Epoch": String(epoch) }),
     "Timberline-Tail": String(page.tail),
     "Timberline-Complete": String(page.complete),
-    "Timberline-Closed": String(isEnd(page)),
+    "Timberline-Closed": String(isEndOfClosedLog(page)),
     ...(page.state.ttlS !== null && { "Timberline-TTL": String(page.state.ttlS) }),
   };
 }
 
 /** The texts around the records of a page, and between its parts. In NDJSON, a snapshot is the first line. */
-function envelope(format: ManyFormat, page: PageResult) {
+function envelope(format: MultiRecordFormat, page: PageResult) {
   const { snapshot } = page;
   if (format !== "json")
     return { before: snapshot ? `${snapshotJson(snapshot, true)}\n` : "", between: "", after: "" };
   const { next, tail, complete } = page;
-  const rest = JSON.stringify({ next, tail, complete, closed: isEnd(page) });
+  const rest = JSON.stringify({ next, tail, complete, closed: isEndOfClosedLog(page) });
   return { before: `{${snapshotMember(page)}"records":[`, between: ",", after: `],${rest.slice(1)}` };
 }
 
 /** The bytes of one record; 204 if there is none yet. */
 function rawRecord(request: Request, page: PageResult, headers: HeaderValues): Response {
-  const [sequenced] = recordsOf(page);
+  const [sequenced] = recordsOfPage(page);
   if (sequenced === undefined) {
     const { "Content-Type": _, ...others } = headers;
     return new Response(null, { status: 204, headers: others });
   }
   const { seq, timestamp, record } = sequenced;
   const position = { "Timberline-Seq": String(seq), "Timberline-Timestamp": String(timestamp) };
-  return new Response(paidBody(request, record.value.slice()), { headers: { ...headers, ...position } });
+  return new Response(meteredBody(request, record.value.slice()), { headers: { ...headers, ...position } });
 }
 
 /**
  * Streams a long read as one response: `first`, and the pages that `follow` returns for a sequence number.
  * `follow` is called only after the reader has taken the previous page, so that a slow reader costs no
- * memory. If a page can't be read, the response is aborted. Throws the same problems as `paidPages`.
+ * memory. If a page can't be read, the response is aborted. Throws the same problems as `meteredPages`.
  */
 export async function longResponse(
   request: Request,
-  asked: AskedPage & { readonly format: ManyFormat },
+  asked: RequestedPage & { readonly format: MultiRecordFormat },
   { page: first, index }: { readonly page: PageResult; readonly index: number },
   follow: (seq: number) => Promise<PageResult>,
 ): Promise<Response> {
@@ -89,12 +94,12 @@ export async function longResponse(
   const { between, after } = envelope(asked.format, whole);
   // The generator must not keep a page in a variable. That page would stay in memory while we wait for the
   // reader, without counting against any quota.
-  const ready = [pageBytes(first, asked.format, before)];
+  const ready = [encodePageBody(first, asked.format, before)];
   let { next } = first;
   const add = (page: PageResult): void => {
     if (page.log !== whole.log) throw new Error("the log was deleted while it was read");
     next = page.next;
-    ready.push(pageBytes(page, asked.format, between));
+    ready.push(encodePageBody(page, asked.format, between));
   };
   async function* chunks(): AsyncGenerator<Uint8Array, void, undefined> {
     yield ready.pop() as Uint8Array;
@@ -104,19 +109,23 @@ export async function longResponse(
     }
     if (after !== "") yield new TextEncoder().encode(after);
   }
-  const body = await paidPages(request, streamOf(chunks(), accounts.has(request) ? 0 : 1), "break off");
+  const body = await meteredPages(
+    request,
+    toReadableStream(chunks(), accounts.has(request) ? 0 : 1),
+    "break off",
+  );
   return new Response(body, { headers: headersOf(asked, whole, index) });
 }
 
 /** A page that spans all records of a long read. It has none of their bytes. */
-export function wholePage({ limit, until }: AskedPage, first: PageResult): PageResult {
+export function wholePage({ limit, until }: RequestedPage, first: PageResult): PageResult {
   const end = Math.min(until ?? first.tail, first.tail);
   const next = toSeq(Math.max(first.next, Math.min(end, first.from + limit)));
   return { ...withoutRecords(first), next, complete: next >= end };
 }
 
 /** The parts of a request that decide the records of a page and their form. */
-export interface AskedPage {
+export interface RequestedPage {
   readonly from: PageStart;
   readonly limit: number;
   readonly max_bytes: number;
@@ -125,7 +134,7 @@ export interface AskedPage {
 }
 
 /** Whether a page never changes: it begins at a sequence number, and ends before the tail. */
-function isImmutable({ from }: AskedPage, { next, tail }: PageResult): boolean {
+function isImmutable({ from }: RequestedPage, { next, tail }: PageResult): boolean {
   return from.at === "seq" && next < tail;
 }
 
@@ -135,7 +144,7 @@ function isImmutable({ from }: AskedPage, { next, tail }: PageResult): boolean {
  * tokens.
  */
 export function immutableHeaders(
-  asked: AskedPage,
+  asked: RequestedPage,
   { log, state }: Pick<PageResult, "log" | "state">,
 ): HeaderValues {
   return {
@@ -149,7 +158,7 @@ export function immutableHeaders(
  * Finds the tag in `If-None-Match` (RFC 9110 §13.1.2) that matches the requested page, and returns the log
  * incarnation in it. Returns null if no tag matches.
  */
-export function cachedIncarnation(asked: AskedPage, ifNoneMatch: string): string | null {
+export function cachedIncarnation(asked: RequestedPage, ifNoneMatch: string): string | null {
   const end = `.${parametersKey(asked)}"`;
   const tag = entityTags(ifNoneMatch).find((one) => one.startsWith('"') && one.endsWith(end));
   return tag?.slice(1, -end.length) ?? null;
@@ -160,12 +169,12 @@ export function cachedIncarnation(asked: AskedPage, ifNoneMatch: string): string
  * other records. The tag is weak for JSON, whose body also has the log's current tail (RFC 9110 §8.8.1). In
  * the other formats no byte of the body ever changes.
  */
-function tagOf(asked: AskedPage, incarnation: string): string {
+function tagOf(asked: RequestedPage, incarnation: string): string {
   const tag = `"${incarnation}.${parametersKey(asked)}"`;
   return asked.format === "json" ? `W/${tag}` : tag;
 }
 
-function parametersKey({ from, limit, max_bytes, until, format }: AskedPage): string {
+function parametersKey({ from, limit, max_bytes, until, format }: RequestedPage): string {
   const seq = from.at === "seq" ? from.seq : from.at;
   return [seq, until ?? "", limit, max_bytes, format].join(".");
 }

@@ -1,4 +1,4 @@
-import { instantOf, LOOKS_LIKE_SECONDS, looksLikeSeconds } from "../../protocol/http/instant.ts";
+import { LOOKS_LIKE_SECONDS, looksLikeSeconds, parseInstant } from "../../protocol/http/instant.ts";
 import { consistencyQuery, naturalParameter } from "../../protocol/http/parameters.ts";
 import { parsePosition } from "../../protocol/http/position.ts";
 import * as z from "../../protocol/http/zod.ts";
@@ -127,7 +127,7 @@ function seqStart(text: string): PageStart | string {
 /** Parses a time. Returns an error message if it is invalid. */
 function timeStart(text: string): PageStart | string {
   if (looksLikeSeconds(Number(text))) return LOOKS_LIKE_SECONDS;
-  const timestamp = instantOf(text);
+  const timestamp = parseInstant(text);
   if (timestamp !== null) return { at: "time", timestamp };
   return (
     "must be time: followed by ms since the epoch, or by an RFC 3339 date and time with its offset, " +

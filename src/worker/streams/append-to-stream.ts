@@ -3,12 +3,12 @@
 import { WRITER_SEQ_LENGTH_MAX } from "../../log/limits.ts";
 import { appendCommand } from "../../log/state.ts";
 import { problemContent } from "../../protocol/http/openapi.ts";
-import { producerHeaders, producerOf } from "../../protocol/http/parameters.ts";
+import { producerFromHeaders, producerHeaders } from "../../protocol/http/parameters.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
-import { formatOffset, offsetIn } from "../../protocol/http/stream-offset.ts";
+import { formatOffset, formatOffsetInHistory } from "../../protocol/http/stream-offset.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
-import { execute } from "../../routing/context.ts";
+import { executeCommand } from "../../routing/context.ts";
 import { route } from "../http/api-route.ts";
 import { documentedHeaders } from "./header-docs.ts";
 import { closingHeader, endHeaders, progressHeaders } from "./headers.ts";
@@ -62,16 +62,16 @@ export const appendToStream = route({
     },
   },
   async handle({ c, api, params: { path: name }, headers, context }) {
-    const producer = producerOf(headers);
+    const producer = producerFromHeaders(headers);
     const body = await readMessages(c.req.raw);
     const { "stream-closed": closes, "stream-seq": writerSeq = null } = headers;
     // A request that only closes the stream has no body, and needs no `Content-Type`.
     if (body.length === 0) {
       if (!closes) throw new ProblemError("invalid-body", "The body is empty.");
       const close = { kind: "close", name, producer } as const;
-      const { tail, state } = await execute(await context(), close, writeRefusal);
+      const { tail, state } = await executeCommand(await context(), close, writeRefusal);
       return c.body(null, 204, {
-        ...endHeaders(offsetIn(state, tail), state.closed),
+        ...endHeaders(formatOffsetInHistory(state, tail), state.closed),
         ...progressHeaders(producer, null),
       });
     }

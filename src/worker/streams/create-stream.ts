@@ -3,19 +3,19 @@
 import { JSON_TYPE } from "../../log/decide-append.ts";
 import { EXPIRES_AT_MAX, TTL_SECONDS_MAX } from "../../log/limits.ts";
 import type { RawRecord } from "../../log/records.ts";
-import { createCommand, plainSettings } from "../../log/state.ts";
+import { createCommand, defaultSettings } from "../../log/state.ts";
 import type { CreateCommand, LogState } from "../../log/types.ts";
 import { assertMayFork } from "../../protocol/auth/grant.ts";
 import { problemContent } from "../../protocol/http/openapi.ts";
 import { naturalParameter, parsedText } from "../../protocol/http/parameters.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
-import { offsetIn, pageStartOf, parseOffset } from "../../protocol/http/stream-offset.ts";
+import { formatOffsetInHistory, pageStartOf, parseOffset } from "../../protocol/http/stream-offset.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
-import { prefixOf } from "../../protocol/platform/env.ts";
-import { recordsOf } from "../../protocol/records/page-body.ts";
+import { basePathOf } from "../../protocol/platform/env.ts";
+import { recordsOfPage } from "../../protocol/records/page-body.ts";
 import { bytesRecord } from "../../protocol/records/record-input.ts";
-import { ask, execute, newest, type RequestContext } from "../../routing/context.ts";
+import { executeCommand, linearizableRead, queryLog, type RequestContext } from "../../routing/context.ts";
 import { assertInHistory } from "../../routing/refusal.ts";
 import { route } from "../http/api-route.ts";
 import { purgeCachedPages } from "../reading/page-cache.ts";
@@ -97,17 +97,17 @@ export const createStream = route({
     const records = toRecords(body, contentType);
     const { fork, first } =
       asked === null ? { fork: null, first: [] } : await forked(ctx, contentType, asked);
-    const settings = { ...plainSettings, ...expiry, contentType };
+    const settings = { ...defaultSettings, ...expiry, contentType };
     const { "stream-closed": closed } = headers;
     const batch = toOptionalBatch([...first, ...records]);
     const command = createCommand(name, { settings, fork, closed, batch, existing: "match" });
-    const { fresh, tail, state } = await execute(ctx, command, creationRefusal).catch((error: unknown) =>
-      explainExisting(ctx, command, error),
+    const { fresh, tail, state } = await executeCommand(ctx, command, creationRefusal).catch(
+      (error: unknown) => explainExisting(ctx, command, error),
     );
     return c.body(null, fresh ? 201 : 200, {
-      ...endHeaders(offsetIn(state, tail), state.closed),
+      ...endHeaders(formatOffsetInHistory(state, tail), state.closed),
       "Content-Type": state.contentType ?? DEFAULT_TYPE,
-      ...(fresh ? { Location: new URL(prefixOf(c.env) + c.req.path, c.req.url).href } : {}),
+      ...(fresh ? { Location: new URL(basePathOf(c.env) + c.req.path, c.req.url).href } : {}),
     });
   },
 });
@@ -121,7 +121,7 @@ export const deleteStream = route({
   query: null,
   responses: { 204: { description: "The stream is deleted." } },
   async handle({ c, params, context }) {
-    await execute(await context(), { kind: "delete", name: params.path });
+    await executeCommand(await context(), { kind: "delete", name: params.path });
     purgeCachedPages(c, params.path);
     return c.body(null, 204);
   },
@@ -187,7 +187,7 @@ async function forked(ctx: RequestContext, contentType: string | null, { byte, .
 
 /** The state of a stream, or null if there is no such stream. */
 async function stateOf(ctx: RequestContext, name: string): Promise<LogState | null> {
-  const { result } = await ask(ctx, { kind: "describe", name }, newest);
+  const { result } = await queryLog(ctx, { kind: "describe", name }, linearizableRead);
   return result.kind === "description" ? result.state : null;
 }
 
@@ -195,9 +195,9 @@ async function stateOf(ctx: RequestContext, name: string): Promise<LogState | nu
 async function recordAt(ctx: RequestContext, name: string, seq: number): Promise<Uint8Array | null> {
   const limits = { until: null, recordsMax: 1, bytesMax: 1, waitMs: 0 };
   const query = { kind: "page", name, from: { at: "seq", seq }, ...limits } as const;
-  const { result } = await ask(ctx, query, newest);
+  const { result } = await queryLog(ctx, query, linearizableRead);
   if (result.kind !== "page" || result.from !== seq) return null;
-  const [sequenced] = recordsOf(result);
+  const [sequenced] = recordsOfPage(result);
   return sequenced?.record.value ?? null;
 }
 

@@ -4,14 +4,14 @@
 import type { Context } from "hono";
 import type { LogId } from "../../log/types.ts";
 import { nullIfProblem } from "../../protocol/http/problem.ts";
-import { isEmptyPage, isEnd } from "../../protocol/transport/answers.ts";
+import { isEmptyPage, isEndOfClosedLog } from "../../protocol/transport/answers.ts";
 import type { PageResult } from "../../protocol/transport/requests.ts";
-import { lastsWithin } from "../../routing/context.ts";
+import { capLiveReadMs } from "../../routing/context.ts";
 import type { World } from "../../routing/world.ts";
-import { paidBody, paidPages } from "../http/account.ts";
+import { meteredBody, meteredPages } from "../http/account.ts";
 import type { AppEnv } from "../http/request-context.ts";
-import type { Pages } from "../reading/page-reader.ts";
-import { kindOf } from "./messages.ts";
+import type { PageSource } from "../reading/page-reader.ts";
+import { contentKindOf } from "./messages.ts";
 import { pageBody } from "./page-content.ts";
 import { cacheHeaders, type StreamStart, streamHeaders } from "./reader.ts";
 import { PageEvents } from "./sse-events.ts";
@@ -20,20 +20,20 @@ import { PageEvents } from "./sse-events.ts";
 export const LONG_POLL_MS = 20_000;
 
 /** A request that follows a stream. */
-export interface Live {
+export interface LiveRequest {
   /** The first page, read when the request arrived. */
   readonly first: PageResult;
   readonly start: StreamStart;
   /** The cursor of the last response. */
   readonly cursor: number | null;
-  readonly reader: Pages;
+  readonly reader: PageSource;
   readonly world: World;
   /** When the request's token expires, in ms since the epoch, or null if it never does. */
   readonly expiresAt: number | null;
 }
 
 /** `live=long-poll` (§5.7): the current messages, or the next ones within `waitMs`. */
-export async function longPoll(c: Context<AppEnv>, request: Live, waitMs: number): Promise<Response> {
+export async function longPoll(c: Context<AppEnv>, request: LiveRequest, waitMs: number): Promise<Response> {
   const { start, world, cursor } = request;
   const page = await nextRecords(request, waitMs).finally(() => request.reader.close());
   const { "Content-Type": contentType, ...headers } = streamHeaders(page);
@@ -41,18 +41,21 @@ export async function longPoll(c: Context<AppEnv>, request: Live, waitMs: number
   if (isEmptyPage(page)) return c.body(null, 204, { ...headers, "Cache-Control": "no-store" });
   Object.assign(headers, { "Content-Type": contentType }, cacheHeaders(page, start));
   // If the read starts within a record, the first page is never empty. So `start.byte` belongs to this page.
-  const body = pageBody(page, kindOf(page.state.contentType), start.byte);
-  return c.body(paidBody(c.req.raw, body), 200, headers);
+  const body = pageBody(page, contentKindOf(page.state.contentType), start.byte);
+  return c.body(meteredBody(c.req.raw, body), 200, headers);
 }
 
 /**
  * The first page with records. The page is empty if the stream is closed, the poll times out or uses up its
  * renewals, or the token expires.
  */
-async function nextRecords({ first, reader, world, expiresAt }: Live, waitMs: number): Promise<PageResult> {
+async function nextRecords(
+  { first, reader, world, expiresAt }: LiveRequest,
+  waitMs: number,
+): Promise<PageResult> {
   const deadline = deadlineOf(first, world.now(), waitMs, expiresAt);
   let page = first;
-  while (isEmptyPage(page) && !isEnd(page)) {
+  while (isEmptyPage(page) && !isEndOfClosedLog(page)) {
     const leftMs = deadline - world.now();
     const next = leftMs > 0 ? await reader.follow(page.next, leftMs) : null;
     if (next === null) break;
@@ -66,15 +69,15 @@ async function nextRecords({ first, reader, world, expiresAt }: Live, waitMs: nu
  * expires.
  */
 function deadlineOf({ state }: PageResult, now: number, ms: number, expiresAt: number | null): number {
-  return Math.min(now + lastsWithin(state, ms), expiresAt ?? Number.POSITIVE_INFINITY);
+  return Math.min(now + capLiveReadMs(state, ms), expiresAt ?? Number.POSITIVE_INFINITY);
 }
 
 /** `live=sse` (§5.8). */
 export async function serverSentEvents(
   c: Context<AppEnv>,
-  { first, start, cursor, reader, world, expiresAt }: Live,
+  { first, start, cursor, reader, world, expiresAt }: LiveRequest,
 ): Promise<Response> {
-  const kind = kindOf(first.state.contentType);
+  const kind = contentKindOf(first.state.contentType);
   // The cursor begins above the reader's cursor, and never decreases.
   const floor = nextCursor(cursor, world.now(), world.random());
   const events = new PageEvents(kind, start.byte);
@@ -85,7 +88,7 @@ export async function serverSentEvents(
     close: () => reader.close(),
     eventsOf: (page: PageResult) => events.of(page, Math.max(floor, nextCursor(null, world.now(), 0))),
   };
-  return c.body(await paidPages(c.req.raw, pageEvents(first, source), "end"), 200, {
+  return c.body(await meteredPages(c.req.raw, pageEvents(first, source), "end"), 200, {
     // The protocol's conformance suite demands exactly this value, without a charset.
     "Content-Type": "text/event-stream",
     "Cache-Control": "no-cache",
@@ -147,7 +150,7 @@ export function pageEvents(first: PageResult, source: EventSource): ReadableStre
         if (page !== null) controller.enqueue(utf8.encode(source.eventsOf(page)));
         seq = page?.next ?? seq;
         pages += 1;
-        const mayHaveMore = page !== null && !isEnd(page);
+        const mayHaveMore = page !== null && !isEndOfClosedLog(page);
         if (mayHaveMore && source.now() < deadline && pages < PAGES_MAX) return;
         source.close();
         controller.close();

@@ -6,14 +6,14 @@ import { BATCH_BYTES_MAX, RECORD_BYTES_MAX } from "../../log/limits.ts";
 import { encodeRecords, type RawRecord } from "../../log/records.ts";
 import type { Batch } from "../../log/types.ts";
 import {
-  blanksEnd,
   CLOSE_ARRAY,
+  containerEnd,
   JSON_DEPTH_MAX,
-  NONE,
   OPEN_ARRAY,
-  partsEnd,
+  SCAN_FAILED,
   UNSCANNABLE,
   valueEnd,
+  whitespaceEnd,
 } from "../../protocol/http/json-scanner.ts";
 import { isMediaType, parseMediaType } from "../../protocol/http/media-type.ts";
 import { decodeText, parseJson } from "../../protocol/http/parse-json.ts";
@@ -22,7 +22,7 @@ import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { JSON_BODY_BYTES_MAX } from "../../protocol/records/append-body.ts";
 import { bytesRecord, invalidRecord } from "../../protocol/records/record-input.ts";
-import { binary } from "../http/api-route.ts";
+import { binaryBodyDoc } from "../http/api-route.ts";
 import { readBody } from "../http/body.ts";
 
 /**
@@ -48,13 +48,13 @@ export function toRecords(body: Uint8Array, contentType: string | null): readonl
   const hasByteOrderMark = body[0] === 0xef && body[1] === 0xbb && body[2] === 0xbf;
   const records: RawRecord[] = [];
   const take = (at: number): number => {
-    const end = records.length < MESSAGES_MAX ? valueEnd(body, at, JSON_DEPTH_MAX) : NONE;
-    if (end !== NONE) records.push({ format: "json", headers: [], value: body.subarray(at, end) });
+    const end = records.length < MESSAGES_MAX ? valueEnd(body, at, JSON_DEPTH_MAX) : SCAN_FAILED;
+    if (end !== SCAN_FAILED) records.push({ format: "json", headers: [], value: body.subarray(at, end) });
     return end;
   };
-  const start = blanksEnd(body, hasByteOrderMark ? 3 : 0);
-  const end = body[start] === OPEN_ARRAY ? partsEnd(body, start, CLOSE_ARRAY, take) : take(start);
-  if (end !== NONE && blanksEnd(body, end) === body.length) return records;
+  const start = whitespaceEnd(body, hasByteOrderMark ? 3 : 0);
+  const end = body[start] === OPEN_ARRAY ? containerEnd(body, start, CLOSE_ARRAY, take) : take(start);
+  if (end !== SCAN_FAILED && whitespaceEnd(body, end) === body.length) return records;
   // `JSON.parse` gives the best message about a syntax error.
   const value = parseJson(text);
   if (Array.isArray(value) && value.length > MESSAGES_MAX) {
@@ -79,7 +79,7 @@ export const DEFAULT_TYPE = "application/octet-stream";
 export type ContentKind = "json" | "text" | "binary";
 
 /** The kind of a stream of this type; `contentType` is null if its records have no common type. */
-export function kindOf(contentType: string | null): ContentKind {
+export function contentKindOf(contentType: string | null): ContentKind {
   if (contentType === JSON_TYPE) return "json";
   return contentType?.startsWith("text/") ? "text" : "binary";
 }
@@ -99,7 +99,7 @@ export function contentTypeOf(headers: Headers): string | null {
 /** The content of a body (§9): JSON of this schema, or bytes. */
 const bodyOf = (schema: z.ZodType, ofJson: string, ofBytes: string) => ({
   "application/json": { schema: schema.meta({ description: ofJson, example: [{ id: 1 }] }) },
-  "*/*": binary(ofBytes),
+  "*/*": binaryBodyDoc(ofBytes),
 });
 
 /** Messages in the bodies of requests and responses. */

@@ -4,8 +4,8 @@ import { ByteWriter, concat } from "../../base/bytes.ts";
 import type { BatchReader } from "../../log/records.ts";
 import { CLOSE_ARRAY, COMMA, OPEN_ARRAY, QUOTE } from "../../protocol/http/json-scanner.ts";
 import type { StreamPosition } from "../../protocol/http/stream-offset.ts";
-import { eachRecord, recordsOf } from "../../protocol/records/page-body.ts";
-import { isEnd } from "../../protocol/transport/answers.ts";
+import { eachRecord, recordsOfPage } from "../../protocol/records/page-body.ts";
+import { isEndOfClosedLog } from "../../protocol/transport/answers.ts";
 import type { PageResult } from "../../protocol/transport/requests.ts";
 import type { ContentKind } from "./messages.ts";
 
@@ -73,7 +73,7 @@ export class TextFlow {
   take(page: PageResult): TextChunk {
     const pieces = [...this.#held, ...this.#piecesOf(page)];
     const whole = concat(pieces.map(({ bytes }) => bytes));
-    const length = isEnd(page) ? whole.length : sendableLength(whole);
+    const length = isEndOfClosedLog(page) ? whole.length : sendableLength(whole);
     this.#held = after(pieces, length);
     const [first] = this.#held;
     const next = first === undefined ? { seq: page.next, byte: 0 } : { seq: first.seq, byte: first.byte };
@@ -81,7 +81,7 @@ export class TextFlow {
   }
 
   #piecesOf(page: PageResult): readonly Piece[] {
-    return Array.from(recordsOf(page), ({ seq, record }) => {
+    return Array.from(recordsOfPage(page), ({ seq, record }) => {
       const byte = this.#skip;
       this.#skip = 0;
       return { seq, byte, bytes: record.value.subarray(byte) };

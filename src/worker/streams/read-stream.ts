@@ -3,29 +3,29 @@
 
 import type { Context } from "hono";
 import { naturalParameter, parsedText, TIMEOUT_MS } from "../../protocol/http/parameters.ts";
-import { offsetIn, pageStartOf, parseOffset } from "../../protocol/http/stream-offset.ts";
+import { formatOffsetInHistory, pageStartOf, parseOffset } from "../../protocol/http/stream-offset.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import type { PageResult } from "../../protocol/transport/requests.ts";
-import { fetchDescription, newest } from "../../routing/context.ts";
+import { fetchDescription, linearizableRead } from "../../routing/context.ts";
 import { authorizeReader } from "../auth/anonymous.ts";
 import { credentialOfReader } from "../auth/credential.ts";
-import { paidBody } from "../http/account.ts";
+import { meteredBody } from "../http/account.ts";
 import { route } from "../http/api-route.ts";
 import { accessTokenQuery } from "../http/query-and-headers.ts";
 import type { AppEnv } from "../http/request-context.ts";
 import { CachedReader } from "../reading/cached-reader.ts";
 import { openWatch } from "../reading/open-socket.ts";
 import { cacheOf, isImmutablePage } from "../reading/page-cache.ts";
-import { header } from "../reading/page-header-docs.ts";
+import { headerDoc } from "../reading/page-header-docs.ts";
 import { PageReader } from "../reading/page-reader.ts";
 import { readRequestHeaders } from "../reading/read-parameters.ts";
 import { documentedHeaders } from "./header-docs.ts";
 import { endHeaders } from "./headers.ts";
 import { CURSOR_MAX, LONG_POLL_MS, longPoll, nextCursor, serverSentEvents } from "./live.ts";
-import { DEFAULT_TYPE, kindOf, messageDocs } from "./messages.ts";
+import { contentKindOf, DEFAULT_TYPE, messageDocs } from "./messages.ts";
 import { pageBody } from "./page-content.ts";
-import { cacheHeaders, firstPage, isNamed, type StreamStart, streamHeaders } from "./reader.ts";
+import { cacheHeaders, firstPage, matchesEtag, type StreamStart, streamHeaders } from "./reader.ts";
 import { streamParams } from "./request.ts";
 import { controlOutput } from "./sse-events.ts";
 
@@ -57,7 +57,7 @@ const position = ["Stream-Next-Offset", "Stream-Up-To-Date", "Stream-Closed"] as
 /**
  * A read sees every acknowledged write. A page has at most these records and encoded bytes, in whole batches.
  */
-const pages = { ...newest, timeout_ms: TIMEOUT_MS, limit: 100_000, max_bytes: 1_048_576 };
+const pages = { ...linearizableRead, timeout_ms: TIMEOUT_MS, limit: 100_000, max_bytes: 1_048_576 };
 
 /** `GET`: reads current or new messages (§5.6 to §5.8). */
 export const readStream = route({
@@ -75,7 +75,7 @@ export const readStream = route({
       description: "The current messages, or the next ones.",
       headers: {
         ...documentedHeaders(...position, "Stream-Cursor", "Stream-SSE-Data-Encoding", "ETag"),
-        "Cache-Control": header("string", "How long the response may be cached."),
+        "Cache-Control": headerDoc("string", "How long the response may be cached."),
       },
       content: {
         ...messageDocs.taken,
@@ -144,9 +144,10 @@ function catchUp(c: Context<AppEnv>, page: PageResult, start: StreamStart, curso
     "Stream-Cursor": String(cursor),
   };
   const { ETag: etag } = headers;
-  if (etag !== undefined && isNamed(etag, c.req.header("If-None-Match"))) return c.body(null, 304, headers);
-  const body = pageBody(page, kindOf(page.state.contentType), start.byte);
-  return c.body(paidBody(c.req.raw, body), 200, headers);
+  if (etag !== undefined && matchesEtag(etag, c.req.header("If-None-Match")))
+    return c.body(null, 304, headers);
+  const body = pageBody(page, contentKindOf(page.state.contentType), start.byte);
+  return c.body(meteredBody(c.req.raw, body), 200, headers);
 }
 
 /** `HEAD` (§5.5): it is not a read, so it does not renew the stream's time to live. */
@@ -162,9 +163,10 @@ export const headStream = route({
     },
   },
   async handle({ c, params, context }) {
-    const { tail, state } = (await fetchDescription(await context(), params.path, newest, false)).log;
+    const { tail, state } = (await fetchDescription(await context(), params.path, linearizableRead, false))
+      .log;
     return c.body(null, 200, {
-      ...endHeaders(offsetIn(state, tail), state.closed),
+      ...endHeaders(formatOffsetInHistory(state, tail), state.closed),
       ...(state.ttlS !== null && { "Stream-TTL": String(state.ttlS) }),
       ...(state.expiresAt !== null && { "Stream-Expires-At": new Date(state.expiresAt).toISOString() }),
       "Content-Type": state.contentType ?? DEFAULT_TYPE,

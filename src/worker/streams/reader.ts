@@ -1,14 +1,14 @@
 import { incarnationTag } from "../../log/state.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
-import { offsetIn } from "../../protocol/http/stream-offset.ts";
+import { formatOffsetInHistory } from "../../protocol/http/stream-offset.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
-import { recordsOf } from "../../protocol/records/page-body.ts";
-import { isEnd } from "../../protocol/transport/answers.ts";
+import { recordsOfPage } from "../../protocol/records/page-body.ts";
+import { isEndOfClosedLog } from "../../protocol/transport/answers.ts";
 import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
-import type { Pages } from "../reading/page-reader.ts";
+import type { PageSource } from "../reading/page-reader.ts";
 import { entityTags } from "../reading/page-response.ts";
 import { endHeaders } from "./headers.ts";
-import { DEFAULT_TYPE, kindOf } from "./messages.ts";
+import { contentKindOf, DEFAULT_TYPE } from "./messages.ts";
 import { sendableLength } from "./page-content.ts";
 
 /** Where a read begins. */
@@ -23,7 +23,7 @@ export interface StreamStart {
  * record at a byte where no event can have ended. Throws the problems `log-not-found`, `log-gone`, `trimmed`,
  * `history-changed` and `invalid-request`.
  */
-export async function firstPage(reader: Pages, start: StreamStart, waitMs = 0): Promise<PageResult> {
+export async function firstPage(reader: PageSource, start: StreamStart, waitMs = 0): Promise<PageResult> {
   const { page } = await reader.page(start.from, waitMs).catch((error: unknown) => {
     const isBeyond = error instanceof ProblemError && error.kind === "beyond-tail";
     throw isBeyond ? invalidParameter("query", "offset", "is beyond the stream's end") : error;
@@ -37,8 +37,8 @@ export async function firstPage(reader: Pages, start: StreamStart, waitMs = 0): 
  * fork.
  */
 function isPositionOfEvents(page: PageResult, byte: number): boolean {
-  if (kindOf(page.state.contentType) !== "text") return false;
-  const [first] = recordsOf(page);
+  if (contentKindOf(page.state.contentType) !== "text") return false;
+  const [first] = recordsOfPage(page);
   const value = first?.record.value ?? new Uint8Array();
   return byte === value.length || byte === sendableLength(value);
 }
@@ -46,7 +46,7 @@ function isPositionOfEvents(page: PageResult, byte: number): boolean {
 /** The headers of a page (§5.6). */
 export function streamHeaders(page: PageResult): Record<string, string> {
   return {
-    ...endHeaders(offsetIn(page.state, page.next), isEnd(page)),
+    ...endHeaders(formatOffsetInHistory(page.state, page.next), isEndOfClosedLog(page)),
     ...(page.complete ? { "Stream-Up-To-Date": "true" } : {}),
     "Content-Type": page.state.contentType ?? DEFAULT_TYPE,
   };
@@ -68,12 +68,12 @@ export function cacheHeaders(page: PageResult, { from, byte }: StreamStart): Rec
  */
 export function etagOf(page: PageResult, byte = 0): string {
   const from = byte === 0 ? page.from : `${page.from}.${byte}`;
-  const end = isEnd(page) ? ":c" : page.complete ? ":t" : "";
+  const end = isEndOfClosedLog(page) ? ":c" : page.complete ? ":t" : "";
   return `"${incarnationTag(page.log, page.state)}:${from}:${page.next}${end}"`;
 }
 
 /** Whether `If-None-Match` names the tag, compared weakly (RFC 9110 §13.1.2). */
-export function isNamed(etag: string, header: string | undefined): boolean {
+export function matchesEtag(etag: string, header: string | undefined): boolean {
   const tags = entityTags(header ?? "");
   return tags.includes(etag) || tags.includes("*");
 }

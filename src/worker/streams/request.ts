@@ -6,7 +6,7 @@ import { ProblemError } from "../../protocol/http/problem.ts";
 import { formatOffset } from "../../protocol/http/stream-offset.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
-import { prefixOf } from "../../protocol/platform/env.ts";
+import { basePathOf } from "../../protocol/platform/env.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import type { Route } from "../http/api-app.ts";
 import { documentOperation } from "../http/api-route.ts";
@@ -37,7 +37,7 @@ const streamPath = /^\/v1\/stream\/(.+)$/;
 
 /** The log in `Stream-Forked-From`, the path of a stream. Throws `invalid-request`. */
 export function sourceName(c: Context<AppEnv>, header: string): string {
-  const prefix = prefixOf(c.env);
+  const prefix = basePathOf(c.env);
   const below = header.startsWith(prefix) ? header.slice(prefix.length) : "";
   const [, path = ""] = streamPath.exec(below) ?? [];
   const name = logName.safeParse(tryDecodeURIComponent(path));

@@ -1,7 +1,7 @@
 import type { MiddlewareHandler } from "hono";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import type { Api } from "../../routing/context.ts";
-import { type ApiApp, routesIn } from "../http/api-app.ts";
+import { type ApiApp, moduleRoutes } from "../http/api-app.ts";
 import { type CorsPolicy, crossOrigin, problemHeaders, requestHeaders } from "../http/cross-origin.ts";
 import * as appendToStream from "./append-to-stream.ts";
 import * as createStream from "./create-stream.ts";
@@ -17,14 +17,14 @@ const NO_SUBSCRIPTIONS =
 
 /** The routes of a stream, in the order of the OpenAPI document. */
 const modules = [
-  routesIn(readStream, "streams", {
+  moduleRoutes(readStream, "streams", {
     readStream: `get ${STREAM}`,
     headStream: `head ${STREAM}`,
   }),
-  routesIn(createStream, "streams", { createStream: `put ${STREAM}` }),
-  routesIn(appendToStream, "streams", { appendToStream: `post ${STREAM}` }),
-  routesIn(createStream, "streams", { deleteStream: `delete ${STREAM}` }),
-  routesIn(request, "streams", { preflightStream: `options ${STREAM}` }),
+  moduleRoutes(createStream, "streams", { createStream: `put ${STREAM}` }),
+  moduleRoutes(appendToStream, "streams", { appendToStream: `post ${STREAM}` }),
+  moduleRoutes(createStream, "streams", { deleteStream: `delete ${STREAM}` }),
+  moduleRoutes(request, "streams", { preflightStream: `options ${STREAM}` }),
 ];
 
 /**

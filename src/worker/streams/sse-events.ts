@@ -1,8 +1,8 @@
 import { ByteWriter } from "../../base/bytes.ts";
-import { offsetIn, type StreamPosition } from "../../protocol/http/stream-offset.ts";
+import { formatOffsetInHistory, type StreamPosition } from "../../protocol/http/stream-offset.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { escapeLineBreaks } from "../../protocol/records/line-breaks.ts";
-import { isEmptyPage, isEnd } from "../../protocol/transport/answers.ts";
+import { isEmptyPage, isEndOfClosedLog } from "../../protocol/transport/answers.ts";
 import type { PageResult } from "../../protocol/transport/requests.ts";
 import type { ContentKind } from "./messages.ts";
 import { decoder, pageBody, type TextChunk, TextFlow } from "./page-content.ts";
@@ -25,7 +25,7 @@ export const controlOutput = z
     streamClosed: z.literal(true).optional(),
     upToDate: z.literal(true).optional(),
   })
-  .meta(z.named("StreamControl"));
+  .meta(z.openApiName("StreamControl"));
 
 /** The pages of one stream as server-sent events (§5.8). */
 export class PageEvents {
@@ -44,7 +44,10 @@ export class PageEvents {
    */
   of(page: PageResult, cursor: number): string {
     const { text, next } = this.#textOf(page);
-    return (text === "" ? "" : event("data", text)) + event("control", control(page, next, cursor));
+    return (
+      (text === "" ? "" : formatSseEvent("data", text)) +
+      formatSseEvent("control", control(page, next, cursor))
+    );
   }
 
   #textOf(page: PageResult): TextChunk {
@@ -68,8 +71,8 @@ function base64(bytes: Uint8Array): Uint8Array {
  */
 function control(page: PageResult, next: StreamPosition, cursor: number): string {
   const data: z.infer<typeof controlOutput> = {
-    streamNextOffset: offsetIn(page.state, next.seq, next.byte),
-    ...(isEnd(page) ? { streamClosed: true } : { streamCursor: String(cursor) }),
+    streamNextOffset: formatOffsetInHistory(page.state, next.seq, next.byte),
+    ...(isEndOfClosedLog(page) ? { streamClosed: true } : { streamCursor: String(cursor) }),
     ...(page.complete ? { upToDate: true } : {}),
   };
   return JSON.stringify(data);
@@ -80,7 +83,7 @@ function control(page: PageResult, next: StreamPosition, cursor: number): string
  * text can end the event. A reader drops one space after the colon, so a line that begins with a space gets
  * another one.
  */
-export function event(name: string, data: string): string {
+export function formatSseEvent(name: string, data: string): string {
   const lines = /[\r\n]/.test(data) ? withFieldNames(data) : data;
   return `event: ${name}\ndata:${data.startsWith(" ") ? " " : ""}${lines}\n\n`;
 }

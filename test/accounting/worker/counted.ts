@@ -5,7 +5,7 @@
 
 import naive, * as ofNaive from "../../../scripts/bench/worker/naive.ts";
 import skeleton, * as ofSkeleton from "../../../scripts/bench/worker/skeleton.ts";
-import { serveOwn } from "../../../src/entry/own-client.ts";
+import { serveOwnRequest } from "../../../src/entry/own-client.ts";
 import timberline, * as ofTimberline from "../../../src/worker.ts";
 import { addsLogRow } from "../../node/database/tables.ts";
 import { type Counts, countsPath, noCounts, payloadBytes } from "../counts.ts";
@@ -131,7 +131,7 @@ async function takeCounts(): Promise<Response> {
 export default {
   fetch(request: Request, env: { readonly YARDSTICK?: string }, ctx: ExecutionContext) {
     if (request.url.endsWith(countsPath)) return takeCounts();
-    if (request.headers.has("Own-Client")) return serveOwn(request, env as never);
+    if (request.headers.has("Own-Client")) return serveOwnRequest(request, env as never);
     if (env.YARDSTICK === undefined) return timberline.fetch(request, env as never, ctx);
     return (env.YARDSTICK === "Skeleton" ? skeleton : naive).fetch(request, env as never);
   },

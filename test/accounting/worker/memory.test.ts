@@ -12,7 +12,7 @@ import { createApi } from "../../../src/routing/context.ts";
 import { SimulatedCache } from "../../../src/tools/strict/cache.ts";
 import { SMALL_BYTES } from "../../../src/worker/http/account.ts";
 import { heldBytesOf } from "../../../src/worker/http/held-bytes.ts";
-import { answerMiss } from "../../../src/worker/reading/page-cache.ts";
+import { serveCacheMiss } from "../../../src/worker/reading/page-cache.ts";
 import { newNodes } from "../../worker/api/harness.ts";
 import {
   admin,
@@ -56,7 +56,8 @@ const api = createApi(nodes.world);
 const app = createWholeApp(api);
 const cache = new SimulatedCache(nodes.world.now);
 const TimberlineCache = {
-  fetch: (request: Request) => cache.fetch(request, () => answerMiss(request, env, api, async () => null)),
+  fetch: (request: Request) =>
+    cache.fetch(request, () => serveCacheMiss(request, env, api, async () => null)),
   purge: async () => {},
 };
 const execution = { exports: { TimberlineCache }, waitUntil: () => {} } as unknown as ExecutionContext;

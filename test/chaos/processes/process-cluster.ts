@@ -13,7 +13,7 @@ import { fileURLToPath } from "node:url";
 import getPort from "get-port";
 import { parse } from "smol-toml";
 import { bundleWorker } from "../../../src/tools/local/bundle.ts";
-import { untilServed } from "../../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../../src/tools/local/requests.ts";
 import { ChaosCluster } from "../world/chaos-cluster.ts";
 import { until } from "../world/until.ts";
 import { Server } from "./server.ts";
@@ -90,7 +90,7 @@ export class ProcessCluster extends ChaosCluster {
     this.#addresses = await Promise.all(places.map(freeAddress));
     for (const place of places) this.#launch(place);
     await this.revive();
-    await untilServed(new URL("/v1/logs?limit=1", this.url), {});
+    await fetchUntilOk(new URL("/v1/logs?limit=1", this.url), {});
   }
 
   override async stop(): Promise<void> {

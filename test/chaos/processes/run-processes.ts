@@ -1,5 +1,5 @@
 import { describeError } from "../../../src/tools/cli/failure.ts";
-import { untilServed } from "../../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../../src/tools/local/requests.ts";
 import { statusOf } from "../../cluster/requests.ts";
 import type { History } from "../history.ts";
 import { judge } from "../oracle/judge.ts";
@@ -100,7 +100,7 @@ async function strike(
         throw new Error(`node ${node} answers after ${name}`);
   };
   if (whom === "all nodes") await expectSilence().then(() => cluster.revive());
-  await untilServed(new URL(`/v1/logs/probe${count}`, cluster.url), { method: "PUT" });
+  await fetchUntilOk(new URL(`/v1/logs/probe${count}`, cluster.url), { method: "PUT" });
   console.log(
     `seed ${scene.plan.seed}: a write succeeded ${Math.round(scene.now() - beganMs)} ms after ${name}`,
   );

@@ -5,7 +5,7 @@
 
 import { firstSlotOf, shardNameAt } from "../../../src/log/slot.ts";
 import { readNodeRow } from "../../../src/node/database/node-row.ts";
-import { paths } from "../../../src/protocol/transport/rpcs.ts";
+import { nodePaths } from "../../../src/protocol/transport/rpcs.ts";
 import { type CallFaultCounts, type Network, OTHER_SHARDS } from "./network.ts";
 
 /** One end of a call. The shard of a Worker is null. */
@@ -44,7 +44,7 @@ export function reachedFrom(
     const fetch = async (url: string, init: RequestInit = {}): Promise<Response> => {
       await pass(here, there, init.signal);
       // Only messages of Raft may arrive twice: a call that appends would append twice.
-      if (url.endsWith(paths.messages) && strikes("doubled")) void again(stub, url, init);
+      if (url.endsWith(nodePaths.messages) && strikes("doubled")) void again(stub, url, init);
       const response = await stub.fetch(url, init);
       await pass(there, here, init.signal);
       return response;

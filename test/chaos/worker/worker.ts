@@ -1,9 +1,9 @@
 import { firstSlotOf, shardNameAt } from "../../../src/log/slot.ts";
 import type { NodeEnv } from "../../../src/node/node-object.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
-import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
-import { originOf } from "../../../src/protocol/transport/boundary.ts";
-import { paths } from "../../../src/protocol/transport/rpcs.ts";
+import { type Region, regionLocations } from "../../../src/protocol/platform/regions.ts";
+import { internalOriginOf } from "../../../src/protocol/transport/boundary.ts";
+import { nodePaths } from "../../../src/protocol/transport/rpcs.ts";
 import { ownRegions } from "../../../src/routing/shard.ts";
 import worker, { TimberlineNode as Node, TimberlineRunner as Runner } from "../../../src/worker.ts";
 import { type Damage, damageRow, hasDamagedRow } from "../../node/database/object-damage.ts";
@@ -48,7 +48,7 @@ export class TimberlineRunner extends Runner {
   }
 
   override fetch(request: Request): Promise<Response> {
-    if (new URL(request.url).pathname === paths.abort) this.ctx.abort("a crash was asked for");
+    if (new URL(request.url).pathname === nodePaths.abort) this.ctx.abort("a crash was asked for");
     usedRunners.add(this.ctx.id.name ?? "");
     return super.fetch(request);
   }
@@ -62,7 +62,9 @@ const nodeAt = (query: URLSearchParams, env: Env): DurableObjectStub =>
 
 /** The object dies before it can answer. */
 async function abort(stub: DurableObjectStub, search = ""): Promise<void> {
-  await stub.fetch(`${originOf(stub.id)}${paths.abort}${search}`, { method: "POST" }).catch(() => undefined);
+  await stub
+    .fetch(`${internalOriginOf(stub.id)}${nodePaths.abort}${search}`, { method: "POST" })
+    .catch(() => undefined);
 }
 
 async function abortRunners(shard: string, { TIMBERLINE_RUNNERS }: Env): Promise<readonly string[]> {
@@ -80,7 +82,8 @@ async function abortRunners(shard: string, { TIMBERLINE_RUNNERS }: Env): Promise
 function placed(request: Request, env: Env & { readonly TIMBERLINE_DISTANT?: string }): Request {
   if (env.TIMBERLINE_DISTANT !== "on") return request;
   const regions = ownRegions(env);
-  const { latitude, longitude } = locations[regions[Math.floor(Math.random() * regions.length)] as Region];
+  const { latitude, longitude } =
+    regionLocations[regions[Math.floor(Math.random() * regions.length)] as Region];
   const cf = { latitude: String(latitude), longitude: String(longitude) };
   return new Request(request, { cf, signal: request.signal });
 }

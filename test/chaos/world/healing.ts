@@ -1,4 +1,4 @@
-import { currentLeader, untilServed } from "../../../src/tools/local/requests.ts";
+import { currentLeader, fetchUntilOk } from "../../../src/tools/local/requests.ts";
 import { statusOf } from "../../cluster/requests.ts";
 import { ask } from "./ask.ts";
 import { type Scene, WAIT_TIMEOUT_MS } from "./scene.ts";
@@ -74,7 +74,7 @@ async function flawsIn(scene: Scene, shard: string): Promise<readonly string[]> 
   const flaws = members.map(async ({ id, state }) => {
     if (state !== "started") return [`node ${id} is ${state}`];
     if (!scene.hasDamage) return [];
-    const isDamaged = await untilServed<boolean>(new URL(`/chaos/damage?place=${id}&shard=${shard}`, url));
+    const isDamaged = await fetchUntilOk<boolean>(new URL(`/chaos/damage?place=${id}&shard=${shard}`, url));
     return isDamaged ? [`node ${id} has a damaged row`] : [];
   });
   return (await Promise.all(flaws)).flat();

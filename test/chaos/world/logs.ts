@@ -1,4 +1,4 @@
-import { untilServed } from "../../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../../src/tools/local/requests.ts";
 import { recordOf } from "../clients/record-of.ts";
 import type { FinalLogs } from "../history.ts";
 import { type NativeRecord, seenOf } from "../live-readers/native-queries.ts";
@@ -18,7 +18,7 @@ const urlOf = (scene: Scene, { name }: LogPlan, path = ""): URL =>
 
 export async function createLogs(scene: Scene): Promise<void> {
   for (const log of scene.plan.logs)
-    await untilServed(urlOf(scene, log), { method: "PUT", headers: json, body: settings[log.kind] });
+    await fetchUntilOk(urlOf(scene, log), { method: "PUT", headers: json, body: settings[log.kind] });
 }
 
 /** Appends a last record to each log: a live reader that has it has all. Some logs are closed with it. */
@@ -32,7 +32,7 @@ export async function closeLogs(scene: Scene): Promise<void> {
     const init = { method: "POST", headers, body: JSON.stringify({ records }) };
     const url = urlOf(scene, log, `/records${log.closes ? "?close=true" : ""}`);
     scene.sent(append);
-    const { start } = await untilServed<{ readonly start: number }>(url, init);
+    const { start } = await fetchUntilOk<{ readonly start: number }>(url, init);
     scene.answered(append, { kind: "acknowledged", start });
   }
 }
@@ -42,7 +42,7 @@ export async function readLogs(scene: Scene): Promise<FinalLogs> {
   const logs = new Map<string, readonly string[]>();
   for (const log of scene.plan.logs) {
     logs.set(log.name, await readLog(urlOf(scene, log)));
-    const { archived = 0 } = await untilServed<{ readonly archived?: number }>(urlOf(scene, log));
+    const { archived = 0 } = await fetchUntilOk<{ readonly archived?: number }>(urlOf(scene, log));
     if (archived > 0) scene.coverage.count("log with archived records");
   }
   return logs;
@@ -62,7 +62,7 @@ export async function readLog(log: URL): Promise<readonly string[]> {
   const texts: string[] = [];
   for (;;) {
     const url = new URL(`${log}/records?from=${texts.length}`);
-    const page = await untilServed<{ readonly records: readonly NativeRecord[] }>(url, {
+    const page = await fetchUntilOk<{ readonly records: readonly NativeRecord[] }>(url, {
       headers: { Accept: "application/json" },
     });
     if (page.records.length === 0) return texts;

@@ -1,6 +1,6 @@
 import { readUIMessageStream, simulateReadableStream, type UIMessage, uiMessageChunkSchema } from "ai";
 import { expect, test } from "vitest";
-import { chunksOf } from "../../../src/client/ai/messages.ts";
+import { messageToChunks } from "../../../src/client/ai/messages.ts";
 
 // `differential.test.ts` has the common parts.
 test("the SDK builds the same message from its chunks, also with rare parts", async () => {
@@ -31,7 +31,7 @@ test("the SDK builds the same message from its chunks, also with rare parts", as
     { ...dynamic, toolCallId: "4", state: "output-error", errorText: "No.", approval },
   ];
   const message = { id: "m", role: "assistant", metadata: meta, parts };
-  const chunks: never[] = JSON.parse(JSON.stringify(chunksOf(message)));
+  const chunks: never[] = JSON.parse(JSON.stringify(messageToChunks(message)));
   for (const chunk of chunks)
     expect(await uiMessageChunkSchema().validate?.(chunk)).toMatchObject({ success: true });
   const versions = await Array.fromAsync(readUIMessageStream({ stream: simulateReadableStream({ chunks }) }));

@@ -2,7 +2,7 @@
 import { routeAgentRequest } from "agents/routing";
 import { routePartykitRequest } from "partyserver";
 import { client, handle, TimberlineNode as Node } from "../../../src/index.ts";
-import { originOf } from "../../../src/protocol/transport/boundary.ts";
+import { internalOriginOf } from "../../../src/protocol/transport/boundary.ts";
 
 export { TimberlineRunner } from "../../../src/index.ts";
 export { Probe, TimberlineNode as TrialNode } from "../../../src/tools/rehearsal/worker.ts";
@@ -47,7 +47,7 @@ export default {
       case "/stored":
         return Response.json(await node.stored());
       case "/origin":
-        return Response.json(originOf(node.id));
+        return Response.json(internalOriginOf(node.id));
       case "/open-storage":
         return Response.json(await Reflect.get(node, "openStorage")({}).size().catch(String));
       default: {

@@ -7,7 +7,7 @@ import { api } from "../../../src/entry/isolate-api.ts";
 import { createWholeApp } from "../../../src/entry/timberline.ts";
 import { handle } from "../../../src/index.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
-import { originOf } from "../../../src/protocol/transport/boundary.ts";
+import { internalOriginOf } from "../../../src/protocol/transport/boundary.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import worker, { TimberlineNode as Node, TimberlineRunner as Runner } from "../../../src/worker.ts";
 
@@ -56,7 +56,7 @@ export default {
     if (path !== undefined) {
       const init = { method: "POST", body: await request.text() };
       const stub = env.TIMBERLINE_NODES.getByName(`main/${id}`);
-      return stub.fetch(originOf(stub.id) + path, init).catch(() => new Response(null));
+      return stub.fetch(internalOriginOf(stub.id) + path, init).catch(() => new Response(null));
     }
     const { isNew, ...vars } = JSON.parse(request.headers.get("Test-Variables") ?? "{}");
     // On Cloudflare, an isolate can keep its memory if a deployment changes only variables.

@@ -1,6 +1,10 @@
 import { afterEach, expect, test } from "vitest";
 import { declarations } from "../../../src/handlers/isolate/declarations.ts";
-import { define, type HandlerContext, type HandlerRecord } from "../../../src/handlers/runner/definition.ts";
+import {
+  defineHandler,
+  type HandlerContext,
+  type HandlerRecord,
+} from "../../../src/handlers/runner/definition.ts";
 import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
 import { Harness, problem } from "../../worker/api/harness.ts";
 import { nameIn } from "../leader/handler-app.ts";
@@ -14,7 +18,7 @@ afterEach(() => {
 /** The handler returns a text of the length that it is given. It fails below 0, and sets a timer at 1. */
 async function setUp(prefix = "") {
   const app = new Ledger();
-  const bill = define(
+  const bill = defineHandler(
     "bill",
     { logs: "in/*", maxRetries: 0 },
     {

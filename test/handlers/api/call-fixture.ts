@@ -2,7 +2,11 @@
 import { onTestFinished } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
 import { declarations } from "../../../src/handlers/isolate/declarations.ts";
-import { type Definition, define, type HandlerOptions } from "../../../src/handlers/runner/definition.ts";
+import {
+  defineHandler,
+  type HandlerDefinition,
+  type HandlerOptions,
+} from "../../../src/handlers/runner/definition.ts";
 import type { CallRate } from "../../../src/log/call-rate.ts";
 import type { Action } from "../../../src/protocol/auth/grant.ts";
 import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
@@ -12,7 +16,7 @@ import { Ledger } from "../leader/ledger.ts";
 export const path = "/v1/handlers/bill/logs/in%2Fa";
 const url = "http://timberline.localhost";
 
-export async function setUp(options: Partial<HandlerOptions> = {}, ...others: readonly Definition[]) {
+export async function setUp(options: Partial<HandlerOptions> = {}, ...others: readonly HandlerDefinition[]) {
   const app = new Ledger();
   const definitions = [app.definition(options), ...others];
   declarations().push(...definitions);
@@ -33,5 +37,5 @@ export async function setUp(options: Partial<HandlerOptions> = {}, ...others: re
   return { app, api: admin, as, client, call, bill: client.handler("bill") };
 }
 
-export const other = (run: Definition["run"], options: Partial<HandlerOptions> = {}) =>
-  define("other", { logs: "in/*", ...options }, { form: "record", run });
+export const other = (run: HandlerDefinition["run"], options: Partial<HandlerOptions> = {}) =>
+  defineHandler("other", { logs: "in/*", ...options }, { form: "record", run });

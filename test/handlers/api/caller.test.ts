@@ -5,7 +5,11 @@ import { expect, test } from "vitest";
 import * as z from "zod";
 import { defineLog } from "../../../src/client/index.ts";
 import { producerIdOf } from "../../../src/handlers/api/caller.ts";
-import { define, type HandlerContext, type HandlerRecord } from "../../../src/handlers/runner/definition.ts";
+import {
+  defineHandler,
+  type HandlerContext,
+  type HandlerRecord,
+} from "../../../src/handlers/runner/definition.ts";
 import { CALL_HEADER } from "../../../src/log/limits.ts";
 import { isLogName } from "../../../src/protocol/http/log-name.ts";
 import { isProducerId, isStoredProducerId } from "../../../src/protocol/http/producer-id.ts";
@@ -111,7 +115,7 @@ test("a caller survives a restore, a replay, and the retry of a dead letter whos
   const run = ({ caller }: HandlerRecord): void => {
     if (callers.push(caller) === 2) throw new Error("out of ink");
   };
-  const handler = define("bill", { logs: "in/*", maxRetries: 0 }, { form: "record", run });
+  const handler = defineHandler("bill", { logs: "in/*", maxRetries: 0 }, { form: "record", run });
   const { app, client } = await withCallers();
   await app.deployAll([other(() => {})]);
   app.operate({ kind: "delete" });

@@ -8,7 +8,7 @@ import { Connection } from "../../../src/client/connection.ts";
 import { serveDirectCall } from "../../../src/handlers/api/direct-calls.ts";
 import { handlerApi } from "../../../src/handlers/api/routes.ts";
 import { declarations } from "../../../src/handlers/isolate/declarations.ts";
-import { everything } from "../../../src/protocol/auth/grant.ts";
+import { adminGrant } from "../../../src/protocol/auth/grant.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import type { Vars } from "../../../src/protocol/platform/vars.ts";
 import { createApi } from "../../../src/routing/context.ts";
@@ -93,7 +93,7 @@ async function play(way: "http" | "direct", steps: readonly Step[]) {
   const nodes = new ScriptedNodes(app.cluster);
   const api = createApi(nodes.world);
   const routes = createApp(api, handlerApi);
-  const mount = { prefix: "", isOwn: true, authorize: async () => everything };
+  const mount = { prefix: "", isOwn: true, authorize: async () => adminGrant };
   const executionCtx = {} as ExecutionContext;
   const seen = [];
 

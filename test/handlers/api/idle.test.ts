@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
 import { wrapAnswer } from "../../../src/handlers/wire/envelope.ts";
 import type { IdleAnswer } from "../../../src/handlers/wire/requests.ts";
-import { answerTo } from "../../../src/protocol/transport/answers.ts";
+import { narrowAnswer } from "../../../src/protocol/transport/answers.ts";
 import { fourShards } from "../../worker/api/cluster/four-shards.ts";
 
 const idleAt = (progressIndex: number): IdleAnswer => ({ kind: "idle", state: "idle", progressIndex });
@@ -16,7 +16,7 @@ async function waitFor(answers: IdleAnswer[]): Promise<number> {
   api.nodes.ask = async (address, request, options) => {
     if (request.kind !== "layer") return ask(address, request, options);
     const answer = (address.shard === "main~8" && answers.shift()) || idleAt(0);
-    return { answer: answerTo(request, wrapAnswer(answer)), members: null, shards: 4 };
+    return { answer: narrowAnswer(request, wrapAnswer(answer)), members: null, shards: 4 };
   };
   const url = "http://timberline.localhost";
   let requests = 0;

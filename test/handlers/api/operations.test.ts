@@ -9,7 +9,7 @@ import type {
   HandlerRefusal,
   HandlerResults,
 } from "../../../src/handlers/wire/requests.ts";
-import { answerTo } from "../../../src/protocol/transport/answers.ts";
+import { narrowAnswer } from "../../../src/protocol/transport/answers.ts";
 import { TransportError } from "../../../src/protocol/transport/transport-error.ts";
 import { epochMs } from "../../simulation/world/wall-clock.ts";
 import { fourShards } from "../../worker/api/cluster/four-shards.ts";
@@ -55,7 +55,7 @@ async function scripted(script: Script = {}) {
     const result = serve?.(shard, operation) ?? null;
     const answer: AnswerBody =
       typeof result === "string" ? { kind: "handler-refused", reason: result } : { kind: "handler", result };
-    return { answer: answerTo(request, wrapAnswer(answer)), members: null, shards: shards.length };
+    return { answer: narrowAnswer(request, wrapAnswer(answer)), members: null, shards: shards.length };
   };
   const url = "http://timberline.localhost";
   const methods: string[] = [];

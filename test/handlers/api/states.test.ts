@@ -3,7 +3,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Handler, ListedState } from "../../../src/client/index.ts";
 import { declarations } from "../../../src/handlers/isolate/declarations.ts";
-import type { Definition } from "../../../src/handlers/runner/definition.ts";
+import type { HandlerDefinition } from "../../../src/handlers/runner/definition.ts";
 import type { AnswerBody } from "../../../src/handlers/wire/envelope.ts";
 import { TransportError } from "../../../src/protocol/transport/transport-error.ts";
 import { problem } from "../../worker/api/harness.ts";
@@ -11,7 +11,7 @@ import type { Ledger } from "../leader/ledger.ts";
 import { range } from "../rules/records.ts";
 import { other, path, setUp } from "./call-fixture.ts";
 
-async function deploy(app: Ledger, ...definitions: readonly Definition[]): Promise<void> {
+async function deploy(app: Ledger, ...definitions: readonly HandlerDefinition[]): Promise<void> {
   declarations().splice(0, Infinity, ...definitions);
   await app.deployAll(definitions);
 }

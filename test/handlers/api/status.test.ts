@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { declarations } from "../../../src/handlers/isolate/declarations.ts";
-import { define } from "../../../src/handlers/runner/definition.ts";
+import { defineHandler } from "../../../src/handlers/runner/definition.ts";
 import type { ShardHandlerStatus } from "../../../src/handlers/wire/requests.ts";
 import { fourShards, report, stop } from "../../worker/api/cluster/four-shards.ts";
 import { Harness, problem } from "../../worker/api/harness.ts";
@@ -98,7 +98,7 @@ test.each([
 
 test("a handler that only the Worker has is missing", async ({ onTestFinished }) => {
   const api = await reporting();
-  declarations().push(define("new", { logs: "*" }, { form: "record", run: () => {} }));
+  declarations().push(defineHandler("new", { logs: "*" }, { form: "record", run: () => {} }));
   onTestFinished(() => void declarations().pop());
   expect((await api.send("GET", "/v1/handlers/new")).json).toMatchObject({
     status: "missing",
@@ -107,7 +107,7 @@ test("a handler that only the Worker has is missing", async ({ onTestFinished })
 });
 
 test("a cluster that is not bootstrapped shows the Worker's handlers", async ({ onTestFinished }) => {
-  declarations().push(define("bill", { logs: "*" }, { form: "record", run: () => {} }));
+  declarations().push(defineHandler("bill", { logs: "*" }, { form: "record", run: () => {} }));
   onTestFinished(() => void declarations().pop());
   const { json } = await new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "4" }).send(
     "GET",

@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import { expect, test } from "vitest";
 import { copyStart } from "../../../src/backup/changes.ts";
-import { encodeSection, type Loss, type Section, sectionsOf } from "../../../src/backup/sections.ts";
+import { encodeSection, readSections, type SalvageLoss, type Section } from "../../../src/backup/sections.ts";
 import { defaultStoreOptions } from "../../../src/base/store-options.ts";
 import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
 import { mapKeys } from "../../../src/handlers/map/map-keys.ts";
@@ -11,7 +11,7 @@ import { schema } from "../../../src/log/state-machine/schema.ts";
 import type { LogId } from "../../../src/log/types.ts";
 import { readPart } from "../../../src/node/backup.ts";
 import { toIndex } from "../../../src/raft/types.ts";
-import { reportOn } from "../../../src/tools/cli/backup/salvage.ts";
+import { salvageReport } from "../../../src/tools/cli/backup/salvage.ts";
 import { fileOf } from "../../backup/files.ts";
 import { inPieces } from "../../backup/rounds.ts";
 import { storedMap, wipedData, withKey } from "../../node/database/stored.ts";
@@ -25,7 +25,7 @@ const [low, high] = [nameIn("main", "in/"), nameIn("main~8", "in/")];
 /** Damaged pages, by keys of a log, or another loss. */
 type Lost =
   | readonly [log: string, ...keys: ((id: LogId) => { readonly key: string })[]]
-  | Pick<Loss, "cause" | "at">;
+  | Pick<SalvageLoss, "cause" | "at">;
 
 const pageOf = ({ log, key }: { log: string; key: string }): Lost => [
   log,
@@ -67,9 +67,9 @@ test.each<[string, Lost, string[], boolean[]]>([
   ["a silent node", { cause: "silent-node", at: 1 }, [], [false]],
 ])("a salvage with %s names any suspect states, and pauses their handler", async (_, lost, names, paused) => {
   const file = await salvageWith(lost);
-  const { controls } = await readBackup(sectionsOf(inPieces(file)));
+  const { controls } = await readBackup(readSections(inPieces(file)));
   expect([...controls.values()].map(({ isPaused }) => isPaused)).toEqual(paused);
-  const { facts, text } = await reportOn(fileOf(Buffer.concat(file)));
+  const { facts, text } = await salvageReport(fileOf(Buffer.concat(file)));
   expect([facts.suspect, text.includes("may be wrong")]).toEqual([names, names.length > 0]);
 });
 

@@ -1,13 +1,17 @@
 import { expect, test } from "vitest";
-import { sectionsOf } from "../../../src/backup/sections.ts";
+import { readSections } from "../../../src/backup/sections.ts";
 import { decodeWith, pack, unpack } from "../../../src/base/packed.ts";
 import type { Connection } from "../../../src/client/connection.ts";
 import { handlersOf, readBackup } from "../../../src/handlers/backup/read-backup.ts";
 import { mapKeys } from "../../../src/handlers/map/map-keys.ts";
 import type { Declaration } from "../../../src/handlers/rules/invocation.ts";
 import { handlerKeys } from "../../../src/handlers/rules/keys.ts";
-import { firstControl } from "../../../src/handlers/rules/plan.ts";
-import { controlAt, handlerStepCodec, restoredControl } from "../../../src/handlers/rules/restore.ts";
+import { initialControl } from "../../../src/handlers/rules/plan.ts";
+import {
+  controlForRestorePhase,
+  handlerStepCodec,
+  restoredControl,
+} from "../../../src/handlers/rules/restore.ts";
 import { blankCursor } from "../../../src/handlers/rules/state.ts";
 import { LAYER_LOG } from "../../../src/log/limits.ts";
 import { encodeRecords } from "../../../src/log/records.ts";
@@ -23,7 +27,7 @@ import { appendTo } from "../../node/database/fixture.ts";
 import { encodeValue } from "../rules/records.ts";
 
 const handler = { name: "h", pattern: "*", from: 0, hasState: false } as Declaration;
-const control = firstControl(handler, "secret", 0);
+const control = initialControl(handler, "secret", 0);
 const records = encodeRecords([{ format: "text", headers: [], value: Uint8Array.of(0x61) }]);
 const output = { log: "out", isJson: false, seq: 0, count: 1, records };
 const producer = "handler h 1.2.3";
@@ -111,7 +115,7 @@ test.each([0, 1])("after a split, only the cursor and the keys in a log's own ha
     run(machine, [set(handlerKeys.controls().at("h").key, { ...control, secrets })]);
     return backUp(machine, { shard: { name: shard, shards: 2 } });
   });
-  const { logs, controls } = await readBackup(sectionsOf(inPieces((await Promise.all(halves)).flat())));
+  const { logs, controls } = await readBackup(readSections(inPieces((await Promise.all(halves)).flat())));
   expect(logs.map((log) => handlersOf(log)[0]?.cursor.position)).toEqual([own]);
   expect(controls.get("h")?.secrets).toEqual([
     [0, "0 0"],
@@ -123,9 +127,9 @@ test.each([0, 1])("after a split, only the cursor and the keys in a log's own ha
 test.each([false, true])(
   "a handler with isPaused = %s in the new cluster has that afterwards",
   (isPaused) => {
-    let present = { ...firstControl(handler, "another", 0), isPaused };
+    let present = { ...initialControl(handler, "another", 0), isPaused };
     const seen = (["begin", "begin", "end", "begin"] as const).map((phase) => {
-      present = restoredControl(present, controlAt(phase, control)) ?? present;
+      present = restoredControl(present, controlForRestorePhase(phase, control)) ?? present;
       return present.isPaused;
     });
     expect(seen).toEqual([true, true, isPaused, isPaused]);

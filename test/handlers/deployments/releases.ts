@@ -5,9 +5,9 @@
 import * as z from "zod";
 import { matchesGlob } from "../../../src/handlers/rules/pattern.ts";
 import {
-  type Definition,
-  define,
+  defineHandler,
   type HandlerContext,
+  type HandlerDefinition,
   type HandlerRecord,
 } from "../../../src/handlers/runner/definition.ts";
 import { range } from "../rules/records.ts";
@@ -90,7 +90,7 @@ const stepTo = (version: number) => (old: State) => ({
   sold: old.sold,
 });
 
-export function codeOf(release: Release, onRun: OnRun): readonly Definition[] {
+export function codeOf(release: Release, onRun: OnRun): readonly HandlerDefinition[] {
   const { layout, version, lacksSteps, hasMailer, hasTips, from } = release;
   const schema = schemas[version]?.[hasTips ? "withTips" : "plain"] ?? z.never();
   const steps = range(1, version + 1).filter((step) => step === version || !lacksSteps);
@@ -107,14 +107,14 @@ export function codeOf(release: Release, onRun: OnRun): readonly Definition[] {
       onRun(name, context.log, record, release);
       applyOrder(record.json, context, release);
     };
-    return define(name, { ...options, logs }, { form: "record", run });
+    return defineHandler(name, { ...options, logs }, { form: "record", run });
   });
   if (!hasMailer) return keepers;
 
   const run = (records: readonly HandlerRecord<Order>[], { log }: HandlerContext): void => {
     for (const record of records) onRun("mailer", log, record, release);
   };
-  return [...keepers, define("mailer", { logs: "shop/*/*", schema, version }, { form: "batch", run })];
+  return [...keepers, defineHandler("mailer", { logs: "shop/*/*", schema, version }, { form: "batch", run })];
 }
 
 function applyOrder(order: Order, context: HandlerContext, release: Release): void {

@@ -1,9 +1,9 @@
 import { camelCased } from "../../../src/client/errors.ts";
 import type { HandlerStatus } from "../../../src/client/handler-status.ts";
 import { declarations } from "../../../src/handlers/isolate/declarations.ts";
-import { schemasOf } from "../../../src/handlers/rules/accepted.ts";
+import { schemaVersionsOf } from "../../../src/handlers/rules/accepted.ts";
 import type { Letter } from "../../../src/handlers/rules/letters.ts";
-import type { Definition } from "../../../src/handlers/runner/definition.ts";
+import type { HandlerDefinition } from "../../../src/handlers/runner/definition.ts";
 import { clipBatch } from "../../../src/log/records.ts";
 import { asking } from "../../node/splitting.ts";
 import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
@@ -27,7 +27,7 @@ export class Shop {
   current: Release;
   running: readonly Release[] = [];
   readonly #metadata = { id: "", tag: "", timestamp: "" };
-  readonly #code = new Map<Release, readonly Definition[]>();
+  readonly #code = new Map<Release, readonly HandlerDefinition[]>();
   #api = this.#connect();
 
   constructor(seed: number) {
@@ -130,7 +130,7 @@ export class Shop {
     return answer.result.letters.filter(({ error }) => error.includes("trimmed"));
   }
 
-  #codeOf(release: Release): readonly Definition[] {
+  #codeOf(release: Release): readonly HandlerDefinition[] {
     const code = this.#code.get(release) ?? codeOf(release, this.books.onRun);
     this.#code.set(release, code);
     return code;
@@ -139,7 +139,7 @@ export class Shop {
   #connect(): Harness {
     const vars = { ...oneRegion, VERSION: this.#metadata };
     const nodes = new ScriptedNodes(this.app.cluster);
-    nodes.world.schemas = () => schemasOf(declarations());
+    nodes.world.schemas = () => schemaVersionsOf(declarations());
     return new Harness(vars, nodes);
   }
 }

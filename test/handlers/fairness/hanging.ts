@@ -1,6 +1,10 @@
 /** Lets receivers hang, and times the records of those whom that must not delay. */
 import { expect } from "vitest";
-import { define, type HandlerContext, type HandlerRecord } from "../../../src/handlers/runner/definition.ts";
+import {
+  defineHandler,
+  type HandlerContext,
+  type HandlerRecord,
+} from "../../../src/handlers/runner/definition.ts";
 import { encodeRecords } from "../../../src/log/records.ts";
 import { appendCommand } from "../../../src/log/state.ts";
 import type { Random } from "../../simulation/world/random.ts";
@@ -81,7 +85,7 @@ class HangingApp extends HandlerApp {
       const state: object = stateBytes > 0 ? { state: {} } : {};
       const run = (input: HandlerRecord | readonly HandlerRecord[], context: HandlerContext) =>
         this.#run(handler, [input].flat(), context);
-      return define(name, { logs: `*/${name}/*`, ...times, ...options, ...state }, { form, run });
+      return defineHandler(name, { logs: `*/${name}/*`, ...times, ...options, ...state }, { form, run });
     });
     return this.deployAll(definitions);
   }

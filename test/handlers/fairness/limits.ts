@@ -3,7 +3,7 @@ import { expect } from "vitest";
 import { TENANTS_LOG } from "../../../src/log/limits.ts";
 import { encodeLimits, noLimits, type TenantLimits } from "../../../src/log/metadata.ts";
 import { createCommand } from "../../../src/log/state.ts";
-import { usageOf } from "../../../src/node/reading/usage.ts";
+import { sumUsagePart } from "../../../src/node/reading/usage.ts";
 import { storedView } from "../../node/database/stored.ts";
 import { doing } from "../../node/splitting.ts";
 import type { Random } from "../../simulation/world/random.ts";
@@ -99,7 +99,10 @@ export async function checkByteLimit(random: Random): Promise<void> {
   await app.pass(20_000);
   await app.untilAsleep();
 
-  const used = usageOf({ prefix: tenant, after: null }, storedView(app.cluster.machine(1).database)).bytes;
+  const used = sumUsagePart(
+    { prefix: tenant, after: null },
+    storedView(app.cluster.machine(1).database),
+  ).bytes;
   const inFlight = app.logs.length * (JOB_BYTES + app.fanOut * padding);
   expect(used, "the reserve is used").toBeGreaterThan(bytes + RESERVE_BYTES);
   expect(used).toBeLessThan(bytes + RESERVE_BYTES + inFlight);

@@ -4,7 +4,11 @@
  */
 import { expect, test } from "vitest";
 import * as z from "zod";
-import { define, type HandlerContext, type HandlerRecord } from "../../../src/handlers/runner/definition.ts";
+import {
+  defineHandler,
+  type HandlerContext,
+  type HandlerRecord,
+} from "../../../src/handlers/runner/definition.ts";
 import { AFTER_KEYS } from "../../../src/store/map/keys.ts";
 import { storedMap } from "../../node/database/stored.ts";
 import { searchSize } from "../../suite/nightly.ts";
@@ -47,7 +51,7 @@ async function openLot() {
     {},
     other(auction, { logs: "lots/*", state: { high: 0 }, expose: { call: bidSchema, state: ["high"] } }),
     // With retries, ten minutes would not be enough for one dead letter.
-    define("audit", { logs: "lots/*", maxRetries: 0 }, { form: "record", run: audit }),
+    defineHandler("audit", { logs: "lots/*", maxRetries: 0 }, { form: "record", run: audit }),
   );
   await call({ amount: 1 }, "open", lot);
   const authorize = ({ headers }: Request) =>

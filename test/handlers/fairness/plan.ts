@@ -1,5 +1,5 @@
 /** Draws the handlers of an application, and the load that hangs in them. */
-import { type PoolOptions, pools } from "../../../src/protocol/platform/node-options.ts";
+import { type PoolOptions, runnerPoolsByPlan } from "../../../src/protocol/platform/node-options.ts";
 import type { Random } from "../../simulation/world/random.ts";
 import { range } from "../rules/records.ts";
 
@@ -35,7 +35,7 @@ export interface Plan {
 }
 
 const smallJobs = { handler: "h0", tenants: 400, logs: 400, records: 1, recordBytes: 4_000 };
-const smallPool = { ...pools.paid, runnersMax: 4 };
+const smallPool = { ...runnerPoolsByPlan.paid, runnersMax: 4 };
 
 /** A heavy plan fills the memory for jobs, and any other fills the runners. */
 export function drawPlan(random: Random, culprit: Culprit, isHeavy: boolean): Plan {
@@ -60,7 +60,9 @@ export function drawPlan(random: Random, culprit: Culprit, isHeavy: boolean): Pl
     both: () => [ofCrowd(), ofTenant("h1", 0.4)],
   }[culprit]();
   return {
-    pool: isHeavy ? pools.paid : random.pick([pools.paid, pools.free, smallPool]),
+    pool: isHeavy
+      ? runnerPoolsByPlan.paid
+      : random.pick([runnerPoolsByPlan.paid, runnerPoolsByPlan.free, smallPool]),
     handlers,
     loads: culprit === "crowd" || random.chance(0.5) ? loads : loads.toReversed(),
     isDeployedLate: random.chance(0.2),

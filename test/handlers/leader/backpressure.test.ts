@@ -1,7 +1,11 @@
 /** A log that keeps too much for a handler makes the sources of its outputs wait (decision 77). */
 import { expect, it } from "vitest";
-import { define, type HandlerContext, type HandlerRecord } from "../../../src/handlers/runner/definition.ts";
-import { createCommand, keepAll, plainSettings } from "../../../src/log/state.ts";
+import {
+  defineHandler,
+  type HandlerContext,
+  type HandlerRecord,
+} from "../../../src/handlers/runner/definition.ts";
+import { createCommand, defaultSettings, keepAll } from "../../../src/log/state.ts";
 import { doing } from "../../node/splitting.ts";
 import { range } from "../rules/records.ts";
 import { appending, HandlerApp, minuteMs, nameIn } from "./handler-app.ts";
@@ -32,10 +36,10 @@ class Pipeline extends HandlerApp {
       else emit(next, { json: rest }, by === "timers" ? { delay } : undefined);
     };
     await this.deployAll([
-      define("bill", { logs: "in/*", allowLoops: true, maxBatchSize: 1 }, { form: "record", run }),
-      define("audit", { logs: this.last }, { form: "record", run: () => {} }),
+      defineHandler("bill", { logs: "in/*", allowLoops: true, maxBatchSize: 1 }, { form: "record", run }),
+      defineHandler("audit", { logs: this.last }, { form: "record", run: () => {} }),
     ]);
-    const settings = { ...plainSettings, retention: { ...keepAll, records: 1 } };
+    const settings = { ...defaultSettings, retention: { ...keepAll, records: 1 } };
     for (const log of [this.first, this.middle, this.last]) this.do(createCommand(log, { settings }));
     return this;
   }

@@ -1,7 +1,11 @@
 import { describe, expect, it } from "vitest";
 import * as z from "zod";
 import { CRASHED } from "../../../src/handlers/rules/results.ts";
-import { define, type HandlerContext, type HandlerRecord } from "../../../src/handlers/runner/definition.ts";
+import {
+  defineHandler,
+  type HandlerContext,
+  type HandlerRecord,
+} from "../../../src/handlers/runner/definition.ts";
 import { RetryAfterError } from "../../../src/handlers/runner/errors.ts";
 import { Random } from "../../simulation/world/random.ts";
 import { range } from "../rules/records.ts";
@@ -118,7 +122,9 @@ describe("a batch", () => {
       emit("out", { json: values });
       run(values);
     };
-    await app.deployAll([define("bill", { logs: "in/*", maxRetries }, { form: "batch", run: summarize })]);
+    await app.deployAll([
+      defineHandler("bill", { logs: "in/*", maxRetries }, { form: "batch", run: summarize }),
+    ]);
   }
 
   it("that comes back longer after a restart has one output, which covers all of its records", async () => {

@@ -1,7 +1,7 @@
 /** What one tenant's jobs and timers may take from the others. */
 import { describe, expect, it } from "vitest";
 import { SLICE_STATE_BYTES } from "../../../src/handlers/rules/invocation.ts";
-import { define } from "../../../src/handlers/runner/definition.ts";
+import { defineHandler } from "../../../src/handlers/runner/definition.ts";
 import { doing } from "../../node/splitting.ts";
 import { limitAnn } from "../fairness/limits.ts";
 import { range } from "../rules/records.ts";
@@ -49,7 +49,7 @@ describe("jobs that hang", () => {
     const app = new HandlerApp({ nodes: 1 });
     const names = ["a", "b", "c", "d"];
     const run = () => app.io(20_000);
-    await app.deployAll(names.map((name) => define(name, { logs }, { form: "record", run })));
+    await app.deployAll(names.map((name) => defineHandler(name, { logs }, { form: "record", run })));
     for (const at of range(0, 10)) app.append(`in/${at}/0`, megabyte);
     await app.pass(5_000);
     const jobs = app.invocations.flatMap(({ handler, jobs }) => jobs.map(() => handler));

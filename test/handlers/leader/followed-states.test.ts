@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { beforeEach, describe, expect, it, vi } from "vitest";
-import { createCommand, plainSettings } from "../../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../../src/log/state.ts";
 import { toAttachment } from "../../../src/node/sessions/attachment.ts";
-import { everything } from "../../../src/protocol/auth/grant.ts";
+import { adminGrant } from "../../../src/protocol/auth/grant.ts";
 import { sessionLimits } from "../../../src/protocol/sessions/protocol.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { range } from "../rules/records.ts";
@@ -22,7 +22,7 @@ function read(name = "in/a", shard = "main") {
 
 describe("the reader of a state", () => {
   it("gets the exposed fields of each change, in the order of reads", async () => {
-    const [socket, operator] = [await app.follow(), await app.follow({}, { grant: everything })];
+    const [socket, operator] = [await app.follow(), await app.follow({}, { grant: adminGrant })];
     const before = read();
     await app.add(2);
     await app.call(0, "changes nothing");
@@ -39,7 +39,7 @@ describe("the reader of a state", () => {
   it("gets a message only if a field that it sees has changed, also after hibernation", async () => {
     await app.deploy(exposing("sum"), ({ json }, { state }) => void Object.assign(Object(state), json));
     let socket = await app.follow();
-    const operator = await app.follow({}, { grant: everything });
+    const operator = await app.follow({}, { grant: adminGrant });
     let before = { sum: 1, secret: 7 };
     const states = fc.sample(fc.record({ sum: fc.nat(1), secret: fc.nat(2) }), 40);
 
@@ -104,7 +104,7 @@ describe("the reader of a state", () => {
 
   it("begins again if its log is created with a time to live", async () => {
     const socket = await app.follow({ log: "in/b", after: 0 });
-    app.do(createCommand("in/b", { settings: { ...plainSettings, ttlS: 60 } }));
+    app.do(createCommand("in/b", { settings: { ...defaultSettings, ttlS: 60 } }));
     await app.pass(100);
     expect(newsOf(socket)).toEqual(["dropped"]);
     expect((await app.follow({ log: "in/b" })).wire.said[0]).toMatchObject({ ttl_s: 60 });

@@ -1,6 +1,6 @@
 import { expect } from "vitest";
-import { viewsOf } from "../../../src/handlers/rules/views.ts";
-import type { Definition } from "../../../src/handlers/runner/definition.ts";
+import { viewHashesOf } from "../../../src/handlers/rules/views.ts";
+import type { HandlerDefinition } from "../../../src/handlers/runner/definition.ts";
 import type { SessionState } from "../../../src/protocol/sessions/protocol.ts";
 import { ClientSocket } from "../../node/sessions/client-socket.ts";
 import { doing } from "../../node/splitting.ts";
@@ -37,8 +37,8 @@ export class FollowedLedger extends Ledger {
   }
 
   /** Adds 1 through a Worker with this code, while the nodes keep theirs. */
-  async addThrough(version: number, code: readonly Definition[]): Promise<void> {
-    this.ask({ ...doing(appending("in/a", [1])), version, views: viewsOf(code) });
+  async addThrough(version: number, code: readonly HandlerDefinition[]): Promise<void> {
+    this.ask({ ...doing(appending("in/a", [1])), version, views: viewHashesOf(code) });
     await this.pass(100);
   }
 }

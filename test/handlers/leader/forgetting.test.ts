@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { define } from "../../../src/handlers/runner/definition.ts";
+import { defineHandler } from "../../../src/handlers/runner/definition.ts";
 import { NAMES_PREFIX } from "../../../src/log/forgotten.ts";
-import { createCommand, plainSettings } from "../../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../../src/log/state.ts";
 import { defaultForgetting } from "../../../src/protocol/platform/node-options.ts";
 import { storedMap } from "../../node/database/stored.ts";
 import { A_WEEK_MS, tombstonesAt } from "../../node/forgetting.ts";
@@ -23,13 +23,13 @@ async function skip(app: HandlerApp, ms: number): Promise<void> {
 
 const logs = "in/*";
 const threeHandlers = [
-  define(
+  defineHandler(
     "count",
     { logs, state: { seen: 0 } },
     { form: "record", run: (_, { state }) => Object.assign(Object(state), { seen: 1 }) },
   ),
-  define("copy", { logs }, { form: "record", run: ({ json }, { emit }) => emit("out", { json }) }),
-  define(
+  defineHandler("copy", { logs }, { form: "record", run: ({ json }, { emit }) => emit("out", { json }) }),
+  defineHandler(
     "remind",
     { logs },
     { form: "record", run: ({ json }, { emit }) => emit("out", { json }, { delay: "1h" }) },
@@ -50,9 +50,9 @@ function sizeOf(app: HandlerApp) {
 it("a database whose logs come and go is level after two weeks, but for 12 bytes a name", async () => {
   const app = new HandlerApp({ nodes: 1 });
   await app.deployAll(threeHandlers);
-  const retention = { ...plainSettings.retention, ageMs: DAY_MS / 2 };
-  app.do(createCommand("out", { settings: { ...plainSettings, retention } }));
-  const shortLived = { settings: { ...plainSettings, ttlS: 7_200 }, batch: batchOf([1]) };
+  const retention = { ...defaultSettings.retention, ageMs: DAY_MS / 2 };
+  app.do(createCommand("out", { settings: { ...defaultSettings, retention } }));
+  const shortLived = { settings: { ...defaultSettings, ttlS: 7_200 }, batch: batchOf([1]) };
   const sizes = [];
   for (const day of range(0, 91)) {
     const names = range(0, LOGS_PER_DAY).map((at) => `in/${100 + day}-${at}`);

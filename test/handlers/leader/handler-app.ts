@@ -1,20 +1,20 @@
 import { expect } from "vitest";
 import { DELIVERY_MS, type HandlerHost } from "../../../src/handlers/leader/host.ts";
-import type { Invocation, JobResult, Report } from "../../../src/handlers/rules/invocation.ts";
+import type { Invocation, JobResult, RunnerReport } from "../../../src/handlers/rules/invocation.ts";
 import { letterId } from "../../../src/handlers/rules/letters.ts";
 import {
-  type Definition,
-  define,
+  defineHandler,
   type HandlerContext,
+  type HandlerDefinition,
   type HandlerOptions,
   type HandlerRecord,
 } from "../../../src/handlers/runner/definition.ts";
 import { Runner } from "../../../src/handlers/runner/runner.ts";
 import {
   type AnswerBody,
-  handlersIn,
   isRequestBody,
   type RequestBody,
+  reportedHandlers,
   unwrapAnswer,
   wrapRequest,
 } from "../../../src/handlers/wire/envelope.ts";
@@ -25,7 +25,11 @@ import { slotOf } from "../../../src/log/slot.ts";
 import { appendCommand } from "../../../src/log/state.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
 import type { Command } from "../../../src/log/types.ts";
-import { type NodeOptions, optionsFrom, pools } from "../../../src/protocol/platform/node-options.ts";
+import {
+  type NodeOptions,
+  nodeOptionsFrom,
+  runnerPoolsByPlan,
+} from "../../../src/protocol/platform/node-options.ts";
 import type { Answer, Request, RequestHeader } from "../../../src/protocol/transport/requests.ts";
 import { storedMap } from "../../node/database/stored.ts";
 import type { MemoryBucket } from "../../node/memory-bucket.ts";
@@ -46,7 +50,7 @@ interface Setting {
 }
 
 export const minuteMs = 60_000;
-export const deployed = { ...optionsFrom({}), pool: pools.paid };
+export const deployed = { ...nodeOptionsFrom({}), pool: runnerPoolsByPlan.paid };
 
 export const appending = (log: string, values: readonly unknown[]): Command =>
   appendCommand(log, batchOf(values), { creates: "untyped" });
@@ -78,12 +82,12 @@ export class HandlerApp {
   /** The version of the code that a runner gets when it starts. Its handler finds it in `env`. */
   version = 0;
   /** The handlers that a runner gets when it starts, and then keeps. By default it has those of its node. */
-  runnerCode: readonly Definition[] | null = null;
+  runnerCode: readonly HandlerDefinition[] | null = null;
   /** How far the runners' clocks are behind those of the nodes. */
   runnerLagMs = 0;
-  readonly #runners = new Map<string, { runner: Runner; code: readonly Definition[] | null }>();
+  readonly #runners = new Map<string, { runner: Runner; code: readonly HandlerDefinition[] | null }>();
   readonly #pool: NodeOptions["pool"];
-  #definitions: readonly Definition[] = [];
+  #definitions: readonly HandlerDefinition[] = [];
   #isSplit = false;
   #computedMs = 0;
 
@@ -116,11 +120,13 @@ export class HandlerApp {
       await run(record, context);
       if (target !== null) context.emit(target, { json: record.json });
     };
-    await this.deployAll([define("bill", { logs: "in/*", ...options }, { form: "record", run: copy })]);
+    await this.deployAll([
+      defineHandler("bill", { logs: "in/*", ...options }, { form: "record", run: copy }),
+    ]);
     return this;
   }
 
-  async deployAll(definitions: readonly Definition[]): Promise<void> {
+  async deployAll(definitions: readonly HandlerDefinition[]): Promise<void> {
     await this.untilAsleep();
     this.#definitions = definitions;
     this.restart();
@@ -130,7 +136,7 @@ export class HandlerApp {
   }
 
   /** Changes the code while the nodes run, as a development server does. */
-  reload(definitions: readonly Definition[]): void {
+  reload(definitions: readonly HandlerDefinition[]): void {
     this.#definitions = definitions;
   }
 
@@ -240,7 +246,7 @@ export class HandlerApp {
   }
 
   status(shard = "main") {
-    return handlersIn(this.cluster.node(this.leader(shard)).report())?.[0];
+    return reportedHandlers(this.cluster.node(this.leader(shard)).report())?.[0];
   }
 
   /** How many entries the shard's Raft log has had. */
@@ -273,7 +279,7 @@ export class HandlerApp {
       invoke: (invocation, _, report, signal) => {
         const back = machine.wayBack();
         this.invocations.push(invocation);
-        const send = (results: Report): void => {
+        const send = (results: RunnerReport): void => {
           const arrive = () => back(() => report(results));
           if (this.#computedMs === 0) arrive();
           else this.cluster.world.spawn(this.io(this.#computedMs).then(arrive));
@@ -294,7 +300,7 @@ export class HandlerApp {
   async #invoke(
     machine: ScriptedMachine,
     invocation: Invocation,
-    send: (report: Report) => void,
+    send: (report: RunnerReport) => void,
     signal?: AbortSignal,
   ): Promise<void> {
     const { runner, handler } = this.#runnerOf(machine, invocation);
@@ -310,7 +316,7 @@ export class HandlerApp {
   #runnerOf(machine: ScriptedMachine, invocation: Invocation) {
     const name = `${machine.name} ${machine.workingInstance} ${invocation.handler} ${invocation.runner}`;
     const known = this.#runners.get(name);
-    const handlerIn = (code: readonly Definition[] | null) =>
+    const handlerIn = (code: readonly HandlerDefinition[] | null) =>
       (code ?? this.#definitions).find((one) => one.name === invocation.handler);
     if (known?.runner.needsReset === false) {
       const handler = handlerIn(known.code);

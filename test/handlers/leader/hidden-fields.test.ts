@@ -1,7 +1,7 @@
 // What open sockets get while deployments mix (decision 65). The nodes' own code exposes the secret.
 
 import { beforeEach, describe, expect, it } from "vitest";
-import { DISPUTE_MS, viewsOf } from "../../../src/handlers/rules/views.ts";
+import { DISPUTE_MS, viewHashesOf } from "../../../src/handlers/rules/views.ts";
 import type { ClientSocket } from "../../node/sessions/client-socket.ts";
 import { exposing, FollowedLedger, newsOf } from "./following.ts";
 
@@ -57,7 +57,7 @@ it("a deployment and a rollback that leave the view alone cause no signal", asyn
 
 it("a read by new code is enough to signal a quiet state", async () => {
   await app.addThrough(DEPLOYED, sameCode());
-  const views = viewsOf([app.definition({ ...open, ...migrating })]);
+  const views = viewHashesOf([app.definition({ ...open, ...migrating })]);
   app.ask({ kind: "state", handler: "bill", name: "in/b", version: NEWER, views });
   await app.pass(100);
   expect(newsOf(socket)).toMatchObject([{ sum: 2 }, "state-changed"]);
@@ -86,7 +86,7 @@ describe("a quiet state that outgoing code has read is signalled", () => {
   const migrated = { ...open, ...migrating };
 
   function readThrough(version: number): number {
-    const views = viewsOf(version === NEWER ? [app.definition(migrated)] : sameCode());
+    const views = viewHashesOf(version === NEWER ? [app.definition(migrated)] : sameCode());
     const answer = app.ask({ kind: "state", handler: "bill", name: "in/a", version, views });
     return answer.kind === "state" ? answer.index : expect.unreachable();
   }

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { frame } from "../../../src/backup/frames.ts";
+import { encodeFrame } from "../../../src/backup/frames.ts";
 import { HOLD_KEY, holdCommand } from "../../../src/backup/hold.ts";
 import { BackupPosition } from "../../../src/backup/sections.ts";
-import { download } from "../../../src/client/download-backup.ts";
+import { downloadBackup } from "../../../src/client/download-backup.ts";
 import type { HandlerContext, HandlerRecord } from "../../../src/handlers/runner/definition.ts";
 import { BACKUPS_LOG } from "../../../src/log/limits.ts";
 import { createCommand } from "../../../src/log/state.ts";
@@ -41,8 +41,8 @@ describe.each([
       await app.pass(pauseMs(paths.length));
     });
     const file: Uint8Array[] = [];
-    const append = async (payload: Uint8Array) => void file.push(frame(payload));
-    await download(connection, { position: new BackupPosition(), append });
+    const append = async (payload: Uint8Array) => void file.push(encodeFrame(payload));
+    await downloadBackup(connection, { position: new BackupPosition(), append });
     await app.pass(2_000);
     const copy = await (await laterApp()).deploy({}, forward, null);
     await restore(copy, file);

@@ -2,7 +2,12 @@
 
 import { expect, it } from "vitest";
 import { mapKeys } from "../../../src/handlers/map/map-keys.ts";
-import { type KindName, kindNames, outlivingKinds, rowOf } from "../../../src/handlers/rules/key-table.ts";
+import {
+  type KindName,
+  keyKindNamed,
+  kindNames,
+  outlivingKinds,
+} from "../../../src/handlers/rules/key-table.ts";
 import { keyFor } from "../../../src/handlers/rules/keys.ts";
 import { blankCursor } from "../../../src/handlers/rules/state.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
@@ -20,7 +25,7 @@ import { fileOf, laterApp, restore } from "./restoring.ts";
 const source = nameIn("main~8", "anna/in/");
 const target = nameIn("main~8", "anna/out/");
 
-const logKinds = kindNames.filter((kind) => rowOf(kind).owner === "log");
+const logKinds = kindNames.filter((kind) => keyKindNamed(kind).owner === "log");
 
 const toTarget = (step: RestoreStep): Command => ({ kind: "restore", name: target, from: "other", step });
 const begin = toTarget({
@@ -80,7 +85,7 @@ it("a deletion leaves just the kinds that it keeps, and they still count", async
   const app = await withEachKind();
   checkBookkeeping(mapOf(app));
   app.do({ kind: "delete", name: source });
-  expect(storedKinds(app)).toEqual(logKinds.filter((kind) => rowOf(kind).deletion === "keeps"));
+  expect(storedKinds(app)).toEqual(logKinds.filter((kind) => keyKindNamed(kind).deletion === "keeps"));
   checkBookkeeping(mapOf(app));
 });
 
@@ -112,7 +117,7 @@ it("a restore brings back each kind that has a rule for it", async () => {
   // This cluster lacks the code, so it can't compute a key again.
   const app = await laterApp();
   await restore(app, file);
-  expect(storedKinds(app)).toEqual(logKinds.filter((kind) => rowOf(kind).restore !== "never"));
+  expect(storedKinds(app)).toEqual(logKinds.filter((kind) => keyKindNamed(kind).restore !== "never"));
   checkBookkeeping(mapOf(app));
 });
 

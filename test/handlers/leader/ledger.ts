@@ -1,5 +1,5 @@
 import {
-  define,
+  defineHandler,
   type HandlerContext,
   type HandlerOptions,
   type HandlerRecord,
@@ -35,7 +35,7 @@ export class Ledger extends HandlerApp {
       if (this.broken.has(json)) throw new Error("out of ink");
       return state.sum;
     };
-    return define(
+    return defineHandler(
       "bill",
       { logs: "in/*", state: { sum: 0 }, maxRetries: 0, ...options },
       { form: "record", run },

@@ -1,6 +1,10 @@
 import { describe, expect, it, vi } from "vitest";
 import { letterId } from "../../../src/handlers/rules/letters.ts";
-import { define, type HandlerContext, type HandlerRecord } from "../../../src/handlers/runner/definition.ts";
+import {
+  defineHandler,
+  type HandlerContext,
+  type HandlerRecord,
+} from "../../../src/handlers/runner/definition.ts";
 import type { TimerSchedule } from "../../../src/handlers/runner/timer-options.ts";
 import { appendCommand, createCommand } from "../../../src/log/state.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
@@ -25,7 +29,7 @@ class Scene {
   /** The records of timers that the handler has applied. */
   readonly got: HandlerRecord[] = [];
   failsTimers = false;
-  readonly handler = define(
+  readonly handler = defineHandler(
     "bill",
     { logs: "in/*", state: {}, maxRetries: 0 },
     { form: "record", run: (record: HandlerRecord, context: HandlerContext) => this.#run(record, context) },

@@ -1,10 +1,10 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { declarations } from "../../../src/handlers/isolate/declarations.ts";
 import { ObjectRpcs } from "../../../src/handlers/leader/turns/object-rpcs.ts";
-import type { Report } from "../../../src/handlers/rules/invocation.ts";
-import { frameOf } from "../../../src/handlers/wire/reports.ts";
+import type { RunnerReport } from "../../../src/handlers/rules/invocation.ts";
+import { encodeReportFrame } from "../../../src/handlers/wire/reports.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
-import { refusals } from "../../../src/tools/strict/rules.ts";
+import { refusalMessages } from "../../../src/tools/strict/rules.ts";
 import { eachRecord, jobOf, runner } from "../runner/invoking.ts";
 
 const callsOf = (shard: string, env: object) =>
@@ -27,13 +27,16 @@ it("the nodes of an earlier TIMBERLINE_CLUSTER run no handlers", () => {
 
 describe("a call to a runner", () => {
   const expected = { pattern: "in/*", hasState: false, version: 0, knownForMs: 0 };
-  const first: Report = [[1, { kind: "declined" }]];
-  const second: Report = [[0, { kind: "declined" }]];
-  const bytes = Buffer.concat([[], first, second].map(frameOf));
+  const first: RunnerReport = [[1, { kind: "declined" }]];
+  const second: RunnerReport = [[0, { kind: "declined" }]];
+  const bytes = Buffer.concat([[], first, second].map(encodeReportFrame));
 
-  function reportsOf(fetch: () => Promise<Response>, idFromName = (name: string) => name): Promise<Report[]> {
+  function reportsOf(
+    fetch: () => Promise<Response>,
+    idFromName = (name: string) => name,
+  ): Promise<RunnerReport[]> {
     const calls = callsOf("main", { TIMBERLINE_RUNNERS: { idFromName, get: () => ({ fetch }) } });
-    const reports: Report[] = [];
+    const reports: RunnerReport[] = [];
     return new Promise((resolve) =>
       calls.invoke(
         { handler: "bill", runner: 3, expected, jobs: [jobOf([0]), jobOf([1])] },
@@ -71,14 +74,16 @@ describe("a call to a runner", () => {
   it.each([
     ["503", 0, 1],
     ["503", 1, 2],
-    [refusals.depth, 0, 2],
+    [refusalMessages.depth, 0, 2],
   ])("keeps its stub, unless that may be too deep (%#)", async (error, attempts, stubs) => {
     const job = jobOf([0], { attempts });
     const result = await runner().run(
       eachRecord(() => Promise.reject(new Error(error))),
       job,
     );
-    const get = vi.fn(() => ({ fetch: async () => new Response(Buffer.from(frameOf([[0, result]]))) }));
+    const get = vi.fn(() => ({
+      fetch: async () => new Response(Buffer.from(encodeReportFrame([[0, result]]))),
+    }));
     const calls = callsOf("main", { TIMBERLINE_RUNNERS: { idFromName: String, get } });
     const invocation = { handler: "bill", runner: 0, expected, jobs: [job] };
     const invoke = () => new Promise((resolve) => calls.invoke(invocation, 60_000, resolve));

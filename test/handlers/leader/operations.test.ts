@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { handlersIn } from "../../../src/handlers/wire/envelope.ts";
+import { reportedHandlers } from "../../../src/handlers/wire/envelope.ts";
 import { range } from "../rules/records.ts";
 import { HandlerApp, Service } from "./handler-app.ts";
 
@@ -138,7 +138,7 @@ describe("a handler that is removed from the code", () => {
   it("can be deleted. A new one of its name begins anew, and its outputs count as no repeats", async () => {
     const app = await removed();
     expect(app.operate({ kind: "delete" })).toMatchObject({ result: { isDone: true } });
-    expect(handlersIn(app.cluster.node("main/1").report())).toEqual([]);
+    expect(reportedHandlers(app.cluster.node("main/1").report())).toEqual([]);
     expect(app.operate({ kind: "describe" })).toMatchObject({ reason: "handler-not-found" });
     await app.deploy();
     expect(app.read()).toEqual([0, 0, "bad", 2]);

@@ -1,5 +1,9 @@
 import { expect, test } from "vitest";
-import { define, type HandlerContext, type HandlerRecord } from "../../../src/handlers/runner/definition.ts";
+import {
+  defineHandler,
+  type HandlerContext,
+  type HandlerRecord,
+} from "../../../src/handlers/runner/definition.ts";
 import { NonRetryableError } from "../../../src/handlers/runner/errors.ts";
 import { HandlerApp, minuteMs, nameIn } from "./handler-app.ts";
 import { fileOf, laterApp, restore } from "./restoring.ts";
@@ -16,8 +20,8 @@ async function deployShop(app: HandlerApp) {
   };
   const pay = ({ id }: HandlerRecord) => shop.keys.push(id);
   await app.deployAll([
-    define("bill", { logs: "in/*" }, { form: "record", run: bill }),
-    define("pay", { logs: charges }, { form: "record", run: pay }),
+    defineHandler("bill", { logs: "in/*" }, { form: "record", run: bill }),
+    defineHandler("pay", { logs: charges }, { form: "record", run: pay }),
   ]);
   return shop;
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from "vitest";
 import { Cleanup } from "../../../src/handlers/leader/metadata/cleanup.ts";
-import { define, type HandlerContext } from "../../../src/handlers/runner/definition.ts";
+import { defineHandler, type HandlerContext } from "../../../src/handlers/runner/definition.ts";
 import { NonRetryableError } from "../../../src/handlers/runner/errors.ts";
 import { EMIT_LOGS_MAX } from "../../../src/handlers/runner/outputs.ts";
 import {
@@ -10,7 +10,7 @@ import {
   HEADERS_MAX,
   LOG_NAME_LENGTH_MAX,
 } from "../../../src/log/limits.ts";
-import { createCommand, plainSettings } from "../../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../../src/log/state.ts";
 import { type Command, toSeq } from "../../../src/log/types.ts";
 import { appendTo } from "../../node/database/fixture.ts";
 import { asking, doing, newNodes, stepOf } from "../../node/splitting.ts";
@@ -49,7 +49,7 @@ describe.each([
   ["the same shard", near],
   ["another shard", far],
 ])("a target in %s", (_, name) => {
-  const settings = { ...plainSettings, contentType: "text/plain" };
+  const settings = { ...defaultSettings, contentType: "text/plain" };
 
   it.each<[string, Command[], RegExp]>([
     ["is closed", [createCommand(name, { closed: true })], /closed/],
@@ -77,7 +77,7 @@ describe.each([
   it("that only accepts JSON refuses one record's text, and takes the outputs around it", async () => {
     const app = await twoShards(name);
     await app.deploy({}, ({ json }, { emit }) => emit(name, json === 1 ? { data: "text" } : { json }), null);
-    app.do(createCommand(name, { settings: { ...plainSettings, contentType: "application/json" } }));
+    app.do(createCommand(name, { settings: { ...defaultSettings, contentType: "application/json" } }));
     app.append(source, 0, 1, 2);
     await app.untilIdle();
     expect([app.read(name), app.letters()]).toMatchObject([[0, 2], [{ seq: 1, output: { count: 1 } }]]);
@@ -112,7 +112,7 @@ it("outputs of two handlers and two sources for another shard are not taken for 
   const app = await twoShards(far);
   const run = (_: unknown, { emit }: HandlerContext) => emit(far, { json: 1 });
   await app.deployAll(
-    ["bill", "other"].map((name) => define(name, { logs: "in/*" }, { form: "record", run })),
+    ["bill", "other"].map((name) => defineHandler(name, { logs: "in/*" }, { form: "record", run })),
   );
   app.ask({ kind: "commands", commands: [source, `${source}~2`].map((log) => appending(log, [0])) });
   await app.untilIdle();

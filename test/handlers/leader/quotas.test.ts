@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import type { HandlerContext } from "../../../src/handlers/runner/definition.ts";
 import { noLimits } from "../../../src/log/metadata.ts";
-import { usageOf } from "../../../src/node/reading/usage.ts";
+import { sumUsagePart } from "../../../src/node/reading/usage.ts";
 import { storedView } from "../../node/database/stored.ts";
 import { doing, newNodes } from "../../node/splitting.ts";
 import { appending, HandlerApp, nameIn } from "./handler-app.ts";
@@ -11,7 +11,7 @@ const closed = nameIn("main", "closed");
 const large = { json: "x".repeat(100_000) };
 
 const usage = (app: HandlerApp, prefix = "in/a/") =>
-  usageOf({ prefix, after: null }, storedView(app.cluster.machine(app.leader()).database));
+  sumUsagePart({ prefix, after: null }, storedView(app.cluster.machine(app.leader()).database));
 
 it.each<[string, (context: HandlerContext) => unknown]>([
   ["state", (context) => Object.assign(context.state as object, large)],

@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
-import { define, type HandlerOptions } from "../../../src/handlers/runner/definition.ts";
+import { defineHandler, type HandlerOptions } from "../../../src/handlers/runner/definition.ts";
 import { HandlerApp } from "./handler-app.ts";
 
 /** A handler that emits its name and the name of the record's log. */
 const naming = (name: string, logs: string) =>
-  define(
+  defineHandler(
     name,
     { logs },
     { form: "record", run: (_, { emit, log }) => emit("out", { json: `${name} ${log}` }) },
@@ -40,7 +40,7 @@ it("new options count at once, and a call in flight is not repeated", async () =
     return app.io(1_000);
   };
   const slow = (options: Partial<HandlerOptions>) =>
-    define("bill", { logs: "in/*", ...options }, { form: "record", run });
+    defineHandler("bill", { logs: "in/*", ...options }, { form: "record", run });
   await app.deployAll([slow({ maxConcurrency: 1 })]);
   app.fill([0, 1]);
   await app.pass(100);

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
-import { define, type HandlerOptions } from "../../../src/handlers/runner/definition.ts";
+import { defineHandler, type HandlerOptions } from "../../../src/handlers/runner/definition.ts";
 import { HandlerApp, minuteMs } from "./handler-app.ts";
 import { calling } from "./ledger.ts";
 import { fileOf, laterApp, restore } from "./restoring.ts";
@@ -11,7 +11,7 @@ beforeEach(() => {
 
 /** A handler that charges for each record, under its name. */
 const charging = (name: string, options: Partial<HandlerOptions> = {}) =>
-  define(
+  defineHandler(
     name,
     { logs: "in/*", ...options },
     {

@@ -1,9 +1,13 @@
 import { describe, expect, test } from "vitest";
-import { allLogs, type Contents, oneLog } from "../../../src/backup/contents.ts";
-import { sectionsOf } from "../../../src/backup/sections.ts";
+import { type BackupContents, selectAllLogs, selectOneLog } from "../../../src/backup/contents.ts";
+import { readSections } from "../../../src/backup/sections.ts";
 import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
 import { letterId } from "../../../src/handlers/rules/letters.ts";
-import { define, type HandlerContext, type HandlerRecord } from "../../../src/handlers/runner/definition.ts";
+import {
+  defineHandler,
+  type HandlerContext,
+  type HandlerRecord,
+} from "../../../src/handlers/runner/definition.ts";
 import { CALL_HEADER } from "../../../src/log/limits.ts";
 import { encodeRecords } from "../../../src/log/records.ts";
 import { appendCommand } from "../../../src/log/state.ts";
@@ -54,7 +58,7 @@ test("a replay that has not reached a log yet repeats its records after the rest
 
 test("a half-deleted handler is left out of a backup, and a restore replaces it", async () => {
   const app = await new HandlerApp({ nodes: 1 }).deploy();
-  const controls = async () => (await readBackup(sectionsOf(inPieces(await fileOf(app))))).controls;
+  const controls = async () => (await readBackup(readSections(inPieces(await fileOf(app))))).controls;
   const before = await controls();
   await app.deployAll([]);
   app.fill(range(0, 200));
@@ -143,7 +147,7 @@ describe("state", () => {
   const options = { logs: "in/*", maxRetries: 0, state: { sum: 0 } };
 
   async function summing(app: HandlerApp): Promise<HandlerApp> {
-    await app.deployAll([define("bill", options, { form: "record", run })]);
+    await app.deployAll([defineHandler("bill", options, { form: "record", run })]);
     return app;
   }
 
@@ -173,7 +177,8 @@ describe("state", () => {
 
   test("includes a record whose position had a dead letter before its log was restored", async () => {
     const app = await lived();
-    const select = (contents: Contents) => oneLog(contents, "in/a", "in/a") ?? allLogs(contents);
+    const select = (contents: BackupContents) =>
+      selectOneLog(contents, "in/a", "in/a") ?? selectAllLogs(contents);
     const steps = await stepsFrom(await fileOf(app), {}, select);
     app.append("in/a", "no number");
     await app.untilIdle();
@@ -188,7 +193,8 @@ describe("state", () => {
 
   test("comes with a copy of its log, while the handler runs", async () => {
     const original = await lived();
-    const select = (contents: Contents) => oneLog(contents, "in/a", "in/b") ?? allLogs(contents);
+    const select = (contents: BackupContents) =>
+      selectOneLog(contents, "in/a", "in/b") ?? selectAllLogs(contents);
     for (const step of await stepsFrom(await fileOf(original), {}, select)) {
       original.do(step);
       await original.untilIdle();
@@ -202,7 +208,8 @@ describe("state", () => {
 describe("a log that is restored into its own cluster", () => {
   /** Takes a backup, and returns a function that replaces `in/a` with it. */
   async function backUpLog(app: HandlerApp): Promise<() => void> {
-    const select = (contents: Contents) => oneLog(contents, "in/a", "in/a") ?? allLogs(contents);
+    const select = (contents: BackupContents) =>
+      selectOneLog(contents, "in/a", "in/a") ?? selectAllLogs(contents);
     const steps = await stepsFrom(await fileOf(app), {}, select);
     return () => {
       app.do({ kind: "delete", name: "in/a" });

@@ -1,8 +1,8 @@
-import { sectionsOf } from "../../../src/backup/sections.ts";
+import { readSections } from "../../../src/backup/sections.ts";
 import { pack } from "../../../src/base/packed.ts";
 import { checkStep } from "../../../src/handlers/api/restore.ts";
 import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
-import { controlAt } from "../../../src/handlers/rules/restore.ts";
+import { controlForRestorePhase } from "../../../src/handlers/rules/restore.ts";
 import {
   type RestoreCommand,
   type RestoreStep,
@@ -10,7 +10,7 @@ import {
   type StoredBatch,
   toSeq,
 } from "../../../src/log/types.ts";
-import { restoreCommands } from "../../../src/worker/api/backup/restore.ts";
+import { parseRestoreCommands } from "../../../src/worker/api/backup/restore.ts";
 import { backUp, inPieces, stepsFrom } from "../../backup/rounds.ts";
 import { HandlerApp, minuteMs } from "./handler-app.ts";
 
@@ -48,16 +48,20 @@ export function importLog(app: HandlerApp, name: string, start: Seq, batches: re
 
 /** Sends each step twice, and restarts the nodes before any log is complete. */
 export async function restore(app: HandlerApp, file: File, { shards = ["main"] } = {}) {
-  const { controls } = await readBackup(sectionsOf(inPieces(file)));
+  const { controls } = await readBackup(readSections(inPieces(file)));
   const sendControls = (phase: "begin" | "end"): void => {
     for (const [handler, control] of controls)
       for (const shard of shards)
         app.ask(
-          { kind: "handler", handler, operation: { kind: "restore", control: controlAt(phase, control) } },
+          {
+            kind: "handler",
+            handler,
+            operation: { kind: "restore", control: controlForRestorePhase(phase, control) },
+          },
           shard,
         );
   };
-  const steps = restoreCommands(new Uint8Array(pack(await stepsFrom(file)))) as RestoreCommand[];
+  const steps = parseRestoreCommands(new Uint8Array(pack(await stepsFrom(file)))) as RestoreCommand[];
   sendControls("begin");
   for (const command of steps) {
     if (command.step.kind === "layer") checkStep(command.step.value);

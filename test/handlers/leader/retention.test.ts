@@ -1,14 +1,14 @@
 import { describe, expect, it, vi } from "vitest";
 import { RetentionGuard } from "../../../src/handlers/leader/cursors/retention.ts";
 import type { Settings } from "../../../src/log/settings.ts";
-import { createCommand, keepAll, plainSettings } from "../../../src/log/state.ts";
+import { createCommand, defaultSettings, keepAll } from "../../../src/log/state.ts";
 import { doing } from "../../node/splitting.ts";
 import { range } from "../rules/records.ts";
 import { appending, HandlerApp, minuteMs } from "./handler-app.ts";
 import { calling, Ledger, returned } from "./ledger.ts";
 
 const keeping = (limits: Partial<Settings["retention"]>, name = "in/a", ttlS: number | null = null) =>
-  createCommand(name, { settings: { ...plainSettings, ttlS, retention: { ...keepAll, ...limits } } });
+  createCommand(name, { settings: { ...defaultSettings, ttlS, retention: { ...keepAll, ...limits } } });
 
 const ones = (count: number) => range(0, count).map(() => 1);
 const pause = (app: HandlerApp) => app.operate({ kind: "pause", at: app.now });

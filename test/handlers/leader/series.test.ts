@@ -1,7 +1,7 @@
 // Where a repeating timer begins, and what operators' commands do to it.
 
 import { describe, expect, it } from "vitest";
-import { allLogs, type Contents, oneLog } from "../../../src/backup/contents.ts";
+import { type BackupContents, selectAllLogs, selectOneLog } from "../../../src/backup/contents.ts";
 import type { TimerSchedule } from "../../../src/handlers/runner/timer-options.ts";
 import { stepsFrom } from "../../backup/rounds.ts";
 import { forkOf } from "../../node/database/fixture.ts";
@@ -96,7 +96,8 @@ it("the status does not show a series that a wrong clock has not reached", async
 });
 
 async function restoreAs(app: HandlerApp, name: string): Promise<void> {
-  const select = (contents: Contents) => oneLog(contents, "in/a", name) ?? allLogs(contents);
+  const select = (contents: BackupContents) =>
+    selectOneLog(contents, "in/a", name) ?? selectAllLogs(contents);
   const steps = await stepsFrom(await fileOf(app), {}, select);
   if (name === "in/a") app.do({ kind: "delete", name });
   for (const step of steps) app.do(step);

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from "vitest";
-import { define } from "../../../src/handlers/runner/definition.ts";
+import { defineHandler } from "../../../src/handlers/runner/definition.ts";
 import { doing } from "../../node/splitting.ts";
 import { Random } from "../../simulation/world/random.ts";
 import { range } from "../rules/records.ts";
@@ -66,12 +66,12 @@ describe("on a busy shard,", () => {
   it("ten orders a second with two handlers take less than 1.3 writes each", async () => {
     const app = new HandlerApp();
     await app.deployAll([
-      define(
+      defineHandler(
         "bill",
         { logs: "in/*" },
         { form: "record", run: ({ json }, { emit }) => emit("out", { json }) },
       ),
-      define("notify", { logs: "in/*" }, { form: "record", run: () => app.io(200) }),
+      defineHandler("notify", { logs: "in/*" }, { form: "record", run: () => app.io(200) }),
     ]);
     app.cluster.network.latencyMs = 35;
     const random = new Random(1);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { pools } from "../../../src/protocol/platform/node-options.ts";
+import { runnerPoolsByPlan } from "../../../src/protocol/platform/node-options.ts";
 import { range } from "../rules/records.ts";
 import { HandlerApp, minuteMs, Service } from "./handler-app.ts";
 
@@ -54,7 +54,7 @@ describe("without any request,", () => {
   });
 
   it.each([1, 3])("%i nodes work off more batches than one invocation may make calls", async (nodes) => {
-    const app = await new HandlerApp({ nodes, options: { pool: pools.free } }).deploy(
+    const app = await new HandlerApp({ nodes, options: { pool: runnerPoolsByPlan.free } }).deploy(
       { maxBatchSize: 1 },
       () => {},
       null,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { Settings } from "../../../src/log/settings.ts";
-import { createCommand, plainSettings } from "../../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../../src/log/state.ts";
 import { forkOf } from "../../node/database/fixture.ts";
 import { MemoryBucket } from "../../node/memory-bucket.ts";
 import { doing } from "../../node/splitting.ts";
@@ -9,7 +9,7 @@ import { range } from "../rules/records.ts";
 import { appending, deployed, HandlerApp, minuteMs, Service } from "./handler-app.ts";
 
 const creating = (settings: Partial<Settings>) =>
-  createCommand("in/a", { settings: { ...plainSettings, ...settings } });
+  createCommand("in/a", { settings: { ...defaultSettings, ...settings } });
 
 describe("a new handler begins", () => {
   it.each([

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from "vitest";
-import { createCommand, plainSettings } from "../../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../../src/log/state.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
 import { doing, newNodes } from "../../node/splitting.ts";
 import { range } from "../rules/records.ts";
@@ -130,7 +130,7 @@ it("a timer for its own log ends with that log", async () => {
 describe("a log with a time to live", () => {
   async function expiring(...timers: readonly (readonly [string, number])[]): Promise<HandlerApp> {
     const app = await deploy(new HandlerApp());
-    app.do(createCommand(source, { settings: { ...plainSettings, ttlS: 3 } }));
+    app.do(createCommand(source, { settings: { ...defaultSettings, ttlS: 3 } }));
     app.append(source, ...timers);
     await app.pass(500);
     return app;

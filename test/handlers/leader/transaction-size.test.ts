@@ -4,7 +4,7 @@
  */
 import { afterEach, describe, expect, it, vi } from "vitest";
 import { Cursors } from "../../../src/handlers/leader/cursors/cursors.ts";
-import { carriedBytes } from "../../../src/handlers/leader/cursors/loaded-cursor.ts";
+import { cursorOutputBytes } from "../../../src/handlers/leader/cursors/loaded-cursor.ts";
 import { NonRetryableError } from "../../../src/handlers/runner/errors.ts";
 import { newNodes } from "../../node/splitting.ts";
 import { range } from "../rules/records.ts";
@@ -35,7 +35,7 @@ function watchMemory(): readonly number[] {
   const sizes: number[] = [];
   const { load } = Cursors.prototype;
   vi.spyOn(Cursors.prototype, "load").mockImplementation(function (this: Cursors, ...given) {
-    sizes.push([...this.loaded.values()].reduce((sum, { cursor }) => sum + carriedBytes(cursor), 0));
+    sizes.push([...this.loaded.values()].reduce((sum, { cursor }) => sum + cursorOutputBytes(cursor), 0));
     return load.apply(this, given);
   });
   return sizes;

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import * as z from "zod";
-import { define } from "../../../src/handlers/runner/definition.ts";
-import { mismatchOf, ROLLOUT_MS } from "../../../src/handlers/runner/rollout.ts";
+import { defineHandler } from "../../../src/handlers/runner/definition.ts";
+import { ROLLOUT_MS, whyOptionsMismatch } from "../../../src/handlers/runner/rollout.ts";
 import { doing } from "../../node/splitting.ts";
 import { eachRecord, jobOf, runner } from "../runner/invoking.ts";
 import { appending, HandlerApp, minuteMs } from "./handler-app.ts";
@@ -141,6 +141,6 @@ it.each([
 ])("without versions, a runner with %j may get a job of in/a without state: %s", (options, mayRun) => {
   const expected = { pattern: "in/*", hasState: false, version: 0, knownForMs: 0 };
   const invocation = { handler: "bill", runner: 0, expected, jobs: [jobOf([0])] };
-  const handler = define("bill", options, { form: "record", run: () => {} });
-  expect(mismatchOf(invocation, handler) === null).toBe(mayRun);
+  const handler = defineHandler("bill", options, { form: "record", run: () => {} });
+  expect(whyOptionsMismatch(invocation, handler) === null).toBe(mayRun);
 });

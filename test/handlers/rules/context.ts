@@ -1,8 +1,8 @@
 import type { Declaration } from "../../../src/handlers/rules/invocation.ts";
-import { firstControl } from "../../../src/handlers/rules/plan.ts";
+import { initialControl } from "../../../src/handlers/rules/plan.ts";
 import type { ResultContext } from "../../../src/handlers/rules/results.ts";
 import { blankCursor, type Cursor } from "../../../src/handlers/rules/state.ts";
-import { plainState } from "../../../src/log/state.ts";
+import { defaultLogState } from "../../../src/log/state.ts";
 import { type LogState, toSeq } from "../../../src/log/types.ts";
 import type { Incarnation } from "../../../src/log/view.ts";
 import { toIndex } from "../../../src/raft/types.ts";
@@ -24,11 +24,17 @@ export const handler: Declaration = {
   hasState: false,
 };
 
-export const control = firstControl(handler, "key", now);
+export const control = initialControl(handler, "key", now);
 
 export function incarnationWith(state: Partial<LogState> = {}): Incarnation {
   const id = toIndex(5);
-  return { id, index: id, name: "in/a", deleted: false, state: { ...plainState(toSeq(0), now), ...state } };
+  return {
+    id,
+    index: id,
+    name: "in/a",
+    deleted: false,
+    state: { ...defaultLogState(toSeq(0), now), ...state },
+  };
 }
 
 /** The log `in/a` is newer than its handler. */

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { hasPath, literalPrefix, matchesGlob } from "../../../src/handlers/rules/pattern.ts";
+import { literalPrefix, matchesGlob, somePathMatches } from "../../../src/handlers/rules/pattern.ts";
 
 test.each([
   ["events/abc", "events/abc", true],
@@ -69,7 +69,7 @@ test("patterns leave a path exactly if some name matches the first ones, and non
   const property = fc.property(patterns, patterns, (inside, outside) => {
     const isLeft = (name: string) =>
       inside.every((one) => matchesGlob(one, name)) && !outside.some((one) => matchesGlob(one, name));
-    expect(hasPath(inside, outside)).toBe(names.some(isLeft));
+    expect(somePathMatches(inside, outside)).toBe(names.some(isLeft));
   });
   fc.assert(property);
 });
@@ -81,7 +81,7 @@ test("two patterns overlap exactly if some name matches both", () => {
     const matching = names.filter((name) => matchesGlob(one, name));
     const expected = patterns.filter((other) => matching.some((name) => matchesGlob(other, name)));
     expect(
-      patterns.filter((other) => hasPath([one, other], [])),
+      patterns.filter((other) => somePathMatches([one, other], [])),
       one,
     ).toEqual(expected);
   }

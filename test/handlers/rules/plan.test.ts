@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { nextStep, secretOf } from "../../../src/handlers/rules/plan.ts";
+import { nextStep, recordIdSecret } from "../../../src/handlers/rules/plan.ts";
 import { currentCursor, type HandlerSource } from "../../../src/handlers/rules/position.ts";
-import { failedAgain } from "../../../src/handlers/rules/results.ts";
-import { blankCursor, type Cursor, type Scan } from "../../../src/handlers/rules/state.ts";
+import { retryAfterFailure } from "../../../src/handlers/rules/results.ts";
+import { blankCursor, type Cursor, type LogScan } from "../../../src/handlers/rules/state.ts";
 import { toSeq } from "../../../src/log/types.ts";
 import { context, control, cursorAt, incarnationWith, now } from "./context.ts";
 
@@ -19,7 +19,7 @@ it.each([
 });
 
 it("a backoff ends at its time, with a resume, or if the clock was set far back", () => {
-  const cursor = cursorAt(10, { retry: failedAgain(null, "503", context) });
+  const cursor = cursorAt(10, { retry: retryAfterFailure(null, "503", context) });
   const kinds = [999, 1_000, -60_000].map((ms) => nextStep(cursor, control, records, now + ms).kind);
   expect(kinds).toEqual(["wait", "invoke", "invoke"]);
   expect(nextStep(cursor, { ...control, resumedAt: 1 }, records, now).kind).toBe("invoke");
@@ -42,16 +42,16 @@ const scan = { pattern: "in/*", after: null };
 
 it("a new incarnation inherits nothing from the old one's cursor", () => {
   const replay = { at: 1, until: 99, emits: false };
-  const old = cursorAt(10, { log: 4, retry: failedAgain(null, "503", context), replay });
+  const old = cursorAt(10, { log: 4, retry: retryAfterFailure(null, "503", context), replay });
   expect(currentCursor(old, source, { scans: [scan], replay: null })).toEqual(cursorAt(0));
 });
 
 describe("a log without a cursor", () => {
-  const positionOf = (scans: readonly Scan[], state = {}) =>
+  const positionOf = (scans: readonly LogScan[], state = {}) =>
     currentCursor(blankCursor, { ...source, incarnation: incarnationWith(state) }, { scans, replay: null })
       .position;
 
-  it.each<[string, Scan[], number]>([
+  it.each<[string, LogScan[], number]>([
     ["new if the pass has ended, although it looks old", [scan], 0],
     ["old until the pass has reached it", [{ ...scan, after: "in/0" }], 30],
     ["old if only other logs were scanned", [{ pattern: "b", after: null }], 30],
@@ -79,6 +79,6 @@ it("a log's secret is that of the shard which had its slot", () => {
     [0, "low"],
     [0x8000, "high"],
   ] as const;
-  const secretAt = (slot: number) => secretOf({ ...control, secrets }, incarnationWith({ slot }));
+  const secretAt = (slot: number) => recordIdSecret({ ...control, secrets }, incarnationWith({ slot }));
   expect([0, 0x7fff, 0x8000].map(secretAt)).toEqual(["low", "low", "high"]);
 });

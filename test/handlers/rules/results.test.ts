@@ -1,13 +1,13 @@
 import { describe, expect, it } from "vitest";
-import type { Handled, Job, RecordFailure } from "../../../src/handlers/rules/invocation.ts";
+import type { Job, JobProgress, RecordFailure } from "../../../src/handlers/rules/invocation.ts";
 import { letterPrefix } from "../../../src/handlers/rules/letters.ts";
-import { appendOf, outboxOf, verdictOn } from "../../../src/handlers/rules/outputs.ts";
+import { createOutbox, deliveryOutcomeOf, outputAppendCommand } from "../../../src/handlers/rules/outputs.ts";
 import {
-  afterGap,
-  afterJob,
   afterLostRpc,
-  afterRedrive,
-  failedAgain,
+  effectsOfGap,
+  effectsOfJob,
+  effectsOfRedrive,
+  retryAfterFailure,
 } from "../../../src/handlers/rules/results.ts";
 import type { Cursor, RetryState } from "../../../src/handlers/rules/state.ts";
 import { toSeq } from "../../../src/log/types.ts";
@@ -30,21 +30,26 @@ const job: Job = {
   state: null,
 };
 
-function effectsOf(cursor: Cursor, result: Partial<Handled>) {
+function effectsOf(cursor: Cursor, result: Partial<JobProgress>) {
   const nothing = { outputs: [], timers: [], state: null, results: [], skipped: [], failure: null };
-  return afterJob(cursor, job, { kind: "handled", next: cursor.position, ...nothing, ...result }, context);
+  return effectsOfJob(
+    cursor,
+    job,
+    { kind: "handled", next: cursor.position, ...nothing, ...result },
+    context,
+  );
 }
 
-const after = (cursor: Cursor, result: Partial<Handled>): Cursor => effectsOf(cursor, result).cursor;
+const after = (cursor: Cursor, result: Partial<JobProgress>): Cursor => effectsOf(cursor, result).cursor;
 
 const failing = (cause: RecordFailure["cause"]) => ({ failure: { error: "no", cause, delayMs: null } });
-const atLastRetry = cursorAt(10, { retry: { ...failedAgain(null, "no", context), attempts: 20 } });
+const atLastRetry = cursorAt(10, { retry: { ...retryAfterFailure(null, "no", context), attempts: 20 } });
 
 describe("the delay of a retry", () => {
   function delays(count: number, random = 0.5): readonly number[] {
     let retry: RetryState | null = null;
     return range(0, count).map(() => {
-      retry = failedAgain(retry, "no", {
+      retry = retryAfterFailure(retry, "no", {
         ...context,
         now: retry?.backoff?.until ?? now,
         random: () => random,
@@ -90,7 +95,7 @@ describe("dead letters", () => {
   });
 
   it("are not written for a gap with onFailure stop", () => {
-    const effects = afterGap(cursorAt(10), {
+    const effects = effectsOfGap(cursorAt(10), {
       ...context,
       incarnation: incarnationWith({ earliest: toSeq(20) }),
       handler: { ...handler, onFailure: "stop" },
@@ -112,15 +117,17 @@ describe("dead letters", () => {
 describe("an output in an outbox", () => {
   const output = { ...batchOf([1]), log: "out", isJson: true, seq: 0 };
   const appendsAt = (index: number) =>
-    outboxOf([output, output], "p", index, now).outputs.map((one) =>
-      appendOf(one, { id: "p", epoch: one.epoch }),
+    createOutbox([output, output], "p", index, now).outputs.map((one) =>
+      outputAppendCommand(one, { id: "p", epoch: one.epoch }),
     );
   const sent = [...appendsAt(90), ...appendsAt(91)];
 
   it("counts as delivered when it is sent again, even if its target is trimmed and closed by then", () => {
     const trim = { kind: "trim", name: "out", before: 4 } as const;
     const close = { kind: "close", name: "out", producer: null } as const;
-    const repeats = sent.map((append) => verdictOn(outcomeAfter([...sent, trim, close], append)).kind);
+    const repeats = sent.map(
+      (append) => deliveryOutcomeOf(outcomeAfter([...sent, trim, close], append)).kind,
+    );
     expect(repeats).toEqual(Array(4).fill("stored"));
   });
 
@@ -139,8 +146,8 @@ it("a redrive closes its letter or counts the attempt, and leaves the queue eith
   const before = cursorAt(11, { redrives: [{ after: "", last: id }, next] });
   const cursor = { position: 11, redrives: [next] };
   const success = { outputs: [], timers: [], state: null };
-  expect(afterRedrive(before, letter, success, now)).toMatchObject({ cursor, letters: [[id, null]] });
-  expect(afterRedrive(before, letter, { error: "again" }, now)).toMatchObject({
+  expect(effectsOfRedrive(before, letter, success, now)).toMatchObject({ cursor, letters: [[id, null]] });
+  expect(effectsOfRedrive(before, letter, { error: "again" }, now)).toMatchObject({
     cursor,
     letters: [[id, { error: "again", attempts: letter.attempts + 1 }]],
   });

@@ -1,8 +1,8 @@
-import type { Handled, Job, Report } from "../../../src/handlers/rules/invocation.ts";
+import type { Job, JobProgress, RunnerReport } from "../../../src/handlers/rules/invocation.ts";
 import {
-  type Definition,
-  define,
+  defineHandler,
   type HandlerContext,
+  type HandlerDefinition,
   type HandlerOptions,
   type HandlerRecord,
 } from "../../../src/handlers/runner/definition.ts";
@@ -10,26 +10,26 @@ import type { RunnerHost } from "../../../src/handlers/runner/job.ts";
 import { Runner } from "../../../src/handlers/runner/runner.ts";
 import { Deadlines } from "../../../src/isolate/timers.ts";
 import { type Batch, toSeq } from "../../../src/log/types.ts";
-import { pools } from "../../../src/protocol/platform/node-options.ts";
+import { runnerPoolsByPlan } from "../../../src/protocol/platform/node-options.ts";
 import { batchOf } from "../rules/records.ts";
 
 type Run<Input> = (input: Input, context: HandlerContext) => unknown;
 
 export const eachRecord = (run: Run<HandlerRecord>, options: Partial<HandlerOptions> = {}) =>
-  define("bill", { logs: "in/*", ...options }, { form: "record", run });
+  defineHandler("bill", { logs: "in/*", ...options }, { form: "record", run });
 
 export const eachBatch = (run: Run<readonly HandlerRecord[]>, options: Partial<HandlerOptions> = {}) =>
-  define("bill", { logs: "in/*", ...options }, { form: "batch", run });
+  defineHandler("bill", { logs: "in/*", ...options }, { form: "batch", run });
 
 class TestRunner extends Runner {
-  async reports(handler: Definition | undefined, jobs: readonly Job[]): Promise<Report[]> {
-    const reports: Report[] = [];
+  async reports(handler: HandlerDefinition | undefined, jobs: readonly Job[]): Promise<RunnerReport[]> {
+    const reports: RunnerReport[] = [];
     await this.invoke(handler, jobs, (report) => reports.push(report));
     return reports;
   }
 
   /** Runs a job that must not be declined. */
-  async run(handler: Definition, job: Job): Promise<Handled> {
+  async run(handler: HandlerDefinition, job: Job): Promise<JobProgress> {
     const result = (await this.reports(handler, [job])).flat()[0]?.[1];
     if (result?.kind !== "handled") throw new Error(`The job is ${result?.kind}.`);
     return result;
@@ -41,7 +41,7 @@ export const runner = (host: Partial<RunnerHost> = {}): TestRunner =>
   new TestRunner({
     env: null,
     declarations: [],
-    pool: pools.paid,
+    pool: runnerPoolsByPlan.paid,
     after: new Deadlines(() => performance.now()).after,
     now: () => 0,
     outages: () => 0,

@@ -3,7 +3,7 @@ import { expect, expectTypeOf, it, onTestFinished } from "vitest";
 import * as z from "zod";
 import { defineLog, encodeId, Timberline } from "../../../src/client/index.ts";
 import { declarations } from "../../../src/handlers/isolate/declarations.ts";
-import type { Definition, HandlerContext } from "../../../src/handlers/runner/definition.ts";
+import type { HandlerContext, HandlerDefinition } from "../../../src/handlers/runner/definition.ts";
 import { registeredHandler } from "../../../src/handlers/runner/registry.ts";
 import { valuesIn } from "../rules/records.ts";
 import { handle, handleBatch } from "./declaring.ts";
@@ -14,11 +14,11 @@ const orders = defineLog("shops/:shop/orders/:user", Order);
 const invoices = defineLog("invoices/:user", z.object({ total: z.number() }));
 
 /** The handler that the test has declared. Later tests of the API must not list it. */
-function declared(): Definition {
+function declared(): HandlerDefinition {
   onTestFinished(() => {
     declarations().length = 0;
   });
-  return registeredHandler("typed") as Definition;
+  return registeredHandler("typed") as HandlerDefinition;
 }
 
 it("a family gives a handler its logs, its schema and the parameters", async () => {

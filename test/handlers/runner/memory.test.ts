@@ -4,8 +4,8 @@ import { runInNewContext } from "node:vm";
 import { expect, it } from "vitest";
 import { pack, unpack } from "../../../src/base/packed.ts";
 import { ObjectRpcs } from "../../../src/handlers/leader/turns/object-rpcs.ts";
-import type { Invocation, Report } from "../../../src/handlers/rules/invocation.ts";
-import { frameOf } from "../../../src/handlers/wire/reports.ts";
+import type { Invocation, RunnerReport } from "../../../src/handlers/rules/invocation.ts";
+import { encodeReportFrame } from "../../../src/handlers/wire/reports.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { unpackWire } from "../../../src/protocol/transport/wire-format.ts";
 import { eachRecord, jobOf, runner } from "./invoking.ts";
@@ -20,9 +20,9 @@ it("a job that hangs keeps nothing of its invocation in memory, at the leader or
   const handler = eachRecord(({ json }) => json === "hang" && hang.promise);
   const { readable, writable } = new TransformStream();
   const writer = writable.getWriter();
-  const send = (report: Report): void => {
+  const send = (report: RunnerReport): void => {
     watch("the runner's result", report[0]?.[1]);
-    void writer.write(frameOf(report));
+    void writer.write(encodeReportFrame(report));
   };
   const close = () => writer.close();
   const fetch = async (_: string, { body }: { readonly body: Uint8Array }) => {

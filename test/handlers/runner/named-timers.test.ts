@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import * as z from "zod";
-import { generationOf, taggedId } from "../../../src/handlers/rules/named-timers.ts";
+import { addTimerTag, generationOf } from "../../../src/handlers/rules/named-timers.ts";
 import type { HandlerContext } from "../../../src/handlers/runner/definition.ts";
 import { NonRetryableError } from "../../../src/handlers/runner/errors.ts";
 import { encodeRecords, type RawRecord } from "../../../src/log/records.ts";
@@ -111,7 +111,7 @@ function rawOf(step: Step, at: number): RawRecord {
     value: new TextEncoder().encode(JSON.stringify(step)),
   } as const;
   const generation = generationOf({ seq: 10 + at - step.setAgo, timestamp: 5_000 });
-  const outputId = taggedId("id", { name: step.name, generation, lastTick: null });
+  const outputId = addTimerTag("id", { name: step.name, generation, lastTick: null });
   return step.setAgo === 0 ? record : { ...record, emittedBy: "bill", outputId };
 }
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { type Report, TIME_SLICE_MS } from "../../../src/handlers/rules/invocation.ts";
-import { pools } from "../../../src/protocol/platform/node-options.ts";
+import { type RunnerReport, TIME_SLICE_MS } from "../../../src/handlers/rules/invocation.ts";
+import { runnerPoolsByPlan } from "../../../src/protocol/platform/node-options.ts";
 import { range } from "../rules/records.ts";
 import { eachRecord, jobOf, runner } from "./invoking.ts";
 
@@ -14,11 +14,11 @@ const waiting = eachRecord(({ json }) => json === 0 || io(Number(json)), { timeo
 
 const jobsOf = (values: readonly number[]) => values.map((value) => jobOf([value]));
 
-const shown = (reports: readonly Report[]) =>
+const shown = (reports: readonly RunnerReport[]) =>
   reports.map((report) => report.map(([job, { kind }]) => `${job} ${kind}`).join(", "));
 
 it("a slow job holds back no result, and jobs that end together share a report", async () => {
-  const reports: Report[] = [];
+  const reports: RunnerReport[] = [];
   void runner().invoke(waiting, jobsOf([900, 0, 50, 50]), (report) => reports.push(report));
   await vi.advanceTimersByTimeAsync(60);
   expect(shown(reports)).toEqual(["1 handled", "2 handled, 3 handled"]);
@@ -37,13 +37,13 @@ it("invocations share the connections, and a job never waits for one", async () 
 });
 
 it("jobs without I/O keep no connection", async () => {
-  const own = runner({ pool: pools.free });
+  const own = runner({ pool: runnerPoolsByPlan.free });
   const both = await Promise.all(range(0, 2).map(() => own.reports(waiting, jobsOf([0, 0]))));
   expect(shown(both.flat())).toEqual(["0 handled, 1 handled", "0 handled, 1 handled"]);
 });
 
 it("an abandoned call keeps its connection until it returns", async () => {
-  const own = runner({ pool: pools.free });
+  const own = runner({ pool: runnerPoolsByPlan.free });
   void own.reports(waiting, jobsOf([5_000]));
   await vi.advanceTimersByTimeAsync(2_000);
   expect(shown(await own.reports(waiting, jobsOf([0])))).toEqual(["0 declined"]);
@@ -53,7 +53,7 @@ it("an abandoned call keeps its connection until it returns", async () => {
 });
 
 it("on the free plan, one record has all subrequests of an invocation", async () => {
-  const reports = runner({ pool: pools.free }).reports(waiting, [jobOf([0, 9, 9]), jobOf([9])]);
+  const reports = runner({ pool: runnerPoolsByPlan.free }).reports(waiting, [jobOf([0, 9, 9]), jobOf([9])]);
   await vi.runAllTimersAsync();
   expect(await reports).toMatchObject([[[1, { kind: "declined" }]], [[0, { next: 12, failure: null }]]]);
 });

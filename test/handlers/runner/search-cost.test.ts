@@ -2,13 +2,13 @@
 import { expect, test } from "vitest";
 import * as z from "zod";
 import { defineLog } from "../../../src/client/index.ts";
-import type { Definition } from "../../../src/handlers/runner/definition.ts";
+import type { HandlerDefinition } from "../../../src/handlers/runner/definition.ts";
 import { eachBatch, eachRecord, jobOf, runner } from "./invoking.ts";
 
 const padded = { a: 1, padding: "x".repeat(100_000) };
 const slow = (schema: z.ZodType) => ({ schema: schema.refine(async () => true) });
 
-test.each<[string, (schema: z.ZodType) => Definition]>([
+test.each<[string, (schema: z.ZodType) => HandlerDefinition]>([
   ["an asynchronous schema", (schema) => eachRecord(() => {}, slow(schema))],
   ["a batch", (schema) => eachBatch(() => {}, slow(schema))],
   [

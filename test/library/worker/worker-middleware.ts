@@ -28,7 +28,7 @@ import { timeout } from "hono/timeout";
 import { timing } from "hono/timing";
 import { appendTrailingSlash, trimTrailingSlash } from "hono/trailing-slash";
 import { handle, timberline } from "../../../src/index.ts";
-import { everything } from "../../../src/protocol/auth/grant.ts";
+import { adminGrant } from "../../../src/protocol/auth/grant.ts";
 
 export { TimberlineCache, TimberlineNode, TimberlineRunner } from "../../../src/index.ts";
 
@@ -37,7 +37,7 @@ handle("notes", { logs: "notes", state: { text: "" } }, ({ json }, { state }) =>
 });
 
 const app = new Hono();
-const authorize = () => everything;
+const authorize = () => adminGrant;
 
 /** By the names of their modules. */
 const builtIn: Record<string, MiddlewareHandler> = {

@@ -1,4 +1,4 @@
-import { archival } from "../../../src/log/archive.ts";
+import { archiveEntryFor } from "../../../src/log/archive.ts";
 import { slotOf } from "../../../src/log/slot.ts";
 import { createCommand } from "../../../src/log/state.ts";
 import { type Command, type Segment, toSeq } from "../../../src/log/types.ts";
@@ -27,7 +27,7 @@ export const segmentOf = (from: number, until: number, term = 1): Segment => {
 
 /** Writes the entry about a segment of that log. Returns false if it is refused. */
 export function archive(machine: Machine, segment: Segment, now = 200): boolean {
-  const entry = archival(toIndex(1), segment, machine.view, now);
+  const entry = archiveEntryFor(toIndex(1), segment, machine.view, now);
   if (entry === null) return false;
   machine.propose(entry);
   return true;

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { it } from "vitest";
-import { archival } from "../../../src/log/archive.ts";
+import { archiveEntryFor } from "../../../src/log/archive.ts";
 import { ALIASES_LOG, LAYER_LOG, PRODUCER_MEMORY_MS } from "../../../src/log/limits.ts";
 import { APP_SNAPSHOT_KEY } from "../../../src/log/metadata.ts";
 import { aliasCommand } from "../../../src/log/slot.ts";
-import { createCommand, plainSettings } from "../../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../../src/log/state.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
 import { type Command, toSeq } from "../../../src/log/types.ts";
 import { encodeValue } from "../../handlers/rules/records.ts";
@@ -35,7 +35,9 @@ function timerWith(records: Uint8Array): Uint8Array {
 const command = fc.oneof(
   fc
     .tuple(name, fc.record({ retention, ttlS: limit(9) }))
-    .map(([log, parts]) => createCommand(log, { settings: { ...plainSettings, ...parts }, existing: "set" })),
+    .map(([log, parts]) =>
+      createCommand(log, { settings: { ...defaultSettings, ...parts }, existing: "set" }),
+    ),
   fc.tuple(name, name).map(([source, fork]) => forkOf(source, fork)),
   name.map((log): Command => ({ kind: "delete", name: log })),
   name.map((log) => aliasCommand(`${log}-far`, 1)),
@@ -70,7 +72,7 @@ const archive =
     const { start, count, bytes, timestamp } = batch;
     const blocks = [{ until: toSeq(start + count), timestamp, length: batch.records.length, checksum: 0 }];
     const segment = { ...segmentOf(start, start + count), bytes, timestamp, blocks };
-    const entry = archival(id, segment, machine.view, machine.now);
+    const entry = archiveEntryFor(id, segment, machine.view, machine.now);
     if (entry !== null) machine.propose(entry);
   };
 

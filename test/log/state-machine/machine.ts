@@ -5,7 +5,7 @@ import { allSlots } from "../../../src/log/slot.ts";
 import { applyLogEntry } from "../../../src/log/state-machine/apply.ts";
 import { withBookkeeping } from "../../../src/log/state-machine/bookkeeping.ts";
 import { CleanupStep } from "../../../src/log/state-machine/cleanup.ts";
-import { withDerived } from "../../../src/log/state-machine/derived.ts";
+import { withDerivedChanges } from "../../../src/log/state-machine/derived.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
 import type { Command, LogEntry } from "../../../src/log/types.ts";
 import { defaultForgetting } from "../../../src/protocol/platform/node-options.ts";
@@ -17,7 +17,7 @@ export class Machine {
   readonly map = new Memtable({ get: () => null, scan: () => [] });
   readonly view = new MapReads(this.map);
   now = 1_000;
-  /** See `withDerived`. */
+  /** See `withDerivedChanges`. */
   redactedBytesMax = Infinity;
   lastIndex = toIndex(0);
 
@@ -31,7 +31,7 @@ export class Machine {
   propose(entry: LogEntry): void {
     this.lastIndex = toIndex(this.lastIndex + 1);
     const id = { index: this.lastIndex, term: 1 };
-    const whole = withDerived(entry, id, this.map, this.redactedBytesMax);
+    const whole = withDerivedChanges(entry, id, this.map, this.redactedBytesMax);
     for (const change of applyLogEntry(withBookkeeping(whole, id, this.map, layerKeys), id))
       this.map.apply(change);
   }

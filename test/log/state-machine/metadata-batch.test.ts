@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { layerKeys } from "../../../src/handlers/map/map-keys.ts";
 import { metadataChange } from "../../../src/log/decide-metadata.ts";
-import { createCommand, plainSettings } from "../../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../../src/log/state.ts";
 import { type MetadataPut, metadataBatch } from "../../../src/log/state-machine/metadata-batch.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
 import { invariant, toIndex } from "../../../src/raft/types.ts";
@@ -20,7 +20,7 @@ const put = fc.record({
 
 function withLogs(): Machine {
   const machine = new Machine();
-  for (const name of names) machine.run(createCommand(name, { settings: { ...plainSettings, ttlS: 9 } }));
+  for (const name of names) machine.run(createCommand(name, { settings: { ...defaultSettings, ttlS: 9 } }));
   return machine;
 }
 

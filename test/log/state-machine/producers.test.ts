@@ -4,7 +4,7 @@ import { expect, it, vi } from "vitest";
 import { encodeChanges } from "../../../src/backup/changes.ts";
 import { ENTRY_BYTES_MAX, PRODUCER_ID_LENGTH_MAX, PRODUCER_MEMORY_MS } from "../../../src/log/limits.ts";
 import { allSlots } from "../../../src/log/slot.ts";
-import { createCommand, plainSettings } from "../../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../../src/log/state.ts";
 import { CleanupStep } from "../../../src/log/state-machine/cleanup.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
 import { descendingNumber } from "../../../src/log/state-machine/typed-keys.ts";
@@ -90,7 +90,7 @@ it("a producer that was forgotten starts over, although its old keys are still t
 
 it("a clock that is ahead frees no producer that its log's time still remembers", () => {
   const machine = new Machine();
-  machine.run(createCommand("a", { settings: { ...plainSettings, ttlS: PRODUCER_MEMORY_MS } }));
+  machine.run(createCommand("a", { settings: { ...defaultSettings, ttlS: PRODUCER_MEMORY_MS } }));
   machine.run(batchOf("p", 0));
   machine.run({ kind: "trim", name: "a", before: 100 });
   machine.now += 2 * PRODUCER_MEMORY_MS;

@@ -1,7 +1,7 @@
 import { TimberlineNode } from "../../../src/entry/timberline-node.ts";
 import { handle } from "../../../src/handlers/handle.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
-import { paths } from "../../../src/protocol/transport/rpcs.ts";
+import { nodePaths } from "../../../src/protocol/transport/rpcs.ts";
 import app from "../../../src/worker.ts";
 import type { Fault } from "./fault.ts";
 
@@ -23,7 +23,7 @@ const faults = new Map<string, Fault>();
 class FaultyNode extends TimberlineNode {
   override async fetch(request: Request): Promise<Response> {
     const fault = faults.get(this.ctx.id.name ?? "") ?? "none";
-    const isOfPeer = new URL(request.url).pathname === paths.messages;
+    const isOfPeer = new URL(request.url).pathname === nodePaths.messages;
     if (fault === "down" || (fault === "deaf" && isOfPeer)) throw new Error("nothing reaches the node");
     if (fault === "slow" && isOfPeer) await new Promise((resolve) => setTimeout(resolve, 1_500));
     return super.fetch(request);

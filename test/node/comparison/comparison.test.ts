@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { decide } from "../../../src/log/decide.ts";
 import { createCommand } from "../../../src/log/state.ts";
-import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
+import { nodeOptionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import { HandlerApp } from "../../handlers/leader/handler-app.ts";
 import type { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { hasHadSnapshot, ids, run, shardWith, storeAt, times } from "../compacting.ts";
@@ -211,7 +211,7 @@ describe("a pass", () => {
   });
 
   it("covers 5 GB a day in a shard that stays awake, and 2 MB a second on request", () => {
-    const cluster = shardWith(optionsFrom({}));
+    const cluster = shardWith(nodeOptionsFrom({}));
     run(cluster, ...times(800, appendTo("a", { bytes: 5_000 })));
     work(cluster, 20_500);
     expect((progressOf(cluster).bytes / 20.5) * 86_400).toBeGreaterThan(5e9);

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, it, vi } from "vitest";
 import { pack } from "../../../src/base/packed.ts";
-import { differencesIn, divergedAmong } from "../../../src/node/comparison/divergence.ts";
+import { differencesIn, divergedMembers } from "../../../src/node/comparison/divergence.ts";
 import { hashRange } from "../../../src/node/comparison/range-hash.ts";
 import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
 import { createEntry } from "../../../src/raft/messages.ts";
@@ -33,7 +33,7 @@ it("exactly the nodes outside of an agreeing majority are blamed, whatever their
       const hashes = new Map(voters.map((id, at) => [id, Math.floor(digits / 3 ** at) % 3]));
       const others = [0, 1, 2].map((hash) => voters.filter((id) => hashes.get(id) !== hash));
       const minority = others.find(({ length }) => length < size / 2) ?? [];
-      expect(divergedAmong(configuration, differencesIn(hashes, new Set()))).toEqual(minority);
+      expect(divergedMembers(configuration, differencesIn(hashes, new Set()))).toEqual(minority);
     }
   }
 });
@@ -49,7 +49,7 @@ it("a node is blamed only by an agreeing majority without unconfirmed copies", (
       const votesFor = (hash: number) => drawn.filter((one) => one.hash === hash && !one.isCopy).length;
       const right = [0, 1, 2].find((hash) => votesFor(hash) > drawn.length / 2);
       const wrong = voters.filter((id) => right !== undefined && hashes.get(id) !== right);
-      expect(divergedAmong(configuration, differencesIn(hashes, copies))).toEqual(wrong);
+      expect(divergedMembers(configuration, differencesIn(hashes, copies))).toEqual(wrong);
     }),
     { numRuns: 1_000 },
   );

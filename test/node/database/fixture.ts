@@ -1,7 +1,7 @@
 import { defaultStoreOptions } from "../../../src/base/store-options.ts";
 import { encodeLogEntry } from "../../../src/log/entry-codec.ts";
 import { encodeRecords } from "../../../src/log/records.ts";
-import { appendCommand, createCommand, plainState } from "../../../src/log/state.ts";
+import { appendCommand, createCommand, defaultLogState } from "../../../src/log/state.ts";
 import {
   type AlterEntry,
   type AppendCommand,
@@ -73,7 +73,7 @@ export function forkOf(sourceName: string, name: string, at: number | null = nul
 
 /** The entry that opens a plain log. */
 export function madeLog(name: string, start: number, timestamp: number): CreateEntry {
-  const state = plainState(toSeq(start), timestamp);
+  const state = defaultLogState(toSeq(start), timestamp);
   return {
     kind: "create",
     name,

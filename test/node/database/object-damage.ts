@@ -1,8 +1,8 @@
 import { applyEntry } from "../../../src/log/state-machine/apply.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
 import { crc32c } from "../../../src/raft/crc32c.ts";
-import { firstValue } from "../../../src/store/database.ts";
-import { ifIntact } from "../../../src/store/errors.ts";
+import { queryFirstValue } from "../../../src/store/database.ts";
+import { nullIfDamaged } from "../../../src/store/errors.ts";
 import { Random } from "../../simulation/world/random.ts";
 import { type Cell, flipBit, pickCell } from "./simulated-damage.ts";
 import { type Disk, storedEntries, storedMap, type Which } from "./stored.ts";
@@ -46,7 +46,7 @@ export function hasDamagedRow({ sql, kv }: DurableObjectStorage): boolean {
   const wrong = kv.get<Wrong>(KEY);
   if (wrong === undefined) return false;
   const { table, column, rowid, checksum } = wrong;
-  const value = firstValue<ArrayBuffer>(sql, `SELECT ${column} FROM ${table} WHERE rowid = ?`, rowid);
+  const value = queryFirstValue<ArrayBuffer>(sql, `SELECT ${column} FROM ${table} WHERE rowid = ?`, rowid);
   if (value === null || crc32c(new Uint8Array(value)) !== checksum) return false;
-  return table !== "wal" || ifIntact(() => storedEntries({ sql })) === null;
+  return table !== "wal" || nullIfDamaged(() => storedEntries({ sql })) === null;
 }

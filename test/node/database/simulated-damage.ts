@@ -1,4 +1,4 @@
-import { firstValue, type Sql } from "../../../src/store/database.ts";
+import { queryFirstValue, type Sql } from "../../../src/store/database.ts";
 import { withWrongBit } from "../../simulation/world/damage.ts";
 import type { Random } from "../../simulation/world/random.ts";
 import { containing, isPage, storedRows, type Which } from "./stored.ts";
@@ -41,7 +41,7 @@ export function pickCell(sql: Sql, random: Random, which?: Which): Cell | null {
 
 /** Returns the wrong value, or null if there is no such row. */
 export function flipBit(sql: Sql, { table, rowid, column }: Cell, random: Random): Uint8Array | null {
-  const value = firstValue<ArrayBuffer>(sql, `SELECT ${column} FROM ${table} WHERE rowid = ?`, rowid);
+  const value = queryFirstValue<ArrayBuffer>(sql, `SELECT ${column} FROM ${table} WHERE rowid = ?`, rowid);
   if (value === null) return null;
   const wrong = withWrongBit(new Uint8Array(value), random);
   sql.exec(`UPDATE ${table} SET ${column} = ? WHERE rowid = ?`, wrong, rowid);

@@ -13,8 +13,8 @@ import { hasSchema } from "../../../src/node/database/node-row.ts";
 import { type Entry, toIndex } from "../../../src/raft/types.ts";
 import { Blobs } from "../../../src/store/blobs.ts";
 import { readChecked } from "../../../src/store/checksums.ts";
-import { column, type Database, type SqlValue } from "../../../src/store/database.ts";
-import { ifIntact } from "../../../src/store/errors.ts";
+import { type Database, queryColumn, type SqlValue } from "../../../src/store/database.ts";
+import { nullIfDamaged } from "../../../src/store/errors.ts";
 import { LogRows } from "../../../src/store/log-rows.ts";
 import { AFTER_KEYS, type KeyValue, type MapView } from "../../../src/store/map/keys.ts";
 import { Memtable } from "../../../src/store/map/memtable.ts";
@@ -54,14 +54,14 @@ export const storedRows = (disk: Disk, which: Which = () => true): StoredRow[] =
 /** The blobs that no intact page or row of the log refers to. */
 export function strayBlobs(disk: Disk): number[] {
   const needed = new Set([...pagesOf(disk), ...logRowsOf(disk)].flatMap(({ blobs }) => blobs));
-  return column<number>(disk.sql, "SELECT id FROM blobs").filter((id) => !needed.has(id));
+  return queryColumn<number>(disk.sql, "SELECT id FROM blobs").filter((id) => !needed.has(id));
 }
 
 const noCache = new StoreMemory({ cacheBytes: 1, changeBytes: 1 });
 
 function blobsOf({ sql }: Disk): StoredRow[] {
-  return column<number>(sql, "SELECT id FROM blobs").flatMap((rowid) => {
-    const data = ifIntact(() => new Blobs(sql, noCache).read(rowid));
+  return queryColumn<number>(sql, "SELECT id FROM blobs").flatMap((rowid) => {
+    const data = nullIfDamaged(() => new Blobs(sql, noCache).read(rowid));
     return data === null ? [] : { table: "blobs", rowid, data, items: [], entries: [], blobs: [] };
   });
 }
@@ -70,10 +70,10 @@ function pagesOf({ sql }: Disk): StoredRow[] {
   const rows = sql.exec("SELECT rowid, data FROM pages ORDER BY start").raw<[number, ArrayBuffer]>();
   const table = new Blobs(sql, noCache);
   return [...rows].flatMap(([rowid, data]) => {
-    const page = ifIntact(() => new MapPage(readChecked(pageCodec, data, "a page")));
+    const page = nullIfDamaged(() => new MapPage(readChecked(pageCodec, data, "a page")));
     if (page === null) return [];
     const items = [...page.scan(page.from, page.until)].flatMap(([key, stored]): KeyValue[] => {
-      const value = ifIntact(() => table.resolve(stored));
+      const value = nullIfDamaged(() => table.resolve(stored));
       return value === null ? [] : [[key, value]];
     });
     const blobs = page.stored.blobs.map(({ id }) => id);
@@ -82,21 +82,21 @@ function pagesOf({ sql }: Disk): StoredRow[] {
 }
 
 function logRowsOf({ sql }: Disk): StoredRow[] {
-  const log = ifIntact(() => new LogRows(sql));
+  const log = nullIfDamaged(() => new LogRows(sql));
   const slots = [...sql.exec("SELECT slot, header FROM wal").raw<[number, ArrayBuffer]>()];
   const used = slots.flatMap(([rowid, stored]) => {
     const read = () => {
       const header = readChecked(headerCodec, stored, "a header");
       return log && header.number >= log.first.number ? { rowid, header, data: log.data(header) } : null;
     };
-    return ifIntact(read) ?? [];
+    return nullIfDamaged(read) ?? [];
   });
   const large = new LargeEntries(new Blobs(sql, noCache), noCache);
   return used
     .sort((a, b) => a.header.number - b.header.number)
     .map(({ rowid, data }) => {
       const row = decodeRow(data);
-      const entries = row.entries.flatMap((entry) => ifIntact(() => large.whole(entry, row)) ?? []);
+      const entries = row.entries.flatMap((entry) => nullIfDamaged(() => large.whole(entry, row)) ?? []);
       return { table: "wal", rowid, data, items: [], entries, blobs: row.stubs.map(({ id }) => id) };
     });
 }
@@ -118,11 +118,11 @@ export function storedMap(disk: Disk): MapView {
   const map = new Memtable({ get: () => null, scan: () => [] });
   for (const { items } of pagesOf(disk))
     for (const [key, value] of items) map.apply({ kind: "put", key, value });
-  const deferred = ifIntact(() =>
+  const deferred = nullIfDamaged(() =>
     readRaftMetadata(disk.sql).incomingSnapshot === null ? readCheckpoint(disk.sql).deferred : [],
   );
   for (const range of deferred ?? []) map.apply(deleteRange(range));
-  const entries = ifIntact(() =>
+  const entries = nullIfDamaged(() =>
     openStore(disk).stored.incomingSnapshot === null ? storedEntries(disk) : [],
   );
   for (const change of (entries ?? []).flatMap(applyEntry)) map.apply(change);
@@ -152,7 +152,10 @@ const contains = (value: SqlValue | Uint8Array, text: string): boolean =>
 /** How many rows contain the text, in any column of any table. Unused rows count too. */
 export function rowsContaining({ sql }: Disk, text: string): number {
   // The platform's own tables begin with an underscore, and can't be read.
-  const tables = column(sql, "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT GLOB '_*'");
+  const tables = queryColumn(
+    sql,
+    "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT GLOB '_*'",
+  );
   const rows = tables.flatMap((table) => [...sql.exec(`SELECT * FROM ${table}`).raw()]);
   return rows.filter((row) => row.some((value) => contains(value, text))).length;
 }
@@ -161,7 +164,7 @@ export function rowsContaining({ sql }: Disk, text: string): number {
 export function filledRows({ sql }: Disk): number {
   const query = `SELECT 1 FROM blobs UNION ALL
     SELECT 1 FROM (SELECT data FROM wal UNION ALL SELECT data FROM pages) WHERE length(data) > 20`;
-  return hasSchema(sql) ? column(sql, query).length : 0;
+  return hasSchema(sql) ? queryColumn(sql, query).length : 0;
 }
 
 /** Changes rows behind the node's back. Throws if none is chosen, as the test would then show nothing. */

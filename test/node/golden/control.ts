@@ -8,8 +8,8 @@ import type { ComparisonGossip } from "../../../src/node/comparison/comparison.t
 import type { Gossip as SicknessGossip } from "../../../src/node/sickness/monitor.ts";
 import {
   askBootstrapRecord,
+  askJurisdiction,
   eraseNode,
-  jurisdictionAt,
   prepareNode,
   startNode,
 } from "../../../src/protocol/transport/rpcs.ts";
@@ -168,7 +168,7 @@ async function sentCalls(): Promise<readonly string[]> {
   await prepareNode(nodes, address, identity);
   await startNode(nodes, address);
   await askBootstrapRecord(nodes, address, { shards: 2, lastId: 3 });
-  await jurisdictionAt(nodes, address, "eu");
+  await askJurisdiction(nodes, address, "eu");
   await eraseNode(nodes, address);
   return lines;
 }

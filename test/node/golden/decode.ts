@@ -3,16 +3,16 @@
 import { equal, ok } from "node:assert/strict";
 import { decodeChanges, encodeChanges } from "../../../src/backup/changes.ts";
 import { HOLD_KEY, holdCodec } from "../../../src/backup/hold.ts";
-import { encodeSection, sectionsOf } from "../../../src/backup/sections.ts";
+import { encodeSection, readSections } from "../../../src/backup/sections.ts";
 import { concat } from "../../../src/base/bytes.ts";
 import type { MapPut } from "../../../src/base/map-change.ts";
 import { type Codec, decodeWith, encodeWith, pack, unpack } from "../../../src/base/packed.ts";
 import { mapKeys } from "../../../src/handlers/map/map-keys.ts";
-import { kindNames, rowOf } from "../../../src/handlers/rules/key-table.ts";
+import { keyKindNamed, kindNames } from "../../../src/handlers/rules/key-table.ts";
 import { keyFor } from "../../../src/handlers/rules/keys.ts";
-import { nameOf } from "../../../src/log/archive.ts";
+import { segmentObjectName } from "../../../src/log/archive.ts";
 import {
-  continues,
+  continuesTransaction,
   decodeBlock,
   decodeLogEntry,
   encodeBlock,
@@ -20,11 +20,17 @@ import {
   markContinues,
 } from "../../../src/log/entry-codec.ts";
 import { fingerprintOf } from "../../../src/log/fingerprint.ts";
-import { CLEANUP_KEY, decodeNames, digestOf, encodeNames, NAMES_PREFIX } from "../../../src/log/forgotten.ts";
+import {
+  CLEANUP_KEY,
+  decodeNames,
+  encodeNames,
+  NAMES_PREFIX,
+  nameDigest,
+} from "../../../src/log/forgotten.ts";
 import * as metadata from "../../../src/log/metadata.ts";
 import { decodeRecords, encodeRecords } from "../../../src/log/records.ts";
 import { slotOf } from "../../../src/log/slot.ts";
-import { splitsIn } from "../../../src/log/splits.ts";
+import { decodeSplits } from "../../../src/log/splits.ts";
 import { applyEntry } from "../../../src/log/state-machine/apply.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
 import { ownerOfKey, schema } from "../../../src/log/state-machine/schema.ts";
@@ -34,8 +40,8 @@ import { progressCodec } from "../../../src/node/tasks/cleaner.ts";
 import { decodeConfiguration, encodeConfiguration } from "../../../src/raft/configuration.ts";
 import { isIntact } from "../../../src/raft/messages.ts";
 import { type Entry, toIndex } from "../../../src/raft/types.ts";
-import { readChecked, withChecksum } from "../../../src/store/checksums.ts";
-import { column } from "../../../src/store/database.ts";
+import { encodeWithChecksum, readChecked } from "../../../src/store/checksums.ts";
+import { queryColumn } from "../../../src/store/database.ts";
 import { directoryCodec } from "../../../src/store/log-directory.ts";
 import { AFTER_KEYS } from "../../../src/store/map/keys.ts";
 import { indexesCodec } from "../../../src/store/ordered-map.ts";
@@ -82,7 +88,7 @@ const line = (kind: string, value: unknown): string =>
 const checked = <T>(codec: Codec<T, unknown[]>): Reader =>
   reading(
     (bytes) => readChecked(codec, bytes.slice().buffer, "a row"),
-    (row) => withChecksum(codec, row),
+    (row) => encodeWithChecksum(codec, row),
   );
 
 const columns = [
@@ -98,7 +104,7 @@ const columns = [
 function* databaseLines(): Generator<string> {
   const database = goldenDatabase();
   for (const [table, name, read] of columns)
-    for (const bytes of column<ArrayBuffer>(
+    for (const bytes of queryColumn<ArrayBuffer>(
       database.sql,
       `SELECT ${name} FROM ${table} WHERE length(data) > 0`,
     ))
@@ -109,8 +115,8 @@ function* databaseLines(): Generator<string> {
   const { map } = storage.store;
   ok(map !== null);
   for (const [key, value] of map.scan("", AFTER_KEYS)) yield keyLine({ kind: "put", key, value });
-  yield line("splits", splitsIn(new MapReads(map).steps()));
-  for (const name of schema.names().ids(map)) yield line("hashes", [name, slotOf(name), digestOf(name)]);
+  yield line("splits", decodeSplits(new MapReads(map).steps()));
+  for (const name of schema.names().ids(map)) yield line("hashes", [name, slotOf(name), nameDigest(name)]);
 }
 
 function* entryLines(entry: Entry): Generator<string> {
@@ -120,11 +126,12 @@ function* entryLines(entry: Entry): Generator<string> {
   if (kind === "configuration")
     yield line("entry:configuration", reading(decodeConfiguration, encodeConfiguration)(data));
   if (kind !== "command") return;
-  const marked = (bytes: Uint8Array): Uint8Array => (continues(entry) ? markContinues(bytes) : bytes);
+  const marked = (bytes: Uint8Array): Uint8Array =>
+    continuesTransaction(entry) ? markContinues(bytes) : bytes;
   const { derived: _, ...command } = reading(decodeLogEntry, (one) => marked(encodeLogEntry(one)))(data);
   // Two builds that apply an entry in different ways would make their replicas differ.
   yield line(`entry:${command.kind}`, { ...command, changes: encodeChanges(applyEntry(entry)) });
-  if (command.kind === "archive") yield line("segment", nameOf(command.log, command.segment));
+  if (command.kind === "archive") yield line("segment", segmentObjectName(command.log, command.segment));
 }
 
 function keyLine(put: MapPut): string {
@@ -159,7 +166,10 @@ export const metadataKinds: readonly (readonly [prefix: string, read: Reader])[]
     .filter((kind) => kind !== "cursor")
     .map(
       (kind) =>
-        [keyFor(kind, rowOf(kind).owner === "handler" ? "" : "bill").key, typed(rowOf(kind).codec)] as const,
+        [
+          keyFor(kind, keyKindNamed(kind).owner === "handler" ? "" : "bill").key,
+          typed(keyKindNamed(kind).codec),
+        ] as const,
     ),
   [HOLD_KEY, typed(holdCodec)],
   [metadata.consumerKey(""), reading(metadata.decodeConsumer, metadata.encodeConsumer)],
@@ -185,7 +195,7 @@ function metadataLine(key: string, value: Uint8Array): string {
 async function backupLines(): Promise<string[]> {
   const lines: string[] = [];
   const written: Uint8Array[] = [];
-  for await (const section of sectionsOf(inPieces([bytesOf("backup")]))) {
+  for await (const section of readSections(inPieces([bytesOf("backup")]))) {
     written.push(encodeSection(section));
     lines.push(line(`section:${section.kind}`, section));
     if (section.kind !== "changes") continue;

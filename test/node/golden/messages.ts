@@ -5,16 +5,16 @@
 
 import { concat } from "../../../src/base/bytes.ts";
 import type { GoldenRow } from "../../../src/base/golden-row.ts";
-import type { Invocation, Report } from "../../../src/handlers/rules/invocation.ts";
+import type { Invocation, RunnerReport } from "../../../src/handlers/rules/invocation.ts";
 import {
   type AnswerBody,
   type RequestBody,
   wrapAnswer,
   wrapRequest,
 } from "../../../src/handlers/wire/envelope.ts";
-import { frameOf, reportReader } from "../../../src/handlers/wire/reports.ts";
+import { encodeReportFrame, reportReader } from "../../../src/handlers/wire/reports.ts";
 import type { Outcome } from "../../../src/log/outcome.ts";
-import { appendCommand, createCommand, plainState } from "../../../src/log/state.ts";
+import { appendCommand, createCommand, defaultLogState } from "../../../src/log/state.ts";
 import { type Command, toSeq } from "../../../src/log/types.ts";
 import { decodeMessages, encodeMessages } from "../../../src/protocol/transport/message-codec.ts";
 import {
@@ -80,7 +80,7 @@ type Exchanges<Asked extends { readonly kind: string }, Given> = {
   readonly [One in Asked as One["kind"]]: readonly [Omit<One, "kind">, Given];
 };
 
-const state = plainState(from, timestamp);
+const state = defaultLogState(from, timestamp);
 const producer = { id: "p", epoch: 1, seq: 2, fingerprint: "f", nonce: 3 };
 const batch = { start: from, count: 1, timestamp, records: data };
 const logged = { ...batch, index, term: 7, bytes: 2, producer };
@@ -283,7 +283,7 @@ const named = { output, due: { at: 1 }, name: "t", repeat: { schedule: { everyMs
 const timers = [{ output, due: { delayMs: 1 } }, named];
 const effects = { outputs: [output], timers, liveTimers, state: appState };
 const results = { results: [{ seq: 1, json: "2" }], skipped: [{ seq: 2, error: "e" }] };
-const report: Report = [[0, { kind: "handled", next, ...effects, ...results, failure: null }]];
+const report: RunnerReport = [[0, { kind: "handled", next, ...effects, ...results, failure: null }]];
 
 function* exchange(label: string, request: Request, answer: Answer): Generator<[string, GoldenRow]> {
   const call = { request, timeoutMs: 100, forwarded: true, knownIndex: index };
@@ -318,12 +318,12 @@ function* betweenNodes(): Generator<[string, GoldenRow]> {
 
 function rewriteReport(bytes: Uint8Array): Uint8Array {
   const frames: Uint8Array[] = [];
-  reportReader((one) => frames.push(frameOf(one)))(bytes);
+  reportReader((one) => frames.push(encodeReportFrame(one)))(bytes);
   return concat(frames);
 }
 
 export const goldenMessages: Readonly<Record<string, GoldenRow>> = {
   ...Object.fromEntries(betweenNodes()),
   invocation: { write: () => packWire([invocation]), rewrite: (bytes) => packWire(unpackWire(bytes)) },
-  report: { write: () => frameOf(report), rewrite: rewriteReport },
+  report: { write: () => encodeReportFrame(report), rewrite: rewriteReport },
 };

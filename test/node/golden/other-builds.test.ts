@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it, vi } from "vitest";
 import { pack, unpack } from "../../../src/base/packed.ts";
 import { readHandlerHints } from "../../../src/handlers/leader/sleep-hints.ts";
 import { noLimits } from "../../../src/log/metadata.ts";
-import { createCommand, keepAll, plainSettings } from "../../../src/log/state.ts";
+import { createCommand, defaultSettings, keepAll } from "../../../src/log/state.ts";
 import { NodeTables } from "../../../src/node/database/node-tables.ts";
 import { toAttachment } from "../../../src/node/sessions/attachment.ts";
 import { readSleepHints } from "../../../src/node/sleep-hints.ts";
@@ -76,7 +76,9 @@ async function wakeWith(rewrite: (hints: string) => string): Promise<void> {
   const create = (name: string) =>
     app.ask({ ...doing(createCommand(name)), tenant: "t/", limits: { ...noLimits, logs: 2 } });
   await app.deploy({}, ({ json }, { emit }) => emit("later", { json }, { delay: 120_000 }), null);
-  app.do(createCommand("old", { settings: { ...plainSettings, retention: { ...keepAll, ageMs: 90_000 } } }));
+  app.do(
+    createCommand("old", { settings: { ...defaultSettings, retention: { ...keepAll, ageMs: 90_000 } } }),
+  );
   for (const log of ["old", "in/a"]) app.append(log, 1);
   create("t/a");
   await app.untilAsleep();

@@ -7,9 +7,9 @@ import { NonRetryableError } from "../../../src/handlers/runner/errors.ts";
 import { ALIASES_LOG, BACKUPS_LOG, TENANTS_LOG } from "../../../src/log/limits.ts";
 import { encodeLimits } from "../../../src/log/metadata.ts";
 import { aliasCommand } from "../../../src/log/slot.ts";
-import { createCommand, plainSettings } from "../../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../../src/log/state.ts";
 import { invariant, toIndex } from "../../../src/raft/types.ts";
-import { column, type Sql, type SqlValue } from "../../../src/store/database.ts";
+import { queryColumn, type Sql, type SqlValue } from "../../../src/store/database.ts";
 import { appending, deployed, HandlerApp, nameIn } from "../../handlers/leader/handler-app.ts";
 import { calling } from "../../handlers/leader/ledger.ts";
 import { fileOf } from "../../handlers/leader/restoring.ts";
@@ -78,7 +78,7 @@ async function forgetLog(app: HandlerApp): Promise<void> {
 function writeLogs(app: HandlerApp): void {
   const [name, old, deleted] = [here("orders-"), here("archived-"), here("deleted-")];
   const retention = { ageMs: 30 * DAY_MS, bytes: 1_000, records: 100 };
-  app.do(createCommand(name, { settings: { ...plainSettings, retention } }));
+  app.do(createCommand(name, { settings: { ...defaultSettings, retention } }));
   app.append(name, 1, 2, 3);
   app.do({ kind: "trim", name, before: 1 });
   app.do(forkOf(name, here("fork-")));
@@ -93,7 +93,7 @@ function writeLogs(app: HandlerApp): void {
     leaseMs: 9,
   });
   app.do(
-    createCommand(old, { settings: { ...plainSettings, archive: { afterBytes: 1, afterAgeMs: null } } }),
+    createCommand(old, { settings: { ...defaultSettings, archive: { afterBytes: 1, afterAgeMs: null } } }),
   );
   for (const letter of "xyz") app.append(old, letter.repeat(15));
   app.append(deleted, 1);
@@ -144,11 +144,11 @@ async function backupOf(app: HandlerApp): Promise<Uint8Array> {
 }
 
 export const tablesOf = (sql: Sql): readonly string[] =>
-  column<string>(sql, "SELECT sql FROM sqlite_master WHERE sql IS NOT NULL ORDER BY name");
+  queryColumn<string>(sql, "SELECT sql FROM sqlite_master WHERE sql IS NOT NULL ORDER BY name");
 
 function dumpOf(sql: Sql): string {
-  const literal = (value: SqlValue): string => String(column(sql, "SELECT quote(?)", value)[0]);
-  const rows = column<string>(
+  const literal = (value: SqlValue): string => String(queryColumn(sql, "SELECT quote(?)", value)[0]);
+  const rows = queryColumn<string>(
     sql,
     "SELECT name FROM sqlite_master WHERE type = 'table' ORDER BY name",
   ).flatMap((table) =>

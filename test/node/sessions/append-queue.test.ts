@@ -4,7 +4,7 @@ import { AppendQueue } from "../../../src/node/sessions/appends.ts";
 import type { AskableNode } from "../../../src/node/sessions/ask.ts";
 import { LeaderWaits } from "../../../src/node/sessions/leader-waits.ts";
 import { sessionLimits } from "../../../src/protocol/sessions/protocol.ts";
-import { type AnswerOf, answerTo } from "../../../src/protocol/transport/answers.ts";
+import { type AnswerOf, narrowAnswer } from "../../../src/protocol/transport/answers.ts";
 import type { FailureReason } from "../../../src/protocol/transport/failures.ts";
 import type {
   Answer,
@@ -45,7 +45,7 @@ class SlowNode implements AskableNode {
     this.asked.push(request.commands.map((command) => (command.kind === "append" ? command.count : 0)));
     const answer = Promise.withResolvers<Answer>();
     this.#open.push(answer);
-    return answerTo(request, await answer.promise);
+    return narrowAnswer(request, await answer.promise);
   };
 
   pause(ms: number): Promise<void> {

@@ -1,7 +1,7 @@
 import { expect } from "vitest";
 import { type Attachment, fromAttachment, toAttachment } from "../../../src/node/sessions/attachment.ts";
 import { Sockets } from "../../../src/node/sessions/sockets.ts";
-import { everything } from "../../../src/protocol/auth/grant.ts";
+import { adminGrant } from "../../../src/protocol/auth/grant.ts";
 import type { SessionState } from "../../../src/protocol/sessions/protocol.ts";
 import type { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { FakeWire } from "./session-leader.ts";
@@ -31,7 +31,7 @@ export class ClientSocket {
     const attachment = toAttachment({
       kind: "session",
       cluster: "main",
-      grant: everything,
+      grant: adminGrant,
       readers: [],
       ...saved,
     });

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { ALIASES_LOG } from "../../../src/log/limits.ts";
 import { aliasCommand, slotOf } from "../../../src/log/slot.ts";
-import { appendCommand, createCommand, plainSettings } from "../../../src/log/state.ts";
+import { appendCommand, createCommand, defaultSettings } from "../../../src/log/state.ts";
 import { type Command, type RestoreStep, toSeq } from "../../../src/log/types.ts";
 import type { Replica } from "../../../src/node/reading/replica.ts";
 import type { SessionState } from "../../../src/protocol/sessions/protocol.ts";
@@ -98,7 +98,7 @@ describe("a live reader of a log that does not exist yet", () => {
 
   test("begins again if the log has a time to live, so that its client renews it", async () => {
     const session = await waiting(follow(low));
-    run(createCommand(low, { settings: { ...plainSettings, ttlS: 60 } }));
+    run(createCommand(low, { settings: { ...defaultSettings, ttlS: 60 } }));
     expect(await session.nextMessage()).toEqual({ kind: "dropped", reader: 0, resume: 0 });
   });
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { createCommand } from "../../../src/log/state.ts";
-import { formats, messageFormat } from "../../../src/protocol/sessions/messages.ts";
+import { messageFormat, readerFormats } from "../../../src/protocol/sessions/messages.ts";
 import type { PageResult } from "../../../src/protocol/transport/requests.ts";
 import { json, pageOf as pageWith, text } from "../../worker/streams/pages.ts";
 import { appendTo } from "../database/fixture.ts";
@@ -35,7 +35,7 @@ test("a page is written once for all live readers of one number, and is not kept
 test("events have no Unicode line break, and their values stay the same", async () => {
   const value = "\u2028\\\u2029\u0085 £ … ₨ Å";
   const page = pageWith([json({ [value]: value }), { ...text(value), headers: [["a", value]] }]);
-  const events = await new Response(formats.events.records(0, page).message).text();
+  const events = await new Response(readerFormats.events.records(0, page).message).text();
   const lines = events.split(/[\n\u0085\u2028\u2029]/).filter((line) => line.startsWith("data: "));
   expect(lines.map((line) => JSON.parse(line.slice("data: ".length)))).toMatchObject([
     { json: { [value]: value } },

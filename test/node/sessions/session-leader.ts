@@ -7,16 +7,16 @@ import type { Command } from "../../../src/log/types.ts";
 import { FanOut } from "../../../src/node/reading/fan-out.ts";
 import { fromAttachment, toAttachment } from "../../../src/node/sessions/attachment.ts";
 import { LeaderWaits } from "../../../src/node/sessions/leader-waits.ts";
-import { Session, type SessionNode, type Wire } from "../../../src/node/sessions/session.ts";
-import { Unread } from "../../../src/node/sessions/unread.ts";
-import { everything } from "../../../src/protocol/auth/grant.ts";
+import { Session, type SessionNode, type SessionSocket } from "../../../src/node/sessions/session.ts";
+import { UnreadBudget } from "../../../src/node/sessions/unread.ts";
+import { adminGrant } from "../../../src/protocol/auth/grant.ts";
 import { serverMessage } from "../../../src/protocol/sessions/output.ts";
 import {
   chargedTenantOf,
   chargedUserOf,
   type SessionState,
 } from "../../../src/protocol/sessions/protocol.ts";
-import { type AnswerOf, answerTo } from "../../../src/protocol/transport/answers.ts";
+import { type AnswerOf, narrowAnswer } from "../../../src/protocol/transport/answers.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
 import { Leader } from "../leader.ts";
 
@@ -34,7 +34,7 @@ export class FakeBuffer extends EventTarget {
 }
 
 /** The client's end of a session's socket. */
-export class FakeWire implements Wire {
+export class FakeWire implements SessionSocket {
   /** Messages, parsed where they are text. */
   readonly said: Said[] = [];
   /** Messages that are text, as they were sent. */
@@ -74,7 +74,7 @@ export class SessionLeader implements SessionNode {
   });
   readonly readerPermits = new PermitPool(1_000);
   readonly appendPermits = new PermitPool(8_388_608);
-  readonly unread = new Unread<FakeBuffer>(this.leader.machine, ({ isReleased }) => isReleased);
+  readonly unread = new UnreadBudget<FakeBuffer>(this.leader.machine, ({ isReleased }) => isReleased);
   readonly leaderWaits = new LeaderWaits(this.leader.machine);
   readonly slots = allSlots;
   readonly lastRequest = { ms: 0 };
@@ -91,7 +91,7 @@ export class SessionLeader implements SessionNode {
 
   readonly ask = async <R extends Request>(request: R): Promise<AnswerOf<R>> => {
     this.asked.push(request);
-    return answerTo(request, await (this.instead(request) ?? this.#askLeader(request)));
+    return narrowAnswer(request, await (this.instead(request) ?? this.#askLeader(request)));
   };
 
   #askLeader(request: Request): Promise<Answer> {
@@ -132,7 +132,7 @@ export class SessionLeader implements SessionNode {
 
   open(parts: Partial<SessionState> = {}): { session: Session; wire: FakeWire } {
     const wire = new FakeWire();
-    const state = { kind: "session", cluster: "main", grant: everything, readers: [], ...parts } as const;
+    const state = { kind: "session", cluster: "main", grant: adminGrant, readers: [], ...parts } as const;
     wire.count = (message) =>
       this.unread.send(wire.buffer, chargedTenantOf(state), message, chargedUserOf(state));
     const session = new Session(wire, this, state);

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { APP_SNAPSHOT_KEY } from "../../../src/log/metadata.ts";
-import { createCommand, plainSettings } from "../../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../../src/log/state.ts";
 import { toSeq } from "../../../src/log/types.ts";
 import { toAttachment } from "../../../src/node/sessions/attachment.ts";
 import type { Session } from "../../../src/node/sessions/session.ts";
-import { everything } from "../../../src/protocol/auth/grant.ts";
+import { adminGrant } from "../../../src/protocol/auth/grant.ts";
 import {
   closeCodes,
   READER_CREDIT,
@@ -290,7 +290,7 @@ describe("a live reader", () => {
   });
 
   test("of a log whose time is over finds none", async () => {
-    const settings = { ...plainSettings, ttlS: 10 };
+    const settings = { ...defaultSettings, ttlS: 10 };
     scene.run(createCommand("t", { settings }));
     await say(follow(1, { log: "t" }));
     scene.pass(60_000);
@@ -332,7 +332,7 @@ describe("a live reader", () => {
     };
     const reader = { ...position, id: 0xffff_ffff, name: "x".repeat(255), credit: -(2 ** 31) };
     const bytesOf = (...readers: SessionState["readers"]) =>
-      toAttachment({ kind: "session", cluster: "main", grant: everything, readers }).readers.length;
+      toAttachment({ kind: "session", cluster: "main", grant: adminGrant, readers }).readers.length;
     expect(bytesOf(reader) - bytesOf()).toBe(sessionLimits.bytesPerReader + 255);
   });
 
@@ -439,7 +439,7 @@ test("a session takes no slot from its client", async () => {
 });
 
 describe("a token", () => {
-  const of = (actions: ("read" | "append")[], prefix: string) => ({ ...everything, actions, prefix });
+  const of = (actions: ("read" | "append")[], prefix: string) => ({ ...adminGrant, actions, prefix });
 
   test("is looked at for each message", async () => {
     open({ grant: of(["append"], "a") });
@@ -452,7 +452,7 @@ describe("a token", () => {
   });
 
   test("for calls and states neither appends nor follows records", async () => {
-    open({ grant: { ...everything, actions: ["call", "state"] } });
+    open({ grant: { ...adminGrant, actions: ["call", "state"] } });
     await say(append(0), follow(1));
     expect(problems()).toEqual(["/problems/forbidden", "/problems/forbidden"]);
   });
@@ -460,7 +460,7 @@ describe("a token", () => {
   test("that expires ends the session, with what its client says next or is to get next", async () => {
     const expired = { code: closeCodes.policy, reason: "the token has expired" };
     open();
-    const grant = { ...everything, expiresAt: scene.now() + 60_000 };
+    const grant = { ...adminGrant, expiresAt: scene.now() + 60_000 };
     const [asks, follows] = [scene.open({ grant }), scene.open({ grant })];
     ({ session, wire } = follows);
     await say(follow(1));
@@ -527,9 +527,9 @@ describe("a session is ended", () => {
     open();
     expect(await ended(JSON.stringify(follow(1, { log: long })))).toBe(1007);
     const large = JSON.stringify(append(0, { records: [{ data: long }] }));
-    open({ grant: { ...everything, actions: ["read"] } });
+    open({ grant: { ...adminGrant, actions: ["read"] } });
     expect(await ended(large)).toBe(1009);
-    open({ grant: { ...everything, prefix: "a" } });
+    open({ grant: { ...adminGrant, prefix: "a" } });
     expect(await ended(large)).toBeUndefined();
   });
 
@@ -653,7 +653,7 @@ describe("a live reader from the snapshot", () => {
 describe("a socket that is one live reader", () => {
   const position = { name: "a", log: toIndex(2), next: toSeq(0), minIndex: toIndex(2), stalledAt: null };
   const only = (credit = 1_000) => [{ id: 0, ...position, credit }];
-  const grant = { ...everything, actions: [], prefix: "a" };
+  const grant = { ...adminGrant, actions: [], prefix: "a" };
 
   test("sends events, and closes at the end", async () => {
     open({ kind: "events", grant, readers: only(1) });

@@ -2,7 +2,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { keyOfSender } from "../../../src/isolate/sender.ts";
-import { Unread, unreadBytesMax } from "../../../src/node/sessions/unread.ts";
+import { UnreadBudget, unreadBytesMax } from "../../../src/node/sessions/unread.ts";
 import { closeCodes } from "../../../src/protocol/sessions/protocol.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { appendTo } from "../database/fixture.ts";
@@ -141,7 +141,7 @@ describe("unread bytes", () => {
   });
 
   test("are not counted by a runtime without bufferedAmount", () => {
-    const unread = new Unread(scene.leader.machine, () => false);
+    const unread = new UnreadBudget(scene.leader.machine, () => false);
     unread.send({ send: () => {}, addEventListener: () => {} }, "a", "x");
     expect(unread.hasRoomForRecords("a")).toBe(true);
   });

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { CodecError } from "../../../src/base/packed.ts";
 import { decodeRecords, encodeRecords, type RawRecord } from "../../../src/log/records.ts";
-import { createCommand, plainState } from "../../../src/log/state.ts";
+import { createCommand, defaultLogState } from "../../../src/log/state.ts";
 import { type StoredBatch, toSeq } from "../../../src/log/types.ts";
 import {
   decodeReply,
@@ -116,7 +116,7 @@ describe("a page in a reply", () => {
 
   function pageOf(batches: readonly StoredBatch[], from: number, next: number): PageResult {
     const ends = { from: toSeq(from), next: toSeq(next), tail: toSeq(5_000), earliest: toSeq(0) };
-    const state = plainState(toSeq(0), 1);
+    const state = defaultLogState(toSeq(0), 1);
     return { kind: "page", log: toIndex(1), ...ends, complete: false, batches, state, timestamp: 1 };
   }
 

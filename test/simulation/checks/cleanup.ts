@@ -1,4 +1,4 @@
-import { nameOf, parseName } from "../../../src/log/archive.ts";
+import { parseSegmentName, segmentObjectName } from "../../../src/log/archive.ts";
 import type { Bucket } from "../world/bucket.ts";
 import type { Machine } from "../world/machine.ts";
 import { firstNeeded, isNeeded } from "./live-keys.ts";
@@ -37,12 +37,12 @@ export class CleanupCheck {
     const incarnations = [...this.#replay.names.values()].flat();
     const needed = incarnations.flatMap((incarnation) =>
       incarnation.segments.flatMap(({ segment }) =>
-        isNeeded(incarnation, segment, last) ? nameOf(incarnation.id, segment) : [],
+        isNeeded(incarnation, segment, last) ? segmentObjectName(incarnation.id, segment) : [],
       ),
     );
     const led = machines.flatMap(({ leads, status }) => (leads ? (status?.currentTerm ?? []) : []));
     const mayFollow = (name: string): boolean => {
-      const named = parseName(name);
+      const named = parseSegmentName(name);
       const incarnation = incarnations.find(({ id }) => id === named?.log);
       if (named === null || incarnation === undefined || named.until <= firstNeeded(incarnation, last))
         return false;

@@ -5,7 +5,7 @@
  * counted a copy that no longer exists. These checks report the early message even if no crash follows.
  */
 
-import { continues } from "../../../src/log/entry-codec.ts";
+import { continuesTransaction } from "../../../src/log/entry-codec.ts";
 import type {
   AppendEntries,
   AppendEntriesAccepted,
@@ -134,7 +134,7 @@ export class Departures {
       ((entries.length > 0 || hasUnwritten || isStale) && this.#isOnQuorum(node, commitIndex, term));
     require(isTrue, "commit before told", () => `leader ${from} tells of commit ${commitIndex}`);
     requireWhole(entries, "a message");
-    if (entries.some((entry) => entry.term < term && continues(entry)))
+    if (entries.some((entry) => entry.term < term && continuesTransaction(entry)))
       this.#coverage.count("reached: a later leader sent a transaction");
     this.#requireBounded(message);
   }
@@ -170,7 +170,7 @@ export class Departures {
 
   /** Only the rest of the last transaction may exceed the limit. */
   #requireBounded({ from, entries: all }: AppendEntries): void {
-    const lastBegin = all.slice(0, -1).findLastIndex((entry) => !continues(entry)) + 1;
+    const lastBegin = all.slice(0, -1).findLastIndex((entry) => !continuesTransaction(entry)) + 1;
     const entries = all.slice(0, lastBegin + 1);
     if (entries.length < 2) return;
     const bytes = entries.reduce((sum, entry) => sum + entry.data.length, 0);

@@ -1,20 +1,22 @@
 import { ALIASES_LOG, LAYER_LOG, LAYER_PREFIX, systemLogs } from "../../../src/log/limits.ts";
 import { APP_SNAPSHOT_KEY, ITEM_BYTES, producerBytes } from "../../../src/log/metadata.ts";
-import { allSlots, hasSlot, holds, type Slots, slotOf, slotOfLog } from "../../../src/log/slot.ts";
+import { allSlots, hasSlot, type Slots, slotOf, slotOfLog, slotsHoldLog } from "../../../src/log/slot.ts";
 import type { LogHead } from "../../../src/log/state-machine/ranges.ts";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
 import { chargedBytes, LAYER_KEY_BYTES } from "../../../src/log/state-machine/usage.ts";
-import { sweepTime } from "../../../src/log/sweep.ts";
+import { sweepDueAt } from "../../../src/log/sweep.ts";
 import type { LogId } from "../../../src/log/types.ts";
-import { firstNeeded } from "../../../src/log/view.ts";
+import { firstNeededSeq } from "../../../src/log/view.ts";
 import type { MapView } from "../../../src/store/map/keys.ts";
 import { require } from "./finding.ts";
 
 /** Throws unless the counters and the due keys of a shard's own logs follow from its other keys. */
 export function checkBookkeeping(map: MapView, slots = allSlots): void {
   const view = new MapReads(map);
-  const heads = view.heads([...schema.names().ids(map)]).filter((head) => holds(slots, head.incarnation));
+  const heads = view
+    .heads([...schema.names().ids(map)])
+    .filter((head) => slotsHoldLog(slots, head.incarnation));
   const counters = [...schema.usage().scan(map)].filter(([, { slot }]) => hasSlot(slots, slot));
   const living = heads.filter(({ incarnation: { deleted, name } }) => !deleted && !systemLogs.includes(name));
   requireSame(
@@ -29,9 +31,9 @@ export function checkBookkeeping(map: MapView, slots = allSlots): void {
   );
   const dueKeys = [...schema.sweeps().ids(map)].filter(([, id]) => {
     const log = view.incarnationOf(id);
-    return log === null || log.deleted || holds(slots, log);
+    return log === null || log.deleted || slotsHoldLog(slots, log);
   });
-  const times = living.map((head) => [sweepTime({ ...head, view }), head.incarnation.id]);
+  const times = living.map((head) => [sweepDueAt({ ...head, view }), head.incarnation.id]);
   requireSame(
     "due keys",
     dueKeys,
@@ -77,7 +79,7 @@ function recountBytes(view: MapReads, heads: readonly LogHead[], slots: Slots): 
 
 /** It asks the forks what they need, where the counters look at what is stored. */
 function recordBytes({ incarnation: { id, state, deleted }, tail }: LogHead, view: MapReads): number {
-  const needed = firstNeeded(id, view);
+  const needed = firstNeededSeq(id, view);
   const segment = view.segments(id, 0, Infinity).find(({ until }) => until > needed);
   if (segment === undefined) {
     const batches = [...schema.batches(id).values(view.map)].filter((one) => one.start + one.count > needed);

@@ -1,5 +1,5 @@
 import type { StoreOptions } from "../../../src/base/store-options.ts";
-import { continues } from "../../../src/log/entry-codec.ts";
+import { continuesTransaction } from "../../../src/log/entry-codec.ts";
 import type { InstallSnapshot, SnapshotProgress } from "../../../src/raft/messages.ts";
 import type { IncomingSnapshot, SnapshotWrite } from "../../../src/raft/snapshot.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
@@ -39,8 +39,9 @@ export class SnapshotRegister {
     require(isCommitted, "snapshot of what is committed", () =>
       `node ${from} sends ${base.index} as of ${asOf}`);
     for (const index of [base.index, asOf]) {
-      require(!continues(this.#entries.entry(terms[index] ?? 0, index)), "whole transactions", () =>
-        `node ${from} copies from inside one, at entry ${index}`);
+      require(!continuesTransaction(
+        this.#entries.entry(terms[index] ?? 0, index),
+      ), "whole transactions", () => `node ${from} copies from inside one, at entry ${index}`);
       this.bounds.add(index);
     }
     const items = [...itemsOfChunk(data)];

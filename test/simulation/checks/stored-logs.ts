@@ -1,7 +1,7 @@
 import { endOfName } from "../../../src/log/forgotten.ts";
 import type { MapReads } from "../../../src/log/state-machine/reads.ts";
 import { BlockCache } from "../../../src/node/archive/block-cache.ts";
-import { resultOf } from "../../../src/node/reading/queries.ts";
+import { tryEvaluateQuery } from "../../../src/node/reading/queries.ts";
 import type { PageQuery, QueryResult } from "../../../src/protocol/transport/requests.ts";
 import type { Index } from "../../../src/raft/types.ts";
 import type { Bucket } from "../world/bucket.ts";
@@ -20,7 +20,7 @@ function readWhole(query: PageQuery, view: MapReads, find: Find): QueryResult {
     get: (name, offset, length, done) => done(find(name)?.slice(offset, offset + length) ?? null),
   });
   for (;;) {
-    const result = resultOf(query, view, shelf);
+    const result = tryEvaluateQuery(query, view, shelf);
     if (result.kind !== "blocks-missing") return result;
     shelf.fetch(result.locations, {
       tenant: "",

@@ -3,7 +3,7 @@
  * checks at the end of the run.
  */
 
-import { Clocks } from "../../../src/isolate/time.ts";
+import { NodeClocks } from "../../../src/isolate/time.ts";
 import type { Outcome, Refusal } from "../../../src/log/outcome.ts";
 import type { Answer, CommandRequest, Failure, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Identity } from "../../../src/raft/configuration.ts";
@@ -31,7 +31,7 @@ export interface Ground {
 export abstract class Client {
   protected readonly ground: Ground;
   #favourite: NodeId = 0;
-  readonly #clocks = new Clocks();
+  readonly #clocks = new NodeClocks();
   /** The node that is nearest, or null if it is unknown. */
   readonly #home: NodeId | null;
 

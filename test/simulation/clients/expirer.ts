@@ -1,5 +1,5 @@
 import type { Settings } from "../../../src/log/settings.ts";
-import { createCommand, plainSettings } from "../../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../../src/log/state.ts";
 import type { LogHistory } from "./history.ts";
 import { logName } from "./log-names.ts";
 import { LogUser } from "./log-user.ts";
@@ -34,7 +34,7 @@ export class Expirer extends LogUser {
     const maybe = (value: number): number | null => (random.chance(0.4) ? value : null);
     const lifetimeMs = electionTimeoutMs * random.between(2, 30);
     return {
-      ...plainSettings,
+      ...defaultSettings,
       ttlS: maybe(1),
       expiresAt: maybe(random.pick(machines).now() + lifetimeMs),
       retention: {

@@ -1,4 +1,4 @@
-import { createCommand, plainSettings } from "../../../src/log/state.ts";
+import { createCommand, defaultSettings } from "../../../src/log/state.ts";
 import type { Command } from "../../../src/log/types.ts";
 import { Client } from "./client.ts";
 import { LATE_LOG as name } from "./log-names.ts";
@@ -26,7 +26,10 @@ export class Latecomer extends Client {
     if (random.chance(0.1)) return { kind: "delete", name };
     this.#changes += 1;
     if (random.chance(0.5)) return { kind: "fence", name, token: `${name}/${this.#changes}` };
-    const settings = { ...plainSettings, retention: { ...plainSettings.retention, records: this.#changes } };
+    const settings = {
+      ...defaultSettings,
+      retention: { ...defaultSettings.retention, records: this.#changes },
+    };
     return createCommand(name, { settings, existing: "set" });
   }
 }

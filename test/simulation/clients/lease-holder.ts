@@ -1,4 +1,4 @@
-import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../../../src/log/metadata.ts";
+import { CONSUMER_PREFIX, consumerKey, toConsumerOffset } from "../../../src/log/metadata.ts";
 import type { ConsumerOffset } from "../../../src/log/outcome.ts";
 import type { ConsumerCommand } from "../../../src/log/types.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
@@ -130,7 +130,7 @@ export class LeaseHolder extends Client {
     const [metadata] = result.entries;
     require(metadata === undefined || metadata.key === consumerKey(consumer), "answers", () =>
       `${metadata?.key} is no consumer of ${this.#log.name}`);
-    const seen = metadata === undefined ? null : consumerIn(metadata);
+    const seen = metadata === undefined ? null : toConsumerOffset(metadata);
     this.#log.consumerObservations.push({ consumer, index, seen });
     if (seen !== null && seen.version > (this.#known?.version ?? 0)) this.#known = seen;
   }

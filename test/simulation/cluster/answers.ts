@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { hasSlot, slotOf } from "../../../src/log/slot.ts";
-import { isIncomplete } from "../../../src/log/state.ts";
+import { isBeingRestored } from "../../../src/log/state.ts";
 import { BlocksMissing } from "../../../src/node/archive/reading.ts";
 import type { Replica } from "../../../src/node/reading/replica.ts";
 import type {
@@ -123,7 +123,7 @@ function gistDue(query: Query, result: QueryResult, index: number, ledger: Ledge
   const version = ledger.version(query.name, index);
   if (version === null || !isThere(query.name)) return "no log";
   // Such a reader also waits while its log is being restored.
-  if (result.kind === "page" && result.log === 0 && isIncomplete(version)) return "no log";
+  if (result.kind === "page" && result.log === 0 && isBeingRestored(version)) return "no log";
   const { log, records } = version;
   const state = { ...version.state, earliest: earliestOf(version) };
   if (result.kind === "page") return [log, records.length, state, records.slice(result.from, result.next)];

@@ -1,11 +1,11 @@
 /** Backs up and restores a cluster with the code of the command line, but without files. */
 
-import { allLogs } from "../../../src/backup/contents.ts";
-import { BackupError, frame } from "../../../src/backup/frames.ts";
-import { stepsOf } from "../../../src/backup/replay.ts";
-import { BackupPosition, sectionsOf } from "../../../src/backup/sections.ts";
+import { selectAllLogs } from "../../../src/backup/contents.ts";
+import { BackupError, encodeFrame } from "../../../src/backup/frames.ts";
+import { generateRestoreSteps } from "../../../src/backup/replay.ts";
+import { BackupPosition, readSections } from "../../../src/backup/sections.ts";
 import { Connection } from "../../../src/client/connection.ts";
-import { download } from "../../../src/client/download-backup.ts";
+import { downloadBackup } from "../../../src/client/download-backup.ts";
 import { readBackup } from "../../../src/handlers/backup/read-backup.ts";
 import { sendControls, sendSteps } from "../../../src/tools/cli/backup/send-steps.ts";
 import { asProblem } from "../workloads/log/checker.ts";
@@ -25,9 +25,9 @@ export class Backup {
   static async take(world: ClusterWorld, edge: Edge): Promise<Backup> {
     const { healed } = world;
     const backup = new Backup(world.scheduler.now);
-    const append = async (payload: Uint8Array) => void backup.#frames.push(frame(payload));
+    const append = async (payload: Uint8Array) => void backup.#frames.push(encodeFrame(payload));
     try {
-      await download(new Connection(edge.clientOptions), { position: new BackupPosition(), append });
+      await downloadBackup(new Connection(edge.clientOptions), { position: new BackupPosition(), append });
       world.coverage.count(`handlers: a backup began ${healed ? "after" : "amid"} the faults`);
       return backup;
     } catch (error) {
@@ -40,17 +40,17 @@ export class Backup {
 
   /** Where each log ends. */
   async tails(): Promise<ReadonlyMap<string, number>> {
-    const { logs } = await readBackup(sectionsOf(this.#chunks()));
+    const { logs } = await readBackup(readSections(this.#chunks()));
     return new Map(logs.map(({ name, tail }) => [name, tail]));
   }
 
   async restore(edge: Edge): Promise<void> {
     const connection = new Connection(edge.clientOptions);
-    const read = () => sectionsOf(this.#chunks());
+    const read = () => readSections(this.#chunks());
     const contents = await readBackup(read());
     const options = { from: "file", epoch: 1, keepsAll: false, tails: new Map() };
     await sendControls(connection, contents.controls, "begin");
-    await sendSteps(connection, stepsOf(read, allLogs(contents), options), () => {}, 0);
+    await sendSteps(connection, generateRestoreSteps(read, selectAllLogs(contents), options), () => {}, 0);
     await sendControls(connection, contents.controls, "end");
   }
 

@@ -7,7 +7,7 @@ import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { bootstrap } from "../../../src/routing/bootstrap.ts";
 import { objectNodes } from "../../../src/routing/isolate.ts";
-import { inIdentity, shardOf, shardsOf } from "../../../src/routing/shard.ts";
+import { identityShardsField, initialShards, shardInRegions } from "../../../src/routing/shard.ts";
 import type { ApiApp } from "../../../src/worker/http/api-app.ts";
 import type { Platform, SimulatedObject } from "../platform/durable-object.ts";
 import { IoContext, type Isolate, type Place } from "../platform/io-context.ts";
@@ -82,9 +82,9 @@ export class Cluster implements Platform {
   /** Sets up the first shards, as a Worker's first write does. */
   bootstrap(): Promise<void> {
     const { regions, shards } = this.world.plan;
-    const first = shardOf("main", regions, shards);
-    for (const { name } of shardsOf(first))
-      this.oracle.bootstrap({ ...bootstrapIdentity(name, 1, regions), ...inIdentity(shards) });
+    const first = shardInRegions("main", regions, shards);
+    for (const { name } of initialShards(first))
+      this.oracle.bootstrap({ ...bootstrapIdentity(name, 1, regions), ...identityShardsField(shards) });
     return new SimulatedWorker(this, "enam").run((env) => bootstrap(objectNodes(env), first, 10_000));
   }
 

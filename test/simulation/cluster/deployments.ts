@@ -1,7 +1,7 @@
 import { api } from "../../../src/entry/isolate-api.ts";
 import { createWholeApp } from "../../../src/entry/timberline.ts";
-import type { Definition } from "../../../src/handlers/runner/definition.ts";
-import { register } from "../../../src/handlers/runner/registry.ts";
+import type { HandlerDefinition } from "../../../src/handlers/runner/definition.ts";
+import { registerHandler } from "../../../src/handlers/runner/registry.ts";
 import { isolateLocal } from "../../../src/isolate/isolate-local.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import "../platform/cloudflare-workers.ts";
@@ -15,7 +15,7 @@ import type { ClusterWorld } from "./world.ts";
 
 const { TimberlineNode } = await import("../../../src/entry/timberline-node.ts");
 
-export type Code = readonly Definition[];
+export type Code = readonly HandlerDefinition[];
 
 interface Release {
   readonly version: number;
@@ -23,7 +23,7 @@ interface Release {
 }
 
 /** What a deployment makes of a handler: it stays, is replaced with its variant, or is removed. */
-export const drawVariant = (random: Random, usual: Definition, ...variant: Code): Code =>
+export const drawVariant = (random: Random, usual: HandlerDefinition, ...variant: Code): Code =>
   random.pick([[usual], [usual], [usual], variant, variant, []]);
 
 /**
@@ -56,7 +56,7 @@ export class Deployments implements Build {
   load(place: Place): object {
     const { version, code } = this.#releaseOf(place);
     const lacksCode = place instanceof RunnerObject && this.world.strikes("a runner lacks its handler");
-    for (const definition of lacksCode ? [] : code) register(definition);
+    for (const definition of lacksCode ? [] : code) registerHandler(definition);
     return { VERSION: { id: "", tag: "", timestamp: new Date(version).toISOString() } };
   }
 

@@ -2,19 +2,19 @@ import type { OutcomeOf } from "../../../src/log/outcome.ts";
 import type { Command } from "../../../src/log/types.ts";
 import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import type { Region } from "../../../src/protocol/platform/regions.ts";
-import { locations } from "../../../src/protocol/platform/regions.ts";
+import { regionLocations } from "../../../src/protocol/platform/regions.ts";
 import {
-  ask,
-  askShard,
   createApi,
   type Freshness,
   inEachShard,
-  newest,
+  linearizableRead,
+  queryLog,
+  queryShard,
   type RequestContext,
 } from "../../../src/routing/context.ts";
-import { isolate, objectNodes } from "../../../src/routing/isolate.ts";
-import { shardOf } from "../../../src/routing/shard.ts";
-import type { Found, LogQuery } from "../../../src/routing/shards.ts";
+import { isolateWorld, objectNodes } from "../../../src/routing/isolate.ts";
+import { shardInRegions } from "../../../src/routing/shard.ts";
+import type { LocatedAnswer, LogQuery } from "../../../src/routing/shards.ts";
 import type { RequestScope } from "../../../src/routing/world.ts";
 import { Finding } from "../checks/finding.ts";
 import { SimulatedWorker } from "../platform/worker.ts";
@@ -35,7 +35,7 @@ export const DIRECT_LOGS = "log-direct/";
 export class DirectClient {
   readonly #world: ClusterWorld;
   readonly #worker: SimulatedWorker;
-  readonly #api = createApi(isolate);
+  readonly #api = createApi(isolateWorld);
   readonly #fixed: Partial<RequestScope>;
 
   /** `fixed` replaces what each call would draw. */
@@ -53,14 +53,17 @@ export class DirectClient {
     return this.#attempt(({ api, scope, shard }) => api.shards.command(scope, shard, command));
   }
 
-  query<Q extends LogQuery>(query: Q, fresh: Freshness = newest): Promise<Found<Q> | ProblemError> {
-    return this.#attempt((ctx) => ask(ctx, query, fresh), "waitMs" in query ? query.waitMs : 0);
+  query<Q extends LogQuery>(
+    query: Q,
+    fresh: Freshness = linearizableRead,
+  ): Promise<LocatedAnswer<Q> | ProblemError> {
+    return this.#attempt((ctx) => queryLog(ctx, query, fresh), "waitMs" in query ? query.waitMs : 0);
   }
 
   /** The names of the logs of all shards. */
   list(): Promise<readonly string[] | ProblemError> {
     return this.#attempt(async (ctx) => {
-      const answers = await inEachShard(ctx, (shard) => askShard(shard, listQuery, newest));
+      const answers = await inEachShard(ctx, (shard) => queryShard(shard, listQuery, linearizableRead));
       return answers.flatMap(({ result }) => result.names);
     });
   }
@@ -72,11 +75,11 @@ export class DirectClient {
       nodes: { ...objectNodes(env), prepare: refuseSetup },
       deadline: Date.now() + waitMs + timeoutMs * (healed ? 20 : random.between(1, 6)),
       beganAt: null,
-      location: random.pick([null, locations[this.#worker.region]]),
+      location: random.pick([null, regionLocations[this.#worker.region]]),
       preferred: random.between(1, 4),
       ...this.#fixed,
     });
-    const shard = shardOf("main", plan.regions, plan.shards);
+    const shard = shardInRegions("main", plan.regions, plan.shards);
     try {
       return await this.#worker.run((env) => work({ api: this.#api, scope: scopeWith(env), shard }));
     } catch (error) {

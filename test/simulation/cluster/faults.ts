@@ -1,6 +1,6 @@
 /** All faults of the simulated platform. `../README.md` shows how to add one. */
 
-import { newest, requestOf } from "../../../src/routing/context.ts";
+import { linearizableRead, toQueryRequest } from "../../../src/routing/context.ts";
 import { sicken, sicknessesAt } from "../world/sickness.ts";
 import { pageQuery } from "./answers.ts";
 import type { Moment } from "./cluster.ts";
@@ -185,7 +185,7 @@ export const faults = {
   "in a split, reads wait while a step commits": at("step of a split", 1, 0.05, ({ random }, leader) => {
     // No such log exists. So only its slot can tell the leader that the name has moved.
     const query = pageQuery(`log-missing-${random.below(100)}`, { at: "earliest" }, 5_000);
-    leader.request(requestOf({ ...query, allowMissing: true }, newest), 7_000, false);
+    leader.request(toQueryRequest({ ...query, allowMissing: true }, linearizableRead), 7_000, false);
   }),
   "split cancelled": inSplit((nemesis, leader) => {
     const slot = leader.status?.split?.at ?? 0;

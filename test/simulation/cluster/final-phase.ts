@@ -2,7 +2,7 @@ import { hasSlot } from "../../../src/log/slot.ts";
 import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import type { PageQuery, QueryResult } from "../../../src/protocol/transport/requests.ts";
 import { isMember, membersOf } from "../../../src/raft/configuration.ts";
-import type { Found } from "../../../src/routing/shards.ts";
+import type { LocatedAnswer } from "../../../src/routing/shards.ts";
 import { require } from "../checks/finding.ts";
 import { checkBookkeeping } from "../checks/recount.ts";
 import { pageQuery, probe } from "./answers.ts";
@@ -53,7 +53,7 @@ export class FinalPhase {
     // Of hundreds of logs, each few stand for the rest. `#checkRows` still reads all.
     for (const name of names.filter((_, at) => at % Math.ceil(names.length / 50) === 0)) {
       for (let seq: number | null = 0; seq !== null; ) {
-        const answer: Found<PageQuery> | ProblemError = await this.#client.query(
+        const answer: LocatedAnswer<PageQuery> | ProblemError = await this.#client.query(
           pageQuery(name, { at: "seq", seq }),
         );
         if (answer instanceof ProblemError) return `the read of ${name} fails with ${answer.kind}`;

@@ -1,9 +1,9 @@
 import { toNatural, unpack } from "../../../src/base/packed.ts";
-import { batchOf, toLogEntry } from "../../../src/log/entry-codec.ts";
+import { batchOfEntry, toLogEntry } from "../../../src/log/entry-codec.ts";
 import { ALIASES_LOG, SHARDS_LOG, systemLogs } from "../../../src/log/limits.ts";
 import { hasSlot, type Slots, slotOf, slotOfLog } from "../../../src/log/slot.ts";
-import { type SplitStep, stepKey } from "../../../src/log/splits.ts";
-import { isIncomplete } from "../../../src/log/state.ts";
+import { type SplitStep, splitStepKey } from "../../../src/log/splits.ts";
+import { isBeingRestored } from "../../../src/log/state.ts";
 import { ownerOfKey, schema } from "../../../src/log/state-machine/schema.ts";
 import {
   type Batch,
@@ -105,7 +105,7 @@ export class Ledger {
 
   /** The index of a step of the split at a slot, or null if there is none up to `index`. */
   step(at: number, step: SplitStep, index = this.last): number | null {
-    return this.version(SHARDS_LOG, index)?.metadata.get(stepKey(at, step))?.version ?? null;
+    return this.version(SHARDS_LOG, index)?.metadata.get(splitStepKey(at, step))?.version ?? null;
   }
 
   /** The index of the shard's own plan that is neither released nor cancelled, if there is one. */
@@ -113,7 +113,7 @@ export class Ledger {
     for (const [key, { version }] of this.version(SHARDS_LOG)?.metadata ?? []) {
       const at = Number(key.split(/[#:]/)[1]);
       const end = this.step(at, "released") ?? this.step(at, "cancelled");
-      if (key === stepKey(at, "planned") && version > this.initializedAt && end === null) return version;
+      if (key === splitStepKey(at, "planned") && version > this.initializedAt && end === null) return version;
     }
     return null;
   }
@@ -201,7 +201,7 @@ export class Ledger {
       const before = this.incarnation(logged.log);
       if (before === null) throw new Error(`entry ${index} of ${this.shard} is about no incarnation`);
       // A restore skips the records that were trimmed.
-      const gap = isIncomplete(before) ? logged.start - before.records.length : 0;
+      const gap = isBeingRestored(before) ? logged.start - before.records.length : 0;
       return gap > 0 ? { ...before, records: [...before.records, ...new Array(gap).fill(-1)] } : before;
     }
     const { name, state, start, timestamp } = logged;
@@ -234,7 +234,7 @@ function followingIn(logged: LogEntry): readonly StoredBatch[] {
 }
 
 function changed(before: Version, logged: LogEntry, index: number): Version {
-  const batch = batchOf(logged);
+  const batch = batchOfEntry(logged);
   const following = followingIn(logged);
   const version = {
     ...before,

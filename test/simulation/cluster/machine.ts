@@ -6,7 +6,7 @@ import type { Node } from "../../../src/node/node.ts";
 import { decodeMessages } from "../../../src/protocol/transport/message-codec.ts";
 import { decodeRequest } from "../../../src/protocol/transport/request-codec.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
-import { bodyInHeaders, paths } from "../../../src/protocol/transport/rpcs.ts";
+import { decodeBodyFromHeaders, nodePaths } from "../../../src/protocol/transport/rpcs.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { InvariantError, type NodeId, toIndex } from "../../../src/raft/types.ts";
 import { isFault } from "../../../src/store/errors.ts";
@@ -231,12 +231,12 @@ export class Machine extends StoredObject<Disk> {
       for (const end of [from, this])
         if (end instanceof Machine) this.#cluster.moments.emit("external call", end);
     if (!(from instanceof Machine)) return "at most once";
-    const body = bodyInHeaders(call) ?? (call.body as Uint8Array);
-    if (call.url.endsWith(paths.messages)) {
+    const body = decodeBodyFromHeaders(call) ?? (call.body as Uint8Array);
+    if (call.url.endsWith(nodePaths.messages)) {
       from.#messagesLeave(caller, body);
       return "repeatable";
     }
-    if (!call.url.endsWith(paths.request)) return "at most once";
+    if (!call.url.endsWith(nodePaths.request)) return "at most once";
     const { kind } = decodeRequest(body).request;
     const crossesShards = from.shard !== this.shard;
     if (crossesShards && kind.startsWith("command")) this.#cluster.moments.emit("output", from);
@@ -245,8 +245,8 @@ export class Machine extends StoredObject<Disk> {
 
   answered({ url }: Call, response: Response, instance: IoContext): void {
     require(response.status !== 400, "calls are understood", () => `${this.name}: ${sourceOf(response)}`);
-    if (url.endsWith(paths.messages))
-      this.#messagesLeave(instance, bodyInHeaders(response) ?? (sourceOf(response) as Uint8Array));
+    if (url.endsWith(nodePaths.messages))
+      this.#messagesLeave(instance, decodeBodyFromHeaders(response) ?? (sourceOf(response) as Uint8Array));
   }
 
   override threw(instance: Instance, error: unknown): void {

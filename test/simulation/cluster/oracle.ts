@@ -4,11 +4,11 @@
  */
 
 import { toList, toText, unpack } from "../../../src/base/packed.ts";
-import { continues, toLogEntry } from "../../../src/log/entry-codec.ts";
+import { continuesTransaction, toLogEntry } from "../../../src/log/entry-codec.ts";
 import { ALIASES_LOG, LAYER_LOG, SHARDS_LOG, systemLogs } from "../../../src/log/limits.ts";
 import { firstSlotsOf, hasSlot, SHARDS_MAX, shardNameAt, slotOf } from "../../../src/log/slot.ts";
-import { stepKey } from "../../../src/log/splits.ts";
-import { isIncomplete } from "../../../src/log/state.ts";
+import { splitStepKey } from "../../../src/log/splits.ts";
+import { isBeingRestored } from "../../../src/log/state.ts";
 import type { LogEntry } from "../../../src/log/types.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
@@ -172,7 +172,7 @@ export class Oracle {
   #commit(ledger: Ledger, entry: Entry): void {
     const { shard } = ledger;
     requireSuccessor(ledger.entries.get(ledger.last), entry);
-    if (continues(entry)) this.#world.coverage.count("reached: a transaction was committed");
+    if (continuesTransaction(entry)) this.#world.coverage.count("reached: a transaction was committed");
     const logged = toLogEntry(entry);
     const before = logged && ledger.version(ledger.nameIn(logged));
     const version = ledger.add(entry);
@@ -228,7 +228,7 @@ export class Oracle {
     // The real client may repeat an append after its log was deleted. Its own checker knows that rule.
     for (const record of name.startsWith(DIRECT_LOGS) ? records.slice(logged.start) : []) {
       // A restore brings the trimmed records of a batch back as zeros.
-      if (record === 0 && isIncomplete(version)) continue;
+      if (record === 0 && isBeingRestored(version)) continue;
       // With a wrong clock, a repeated creation can follow a deletion.
       const isNew = (logged.kind === "create" && !state.isAutoCreated) || !this.#records.has(record);
       require(isNew, "exactly once", () => `record ${record} is stored again by ${where()}`);
@@ -236,7 +236,7 @@ export class Oracle {
     }
     const end = before?.records.length ?? 0;
     if (logged.kind !== "create") {
-      const isNext = logged.start === end || (isIncomplete(version) && logged.start > end);
+      const isNext = logged.start === end || (isBeingRestored(version) && logged.start > end);
       const isInOrder = isNext && logged.timestamp >= (before?.timestamp ?? 0);
       require(isInOrder && before?.log === logged.log && !before.deleted, "nothing goes back", where);
       return;
@@ -265,7 +265,7 @@ export class Oracle {
     const at = Number(slot);
     const shard = shardNameAt("main", at);
     const heir = this.#ledgers.get(shard);
-    const plan = ledger.version(SHARDS_LOG)?.metadata.get(stepKey(at, "planned"));
+    const plan = ledger.version(SHARDS_LOG)?.metadata.get(splitStepKey(at, "planned"));
     const [regions] = unpack(plan?.value ?? new Uint8Array());
     coverage.count(`reached: step ${step}`);
     if (step === "split" && heir === undefined) {

@@ -1,4 +1,4 @@
-import { type NodeVars, optionsFrom } from "../../../src/protocol/platform/node-options.ts";
+import { type NodeVars, nodeOptionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import { defaultMemoryLimits } from "../../../src/store/memory.ts";
 import { drawPlan } from "../world/draw-plan.ts";
 import type { MachinePlan } from "../world/plan.ts";
@@ -43,7 +43,7 @@ export function drawClusterPlan(seed: number, workloads: readonly WorkloadName[]
     Object.entries(faults).map(([name, fault]) => [name, drawRate(seed, name, fault)]),
   ) as ClusterPlan["faults"];
   const vars = { TIMBERLINE_PLAN: random.pick(["free", "paid"]) };
-  const production = optionsFrom(vars);
+  const production = nodeOptionsFrom(vars);
   // The sizes of the store and of the archive are as small as in the simulation of the core.
   const { options, memory, disk, clock, archive } = drawPlan(seed, production.electionTimeoutMs);
   // A real client's batch alone could fill the smallest pin, or need hundreds of chunks.
@@ -97,6 +97,6 @@ export function drawClusterPlan(seed: number, workloads: readonly WorkloadName[]
 /** For a scene that measures times: one shard with the limits of production, and steady clocks and ways. */
 export function steadyPlan(seed: number, regions: readonly string[], vars: NodeVars): ClusterPlan {
   const plan = drawClusterPlan(seed, []);
-  const limits = { vars, options: optionsFrom(vars), memory: defaultMemoryLimits };
+  const limits = { vars, options: nodeOptionsFrom(vars), memory: defaultMemoryLimits };
   return { ...plan, ...limits, regions, shards: 1, pace: 1, jitter: 0, clock: { ...plan.clock, drift: 0 } };
 }

@@ -1,6 +1,6 @@
 /** Runs one seed on the simulated platform. Start reading here: `../README.md` has the map. */
 
-import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
+import { nodeOptionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import type { Run } from "../summary.ts";
 import { progressIn } from "../workloads/handlers/stored.ts";
 import { drawScenario, hasOpenLoad } from "../workloads/load/scenario.ts";
@@ -78,7 +78,7 @@ async function restore(backup: Backup, deployments: Deployments, edge: Edge, par
   const { random } = world;
   world.say(() => "the backup is restored");
   // The steps of one request reach a leader together. A tiny limit would refuse the same ones at each retry.
-  Object.assign(world.plan.options, { uncommittedBytesMax: optionsFrom({}).uncommittedBytesMax });
+  Object.assign(world.plan.options, { uncommittedBytesMax: nodeOptionsFrom({}).uncommittedBytesMax });
   deployments.replaceCluster();
   const { cluster } = deployments;
   const bootstrapped = cluster.bootstrap();

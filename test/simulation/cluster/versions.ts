@@ -1,4 +1,4 @@
-import type { Invocation, Report } from "../../../src/handlers/rules/invocation.ts";
+import type { Invocation, RunnerReport } from "../../../src/handlers/rules/invocation.ts";
 import { decodeRecords } from "../../../src/log/records.ts";
 import { require } from "../checks/finding.ts";
 
@@ -21,7 +21,7 @@ export class VersionAudit {
       this.#writers.set(key, Math.min(version, this.#writers.get(key) ?? version));
   }
 
-  reported(version: number, report: Report): void {
+  reported(version: number, report: RunnerReport): void {
     for (const [, result] of report) {
       if (result.kind !== "handled") continue;
       for (const { log, records } of [...result.outputs, ...result.timers.map(({ output }) => output)])

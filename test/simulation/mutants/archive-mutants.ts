@@ -19,8 +19,8 @@ export const archiveMutants: readonly Mutant[] = [
     name: "a fork's history is removed from the archive",
     suits: (plan) => hasSegments(plan) && hasForks(plan),
     file: "src/log/archive.ts",
-    original: "if (until <= firstNeeded(log, view, known)) return true;",
-    fault: "if (until <= (presentIncarnation(log, view)?.state.earliest ?? until)) return true;",
+    original: "if (until <= firstNeededSeq(log, view, known)) return true;",
+    fault: "if (until <= (liveIncarnation(log, view)?.state.earliest ?? until)) return true;",
   },
   {
     name: "an object is removed while its entry may still come",
@@ -45,7 +45,7 @@ export const archiveMutants: readonly Mutant[] = [
     name: "a producer is forgotten when its last batch is archived",
     suits: (plan) => hasSegments(plan) && plan.options.forgetting.afterMs === 0,
     file: "src/log/state-machine/cleanup.ts",
-    original: "isLast ? isForgotten(batch, byLog) :",
+    original: "isLast ? isBatchForgotten(batch, byLog) :",
     fault: "isLast ? batch.start < state.archived :",
   },
   {

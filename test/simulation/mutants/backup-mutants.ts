@@ -32,8 +32,8 @@ export const backupMutants: readonly TestedMutant[] = [
   {
     name: "salvage: an old log is applied to half of a snapshot",
     file: salvaged,
-    original: "incomingSnapshot === null ? ifIntact",
-    fault: "true ? ifIntact",
+    original: "incomingSnapshot === null ? nullIfDamaged",
+    fault: "true ? nullIfDamaged",
     tests: "test/backup/salvage.test.ts",
     named: "receiving a snapshot",
   },

@@ -59,8 +59,8 @@ export const bankMutants: readonly PlatformMutant[] = [
     name: "bank: a timer fires early",
     needs: all((plan) => plan.clock.isExact),
     file: "src/handlers/leader/outputs/due-timers.ts",
-    original: "timeIn(due) <= now",
-    fault: "timeIn(due) <= now + 200",
+    original: "parseDueTime(due) <= now",
+    fault: "parseDueTime(due) <= now + 200",
   },
   {
     name: "bank: a timer for another shard has no producer",

@@ -12,7 +12,7 @@ export const catchUpMutants: readonly TestedMutant[] = [
     {
       name: "catch-up: one chunk is in flight",
       file: sender,
-      original: "burstAfter(count, state.options)",
+      original: "nextBurstSize(count, state.options)",
       fault: "1",
       named: "of a snapshot",
     },

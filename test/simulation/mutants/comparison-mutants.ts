@@ -48,7 +48,7 @@ export const comparisonMutants: readonly TestedMutant[] = [
     {
       name: "comparison: a bookmark keeps a name",
       file: "src/node/comparison/participant.ts",
-      original: "withoutNames(next)",
+      original: "redactKey(next)",
       fault: "next",
       named: "stores no name",
     },

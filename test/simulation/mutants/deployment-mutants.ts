@@ -32,7 +32,7 @@ export const deploymentMutants: readonly TestedMutant[] = [
     name: "deployment: a stale row is checked again",
     file: "src/store/log-rows.ts",
     original: "} is stale`);",
-    fault: "} is stale`, rowAt(slot));",
+    fault: "} is stale`, suspectLogRow(slot));",
     tests: "test/node/database/rollback.test.ts",
     named: "stale last row",
   },

@@ -107,7 +107,7 @@ export const fairnessMutants: readonly TestedMutant[] = [
     {
       name: "fairness: a new record waits for bytes that are free",
       file: `${turns}/early-retry.ts`,
-      original: "hasBytesAgain(turn) || ",
+      original: "mayHaveQuotaAgain(turn) || ",
       fault: "",
     },
   ]),

@@ -15,7 +15,7 @@ export const forgettingMutants: readonly Mutant[] = [
   {
     name: "forgetting: a log goes although a fork reads it",
     file: "src/log/state-machine/cleanup.ts",
-    original: "isHeld(id, this.#view, this.#held) || ",
+    original: "isNeededByFork(id, this.#view, this.#held) || ",
     fault: "",
     suits: (plan) => forgetsSoon(plan) && hasForks(plan),
   },
@@ -47,8 +47,8 @@ export const testedCleanupMutants: readonly TestedMutant[] = [
   {
     name: "forgetting: producers go by the leader's clock",
     file: "src/log/state-machine/cleanup.ts",
-    original: "isForgotten(batch, byLog)",
-    fault: "isForgotten(batch, byClock)",
+    original: "isBatchForgotten(batch, byLog)",
+    fault: "isBatchForgotten(batch, byClock)",
     tests: "test/log/state-machine/producers.test.ts",
     named: "a clock that is ahead",
   },

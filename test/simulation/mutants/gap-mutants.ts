@@ -34,8 +34,8 @@ export const gapMutants: readonly TestedMutant[] = [
     {
       name: "gaps: the first needed record ignores forks of forks",
       file: "src/log/view.ts",
-      original: "firstNeeded(fork, view, known)",
-      fault: "presentIncarnation(fork, view)?.state.earliest ?? Infinity",
+      original: "firstNeededSeq(fork, view, known)",
+      fault: "liveIncarnation(fork, view)?.state.earliest ?? Infinity",
       named: "chain of forks",
     },
   ]),

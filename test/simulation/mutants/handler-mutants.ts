@@ -66,8 +66,8 @@ export const handlerMutants: readonly PlatformMutant[] = [
     name: "handlers: each leader makes other ids",
     needs: all("amid its outputs, a leader is deposed"),
     file: "src/handlers/leader/turns/turn.ts",
-    original: "secret: secretOf(source.control, source.incarnation),",
-    fault: "secret: secretOf(source.control, source.incarnation) + turn.deps.indexes.termStart,",
+    original: "secret: recordIdSecret(source.control, source.incarnation),",
+    fault: "secret: recordIdSecret(source.control, source.incarnation) + turn.deps.indexes.termStart,",
   },
   {
     name: "handlers: records are handled before they are committed",
@@ -100,7 +100,7 @@ export const handlerMutants: readonly PlatformMutant[] = [
   {
     name: "handlers: trimmed records get no letter",
     file: results,
-    original: "letters: [opening(letter)]",
+    original: "letters: [openLetterChange(letter)]",
     fault: "letters: []",
     needs: feature("trims"),
   },

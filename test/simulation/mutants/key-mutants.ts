@@ -20,7 +20,7 @@ export const keyMutants: readonly TestedMutant[] = [
     {
       name: "keys: a restored cursor can lie beyond the tail",
       file: "src/handlers/leader/requests/restore.ts",
-      original: "reachedBy(step.cursor) > tail",
+      original: "firstUnseenSeq(step.cursor) > tail",
       fault: "false",
       named: "does not restore",
     },

@@ -41,8 +41,8 @@ export const logMutants: readonly Mutant[] = [
     name: "a fork of a fork does not hold the first source",
     suits: hasForks,
     file: "src/log/needed.ts",
-    original: "firstNeeded(fork, view)",
-    fault: "presentIncarnation(fork, view)?.state.earliest ?? Infinity",
+    original: "firstNeededSeq(fork, view)",
+    fault: "liveIncarnation(fork, view)?.state.earliest ?? Infinity",
   },
   {
     name: "the first needed record ignores forks",
@@ -55,7 +55,8 @@ export const logMutants: readonly Mutant[] = [
     name: "a name is used again while forks hold its log",
     suits: hasForks,
     file: "src/log/decide.ts",
-    original: 'if (newest !== null && isHeld(newest.id, view)) return refuse({ reason: "log-gone" });',
+    original:
+      'if (newest !== null && isNeededByFork(newest.id, view)) return refuse({ reason: "log-gone" });',
     fault: "",
   },
   {
@@ -151,8 +152,8 @@ export const logMutants: readonly Mutant[] = [
     name: "a lease ends a little early",
     suits: (plan) => isLively(plan) && plan.clients.leaseHolders > 0,
     file: "src/log/decide-metadata.ts",
-    original: "isInForce(lease, now) ? lease : null;",
-    fault: "isInForce(lease, now + 20) ? lease : null;",
+    original: "isLeaseValid(lease, now) ? lease : null;",
+    fault: "isLeaseValid(lease, now + 20) ? lease : null;",
   },
   {
     name: "a lease that a wrong clock made longer is believed",

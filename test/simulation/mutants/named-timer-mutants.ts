@@ -49,7 +49,7 @@ export const namedTimerMutants: readonly TestedMutant[] = [
     {
       name: "named timers: the retry of an old tick is skipped",
       file: "src/handlers/leader/turns/turn.ts",
-      original: ".map(forRetry)",
+      original: ".map(timerForRetry)",
       fault: "",
       named: "after a failed tick",
     },
@@ -63,7 +63,7 @@ export const namedTimerMutants: readonly TestedMutant[] = [
     {
       name: "named timers: a tick's id depends on its generation",
       file: "src/handlers/runner/ids.ts",
-      original: "untaggedId(outputId)",
+      original: "stripTimerTag(outputId)",
       fault: "outputId",
       named: "set again afterwards",
     },
@@ -94,7 +94,7 @@ export const namedTimerMutants: readonly TestedMutant[] = [
   {
     name: "named timers: a transaction removes any number of them",
     file: "src/handlers/leader/turns/commit.ts",
-    original: "removedCount(names) * ENTRY_WEIGHT",
+    original: "countRemovedTimers(names) * ENTRY_WEIGHT",
     fault: "0",
     tests: "test/handlers/leader/commit.test.ts",
     named: "cancelled timers",

@@ -51,7 +51,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a truncated proposal reported as success",
     file: "src/node/serving/context.ts",
-    original: 'isCommitted ? answer : failure(deps, "superseded")',
+    original: 'isCommitted ? answer : failureAnswer(deps, "superseded")',
     fault: "answer",
   },
   {

@@ -82,7 +82,7 @@ export const restoreMutants: readonly TestedMutant[] = [
   {
     name: "epochs: a log that is not restored yet has another one",
     file: "src/routing/refusal.ts",
-    original: "isMissing(page)",
+    original: "isMissingLogPage(page)",
     fault: "false",
     tests: "test/worker/api/logs/restored-readers.test.ts",
     named: "a missing log",

@@ -51,8 +51,8 @@ export const splitMutants: readonly PlatformMutant[] = [
     name: "split: a fork's keys are filtered by the slot of its own name",
     needs: all("split"),
     file: "src/log/state-machine/split.ts",
-    original: "holds(slots, incarnation)",
-    fault: "holds(slots, { ...incarnation, state: { ...incarnation.state, fork: null } })",
+    original: "slotsHoldLog(slots, incarnation)",
+    fault: "slotsHoldLog(slots, { ...incarnation, state: { ...incarnation.state, fork: null } })",
   },
   {
     name: "split: a message of its shard starts an uninitialized node",
@@ -70,8 +70,8 @@ export const splitMutants: readonly PlatformMutant[] = [
     name: "split: the reclaimer sweeps the slots of other shards",
     needs: all("split", (plan) => plan.archive.isThere),
     file: "src/node/archive/reclaimer.ts",
-    original: "isObsolete(name, view, moment, known, slots)",
-    fault: "isObsolete(name, view, moment, known)",
+    original: "isObsoleteSegment(name, view, moment, known, slots)",
+    fault: "isObsoleteSegment(name, view, moment, known)",
   },
   {
     name: "split: waiting reads are not woken",
@@ -104,13 +104,13 @@ export const splitMutants: readonly PlatformMutant[] = [
     name: "split: a log of another shard can be forked",
     needs: all("split"),
     file: "src/log/decide.ts",
-    original: "source === null || !holds(scope.slots, source)",
+    original: "source === null || !slotsHoldLog(scope.slots, source)",
     fault: "source === null",
   },
   {
     name: "split: lists have the logs of the other half",
     file: "src/node/reading/queries.ts",
-    original: "({ incarnation }) => holds(slots, incarnation)",
+    original: "({ incarnation }) => slotsHoldLog(slots, incarnation)",
     fault: "() => true",
   },
   {
@@ -124,7 +124,7 @@ export const splitMutants: readonly PlatformMutant[] = [
     name: "decay: the checksums of pages and headers are not checked",
     needs: all("row damaged"),
     file: "src/store/checksums.ts",
-    original: " || viewOf(bytes).getUint32(0) !== crc32c(body)",
+    original: " || dataViewOf(bytes).getUint32(0) !== crc32c(body)",
     fault: "",
   },
   {

@@ -13,8 +13,8 @@ export const stateMutants: readonly PlatformMutant[] = [
   {
     name: "lots: a job gets a timer that it has just replaced",
     file: job,
-    original: "!isLive(input.timer, this.#timers.live)",
-    fault: "!isLive(input.timer, this.#job.liveTimers ?? [])",
+    original: "!isTimerLive(input.timer, this.#timers.live)",
+    fault: "!isTimerLive(input.timer, this.#job.liveTimers ?? [])",
   },
   {
     name: "lots: a replaced timer stays stored",
@@ -41,8 +41,8 @@ export const stateMutants: readonly PlatformMutant[] = [
   {
     name: "lots: a tick's id depends on when it fired",
     file: "src/handlers/runner/ids.ts",
-    original: "sign(untaggedId(outputId),",
-    fault: 'sign(untaggedId(outputId) + (outputId.includes("@") ? timestamp : ""),',
+    original: "sign(stripTimerTag(outputId),",
+    fault: 'sign(stripTimerTag(outputId) + (outputId.includes("@") ? timestamp : ""),',
     needs: (plan) => plan.restores,
   },
   {
@@ -69,7 +69,7 @@ export const stateMutants: readonly PlatformMutant[] = [
   {
     name: "lots: a node with old code still sends a hidden field",
     file: committedStates,
-    original: "isAgreed(newest, view) && ",
+    original: "isViewAgreed(newest, view) && ",
     fault: "",
     needs: feature("deployments"),
   },
@@ -102,6 +102,6 @@ export const stateMutants: readonly PlatformMutant[] = [
     fault: `const { text } = this.#latest;
       const cached = Reflect.get(this.#connection, this.#target.path);
       Reflect.set(this.#connection, this.#target.path, state);
-      if (text === "" && cached) yield [stateAt(cached)];`,
+      if (text === "" && cached) yield [toStateAtPosition(cached)];`,
   },
 ];

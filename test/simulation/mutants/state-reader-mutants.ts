@@ -11,7 +11,7 @@ export const stateReaderMutants: readonly TestedMutant[] = [
     {
       name: "sent states: a node trusts its own list of fields",
       file: committed,
-      original: "isAgreed(newest, view) && ",
+      original: "isViewAgreed(newest, view) && ",
       fault: "",
       named: "hides a field.*gradual deployment",
     },

@@ -6,7 +6,7 @@ export const storeMutants: readonly TestedMutant[] = [
   {
     name: "store: a missing page reads as absent keys",
     file: "src/store/page-table.ts",
-    original: 'if (key >= page.until) throw damage("a page is missing");',
+    original: 'if (key >= page.until) throw damageError("a page is missing");',
     fault: "",
     tests: "test/store/damage.test.ts",
     named: "never makes a key absent",
@@ -202,7 +202,7 @@ export const storeMutants: readonly TestedMutant[] = [
   {
     name: "store: each sleep pays for a checkpoint",
     file: "src/store/engine.ts",
-    original: "reaches(this.replaySize, this.#options.replayAsleepMax)",
+    original: "reachesSizeLimit(this.replaySize, this.#options.replayAsleepMax)",
     fault: "true",
     tests: "test/workerd/store.test.ts",
     named: "a wake replays little",
@@ -210,7 +210,7 @@ export const storeMutants: readonly TestedMutant[] = [
   {
     name: "store: a wake replays everything",
     file: "src/store/engine.ts",
-    original: "reaches(this.replaySize, this.#options.replayAsleepMax)",
+    original: "reachesSizeLimit(this.replaySize, this.#options.replayAsleepMax)",
     fault: "false",
     tests: "test/workerd/store.test.ts",
     named: "a wake replays little",

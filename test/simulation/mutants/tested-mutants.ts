@@ -217,7 +217,7 @@ export const testedMutants: readonly TestedMutant[] = [
   {
     name: "split: a redirector takes part in consensus",
     file: "src/node/node.ts",
-    original: "stored && isRedirector(stored.identity) ? asRemoved(stored) : stored",
+    original: "stored && isRedirector(stored.identity) ? bootStateAsRemoved(stored) : stored",
     fault: "stored",
     tests: "test/routing/lost-nodes.test.ts",
     named: "makes no majority",
@@ -355,8 +355,8 @@ export const testedMutants: readonly TestedMutant[] = [
   {
     name: "timers: an evicted leader forgets those that wait for storage",
     file: "src/handlers/leader/outputs/timers.ts",
-    original: "this.#blocked.size > 0 ? START",
-    fault: "false ? START",
+    original: "this.#blocked.size > 0 ? TIMER_SCAN_START",
+    fault: "false ? TIMER_SCAN_START",
     tests: "test/handlers/leader/timers.test.ts",
     named: "storage was full, if all nodes are evicted",
   },

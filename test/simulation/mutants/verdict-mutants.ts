@@ -61,7 +61,7 @@ export const verdictMutants: readonly PlatformMutant[] = [
     name: "verdicts: a node that receives a snapshot can stand in for another",
     needs: drill("a node catches up"),
     file: "src/wording/members.ts",
-    original: "voters.filter(ailmentOf).length",
+    original: "voters.filter(worstProblemOf).length",
     fault: "voters.filter((one) => !isUp(one)).length",
   },
   {

@@ -1,6 +1,6 @@
 /** A Durable Object without storage: how its instances start and end, and how events reach them. */
 
-import { failures } from "../../../src/tools/strict/rules.ts";
+import { failureMessages } from "../../../src/tools/strict/rules.ts";
 import type { ClusterWorld } from "../cluster/world.ts";
 import type { Symptoms } from "../world/sickness.ts";
 import type { WallClock } from "../world/wall-clock.ts";
@@ -95,14 +95,14 @@ export abstract class SimulatedObject implements Place {
     const isOverloaded = (stub.generation.instance?.queued ?? 0) >= this.queuedMax;
     if (isOverloaded && this.queuedMax > 0) this.world.coverage.count("reached: a call met a full queue");
     const error = isOverloaded
-      ? platformError(failures.overloaded, { overloaded: true })
+      ? platformError(failureMessages.overloaded, { overloaded: true })
       : stub.generation.error;
     if (error === null) this.#serve(call, this.instanceOf(stub.generation));
     else call.fail(error);
   }
 
   /** Resets it. If it stays down, its callers hear nothing. */
-  crash(downMs: number, reason: string = failures.dropped): void {
+  crash(downMs: number, reason: string = failureMessages.dropped): void {
     this.world.say(() => `${this.name} crashes for ${downMs.toFixed(1)} ms: ${reason}`);
     if (downMs > 0) this.instance?.calls.clear();
     this.#endOld();
@@ -114,7 +114,7 @@ export abstract class SimulatedObject implements Place {
   /** Resets it, and gives it a new isolate with the code that is deployed now. */
   redeploy(): void {
     this.#isolate = null;
-    this.crash(0, failures.updated);
+    this.crash(0, failureMessages.updated);
   }
 
   /** Takes an idle instance out of memory. Its sockets stay open. */
@@ -244,7 +244,7 @@ export abstract class SimulatedObject implements Place {
   }
 
   #endOld(): void {
-    if (this.old !== null) this.#reset(this.old, failures.moved);
+    if (this.old !== null) this.#reset(this.old, failureMessages.moved);
     this.old = null;
   }
 

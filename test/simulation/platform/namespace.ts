@@ -1,6 +1,6 @@
 /** Namespaces, their stubs, and the calls that those carry. */
 
-import { failures, limits, refusals } from "../../../src/tools/strict/rules.ts";
+import { failureMessages, limits, refusalMessages } from "../../../src/tools/strict/rules.ts";
 import { Finding, require } from "../checks/finding.ts";
 import { sickCall } from "../world/sickness.ts";
 import type { Generation, SimulatedObject } from "./durable-object.ts";
@@ -25,7 +25,7 @@ export function namespaceOf(objectAt: (name: string, region: string) => Simulate
 export const platformError = (message: string, flags: object): Error =>
   Object.assign(new Error(message), flags);
 
-const dropped = (): Error => platformError(failures.dropped, { retryable: true });
+const dropped = (): Error => platformError(failureMessages.dropped, { retryable: true });
 
 interface CallInit {
   readonly headers?: Readonly<Record<string, string>>;
@@ -52,7 +52,7 @@ class Stub {
     if (currentContext() !== caller) this.callee.world.fail(new Finding("I/O belongs to a request", url));
     if (caller.hasEnded) return new Promise(() => {});
     this.depth ||= caller.depth + 1;
-    if (this.depth > limits.depth) return Promise.reject(new Error(refusals.depth));
+    if (this.depth > limits.depth) return Promise.reject(new Error(refusalMessages.depth));
     return new Call(this, url, init).send();
   }
 }

@@ -1,4 +1,4 @@
-import { refusals } from "../../../src/tools/strict/rules.ts";
+import { refusalMessages } from "../../../src/tools/strict/rules.ts";
 import { Finding } from "../checks/finding.ts";
 import { Alarm } from "../world/alarm.ts";
 import type { BaseDisk } from "../world/base-disk.ts";
@@ -115,7 +115,7 @@ export abstract class StoredObject<Disk extends BaseDisk> extends SimulatedObjec
 
   #setAlarm(at: number): void {
     if (at !== this.#runningAlarm) this.alarm.set(at);
-    else this.world.fail(new Finding("no alarm is lost", `${this.name}: ${refusals.runningAlarm}`));
+    else this.world.fail(new Finding("no alarm is lost", `${this.name}: ${refusalMessages.runningAlarm}`));
   }
 
   #fire(scheduledTime: number): void {

@@ -1,9 +1,9 @@
 import { setImmediate } from "node:timers/promises";
-import { reportingSlow } from "../../../src/isolate/time.ts";
+import { timerReportingSlow } from "../../../src/isolate/time.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { PING_TEXT } from "../../../src/protocol/sessions/messages.ts";
 import { decodeOpening, type SocketOpening } from "../../../src/protocol/sessions/protocol.ts";
-import { type AnswerOf, answerTo } from "../../../src/protocol/transport/answers.ts";
+import { type AnswerOf, narrowAnswer } from "../../../src/protocol/transport/answers.ts";
 import type { FailureReason } from "../../../src/protocol/transport/failures.ts";
 import type { NodeAddress, Reply, Request } from "../../../src/protocol/transport/requests.ts";
 import type { BootstrapRecord, CrashKind } from "../../../src/protocol/transport/rpcs.ts";
@@ -116,7 +116,7 @@ export class ScriptedNodes implements Nodes {
     const reply = this.#failure(to, options, reason) ?? (await this.#call(to, request, options));
     if (reply === null || fault === "lost-after") throw new TransportError("lost");
     await this.#happen("after", request, shard);
-    return { ...reply, answer: answerTo(request, reply.answer) };
+    return { ...reply, answer: narrowAnswer(request, reply.answer) };
   }
 
   prestart(to: NodeAddress, handler?: string): void {
@@ -210,7 +210,7 @@ export class ScriptedNodes implements Nodes {
   #call(to: NodeAddress, request: Request, options: AskOptions): Promise<Reply | null> {
     const { network, world } = this.cluster;
     const { slow, timeoutMs } = options;
-    const stopReports = slow && reportingSlow(slow, world.after)(timeoutMs, () => {});
+    const stopReports = slow && timerReportingSlow(slow, world.after)(timeoutMs, () => {});
     const reply = this.#waitFor<Reply | null>((done) => network.call(null, to, request, options, done));
     return reply.finally(stopReports);
   }

@@ -4,7 +4,7 @@ import {
   defaultForgetting,
   defaultHeldBackMax,
   type NodeOptions,
-  pools,
+  runnerPoolsByPlan,
 } from "../../../src/protocol/platform/node-options.ts";
 import { defaultMemoryLimits } from "../../../src/store/memory.ts";
 import { AsyncWorld } from "../world/async-world.ts";
@@ -44,7 +44,7 @@ export const testOptions: NodeOptions = {
   },
   discovery: defaultDiscovery,
   heldBackMax: defaultHeldBackMax,
-  pool: pools.paid,
+  pool: runnerPoolsByPlan.paid,
   split: { shardsMax: 1, writesPerSecond: 300, afterMs: 5_000 },
 };
 

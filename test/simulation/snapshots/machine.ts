@@ -4,7 +4,7 @@ import { faultyAnswers } from "../../../src/node/damaged.ts";
 import { FIRST_FORMAT } from "../../../src/raft/format.ts";
 import type { Message } from "../../../src/raft/messages.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
-import { mayTrail, type Persist } from "../../../src/raft/ready.ts";
+import { mayWriteAfterSend, type Persist } from "../../../src/raft/ready.ts";
 import type { IndexedConfiguration } from "../../../src/raft/state.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import type { Binding } from "../../../src/store/database.ts";
@@ -63,7 +63,7 @@ export class SnapshotMachine {
   /** The next tick, or the restart. */
   #alarm: Timer | null = null;
   #background: Timer | null = null;
-  /** The last write that even a leader's messages must wait for: see `mayTrail`. */
+  /** The last write that even a leader's messages must wait for: see `mayWriteAfterSend`. */
   #awaitedUnit = 0;
 
   constructor(id: NodeId, base: IndexedConfiguration, cluster: Neighborhood) {
@@ -186,7 +186,7 @@ export class SnapshotMachine {
   #write({ raft, storage }: Running, persist: Persist): void {
     storage.write(persist);
     if (raft.state.sleepState !== null) storage.prepareSleep();
-    if (!mayTrail(persist)) this.#awaitedUnit = this.#disk.unit;
+    if (!mayWriteAfterSend(persist)) this.#awaitedUnit = this.#disk.unit;
     this.#sync(raft);
   }
 

@@ -1,5 +1,5 @@
 import { setImmediate } from "node:timers/promises";
-import type { After } from "../../../src/isolate/timers.ts";
+import type { StartTimer } from "../../../src/isolate/timers.ts";
 import type { MachinePlan, Plan } from "./plan.ts";
 import { Surroundings } from "./world.ts";
 
@@ -26,7 +26,7 @@ export class AsyncWorld<P extends MachinePlan = Plan> extends Surroundings<P> {
   }
 
   /** A timer whose callback may resolve promises. */
-  readonly after: After = (ms, run) => {
+  readonly after: StartTimer = (ms, run) => {
     const timer = this.scheduler.after(ms, () => {
       this.#hasResolved = true;
       run();

@@ -11,7 +11,7 @@ import {
   defaultForgetting,
   defaultHeldBackMax,
   type NodeOptions,
-  pools,
+  runnerPoolsByPlan,
 } from "../../../src/protocol/platform/node-options.ts";
 import type { ClientsPlan, ClockPlan, DiskPlan, NemesisPlan, NetworkPlan, Plan } from "./plan.ts";
 import { Random } from "./random.ts";
@@ -186,7 +186,7 @@ function drawOptions(seed: number, random: Random, timeoutMs: number, store: Sto
     callBytesMax: 8_388_608,
     discovery: defaultDiscovery,
     heldBackMax: defaultHeldBackMax,
-    pool: pools.paid,
+    pool: runnerPoolsByPlan.paid,
     split: { shardsMax: 1, writesPerSecond: 1, afterMs: 1 },
     leaderRegions: random.pick([[], [], ["weur"], ["enam", "weur"]]),
     followWriters: random.chance(on),

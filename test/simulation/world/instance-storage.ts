@@ -3,10 +3,10 @@
 import { hasSchema } from "../../../src/node/database/node-row.ts";
 import { NodeTables } from "../../../src/node/database/node-tables.ts";
 import type { Identity } from "../../../src/raft/configuration.ts";
-import { type Database, firstValue, type Sql } from "../../../src/store/database.ts";
+import { type Database, queryFirstValue, type Sql } from "../../../src/store/database.ts";
 import { StoreMemory } from "../../../src/store/memory.ts";
 import type { Write } from "../../../src/store/raft-store.ts";
-import { refusals } from "../../../src/tools/strict/rules.ts";
+import { refusalMessages } from "../../../src/tools/strict/rules.ts";
 import { isRead } from "../../node/database/node-database.ts";
 import type { Plan } from "./plan.ts";
 
@@ -79,7 +79,7 @@ export class InstanceStorage extends NodeTables {
   /** The database may have the empty tables of an earlier run. */
   protected override get isBlank(): boolean {
     const { sql } = this.connection;
-    return !hasSchema(sql) || firstValue(sql, "SELECT 1 FROM schema_version") === null;
+    return !hasSchema(sql) || queryFirstValue(sql, "SELECT 1 FROM schema_version") === null;
   }
 }
 
@@ -121,7 +121,7 @@ class Connection implements Database {
     if (this.#isWriting) return body();
     const fault = chosen ?? this.#drawFault();
     if (fault === "reset") throw Object.assign(new DiskFault("reset"), { durableObjectReset: true });
-    if (fault === "limit") throw new DiskFault(refusals.rowsWritten);
+    if (fault === "limit") throw new DiskFault(refusalMessages.rowsWritten);
     if (fault === "before") throw new DiskFault("before the write");
     this.#isWriting = true;
     try {

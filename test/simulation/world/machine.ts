@@ -1,4 +1,4 @@
-import { Clocks } from "../../../src/isolate/time.ts";
+import { NodeClocks } from "../../../src/isolate/time.ts";
 import type { Host, PeerRpc } from "../../../src/node/host.ts";
 import { Decommissioner } from "../../../src/node/tasks/decommissioner.ts";
 import type { Answer, NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
@@ -22,7 +22,7 @@ interface Wire {
 export class Machine extends BaseMachine<Disk> {
   readonly id: NodeId;
   /** The clocks of the other machines, as far as it knows them. */
-  readonly clocks = new Clocks();
+  readonly clocks = new NodeClocks();
   /** Checks its steps. */
   readonly watch: Watch;
   readonly #world: World;

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import type * as running from "../../../src/handlers/isolate/running-handler.ts";
 import type * as membership from "../../../src/routing/membership-cache.ts";
-import { shardOf } from "../../../src/routing/shard.ts";
+import { shardInRegions } from "../../../src/routing/shard.ts";
 import type * as store from "../../../src/store/memory.ts";
 import type * as held from "../../../src/worker/http/held-bytes.ts";
 import { atEachPoint } from "../points.ts";
@@ -31,7 +31,7 @@ test("the bytes that a stopped request held expire", () =>
 test("a request that is stopped while it learns or forgets shards doubles and hides none", () =>
   atEachPoint<typeof membership>("src/routing/membership-cache.ts", ({ MembershipCache }, stopIn) => {
     const cache = new MembershipCache();
-    const first = shardOf("main", ["wnam"], 2);
+    const first = shardInRegions("main", ["wnam"], 2);
     const learn = () => cache.learnShards(first, 2, [{ at: 0x4000, regions: ["wnam"] }]);
     stopIn(() => {
       learn();
@@ -67,10 +67,10 @@ test("without AsyncLocalStorage, a stopped handler does not keep other requests 
   onTestFinished(() => void vi.restoreAllMocks());
   return atEachPoint<typeof running>(
     "src/handlers/isolate/running-handler.ts",
-    ({ runAs, whyNotCall }, stopIn) => {
+    ({ runAsHandler, whyNotCall }, stopIn) => {
       vi.spyOn(process, "getBuiltinModule").mockReturnValue(undefined);
       const now = vi.spyOn(Date, "now").mockReturnValue(0);
-      stopIn(() => runAs({ handler: "a", isOver: false }, () => expect(whyNotCall()).not.toBeNull()));
+      stopIn(() => runAsHandler({ handler: "a", isOver: false }, () => expect(whyNotCall()).not.toBeNull()));
       now.mockReturnValue(HOUR_MS);
       expect(whyNotCall()).toBeNull();
     },

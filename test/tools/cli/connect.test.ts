@@ -4,9 +4,9 @@ import { join } from "node:path";
 import type { Command } from "commander";
 import { afterAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { OutcomeUnknownError } from "../../../src/client/errors.ts";
-import { checksOf } from "../../../src/tools/cli/commands/status.ts";
+import { runDoctorChecks } from "../../../src/tools/cli/commands/status.ts";
 import { connect } from "../../../src/tools/cli/connect.ts";
-import { exitCodeOf, sentenceOf } from "../../../src/tools/cli/failure.ts";
+import { exitCodeOf, explainError } from "../../../src/tools/cli/failure.ts";
 import { makeProgram } from "../../../src/tools/cli/program.ts";
 
 const settings = mkdtempSync(join(tmpdir(), "timberline-settings-"));
@@ -34,7 +34,7 @@ test("without an address it is the cluster of this machine, and the error says h
     .logs()
     .next()
     .catch((error: unknown) => error);
-  expect(sentenceOf(error)).toBe(
+  expect(explainError(error)).toBe(
     "http://127.0.0.1:8787 does not answer (ECONNREFUSED). Nothing was sent. Check the address, or start a cluster on this machine with `timberline dev`.",
   );
   expect(exitCodeOf(error)).toBe(1);
@@ -137,7 +137,7 @@ test("if Cloudflare does not run the Worker any more today, commands and doctor 
   const problem = { kind: "account-limit", accountLimit: { name: "requests" } };
   await expect(client.timberline.log("a").append({ data: "x" })).rejects.toMatchObject({ problem });
   expect(fetch).toHaveBeenCalledOnce();
-  const { value: check } = await checksOf(client, "0").next();
+  const { value: check } = await runDoctorChecks(client, "0").next();
   expect(check).toMatchObject({ level: "down", text: expect.stringContaining("resets at 00:00 UTC") });
 });
 

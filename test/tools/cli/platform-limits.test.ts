@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
-import { checksOf } from "../../../src/tools/cli/commands/status.ts";
+import { runDoctorChecks } from "../../../src/tools/cli/commands/status.ts";
 import { connect } from "../../../src/tools/cli/connect.ts";
-import { sentenceOf } from "../../../src/tools/cli/failure.ts";
+import { explainError } from "../../../src/tools/cli/failure.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 
 const polling = { timeout: 60_000, interval: 50 };
@@ -9,7 +9,7 @@ const cluster = useCluster({ onLog: () => undefined });
 const connected = () => connect({ url: cluster.url });
 
 async function doctor(): Promise<string | undefined> {
-  for await (const { what, text } of checksOf(connected(), "0")) if (what === "health") return text;
+  for await (const { what, text } of runDoctorChecks(connected(), "0")) if (what === "health") return text;
   return undefined;
 }
 
@@ -26,7 +26,7 @@ test.each([
   const named = `daily limit of ${what}. It resets at 00:00 UTC`;
   const error = await log.append({ data: "once" }, { id: "once" }).catch((error: unknown) => error);
   expect(error).toMatchObject({ problem: { kind } });
-  expect(sentenceOf(error)).toContain(named);
+  expect(explainError(error)).toContain(named);
   expect(await doctor()).toContain(named);
   await cluster.platform.set({});
   expect(await log.append({ data: "once" }, { id: "once" })).toMatchObject({ start: 1, end: 2 });

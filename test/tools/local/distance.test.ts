@@ -3,7 +3,7 @@ import { WebSocket } from "undici";
 import { expect, test } from "vitest";
 import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
 import { REGION_HEADER } from "../../../src/tools/distance/protocol.ts";
-import { untilServed } from "../../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../../src/tools/local/requests.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 
 const cluster = useCluster({ vars: { TIMBERLINE_DISTANT: "on" } });
@@ -13,14 +13,14 @@ const headers = { [REGION_HEADER]: "eeur" };
 
 async function unreachable(): Promise<readonly string[]> {
   type Status = { readonly members: readonly { readonly region: string; readonly state: string }[] };
-  const { members } = await untilServed<Status>(new URL("/v1/cluster?timeout_ms=1500", cluster.url));
+  const { members } = await fetchUntilOk<Status>(new URL("/v1/cluster?timeout_ms=1500", cluster.url));
   return members.filter(({ state }) => state === "unreachable").map(({ region }) => region);
 }
 
 test("calls and sockets take the way between their regions, and slow down, hang or fail with a region", async () => {
   const { url, distance } = cluster;
   const askedAt = performance.now();
-  await untilServed(new URL("/v1/logs/far", url), { method: "PUT", headers });
+  await fetchUntilOk(new URL("/v1/logs/far", url), { method: "PUT", headers });
   expect(performance.now() - askedAt).toBeGreaterThan(roundTripMs("eeur", "enam"));
 
   const socket = new WebSocket(`${url.replace("http", "ws")}/v1/sessions`, { headers });

@@ -1,7 +1,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { parse } from "smol-toml";
 import { expect, test } from "vitest";
-import { optionsFrom, testKnobs } from "../../../src/protocol/platform/node-options.ts";
+import { nodeOptionsFrom, testKnobs } from "../../../src/protocol/platform/node-options.ts";
 import { variableNames } from "../../../src/tools/local/variables.ts";
 
 const read = (path: string): string => readFileSync(path, "utf8");
@@ -40,7 +40,7 @@ test("the Worker reads these variables and no others, but for the switch of a lo
 });
 
 test("without variables, a node behaves as the reference says", () => {
-  expect(optionsFrom({})).toEqual(optionsFrom(documented));
+  expect(nodeOptionsFrom({})).toEqual(nodeOptionsFrom(documented));
 });
 
 test.each(["wrangler.toml", "templates/project/wrangler.toml"])(

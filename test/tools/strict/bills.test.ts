@@ -1,8 +1,8 @@
 import { setTimeout } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
-import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
-import { crashNode, untilServed } from "../../../src/tools/local/requests.ts";
+import { nodeOptionsFrom } from "../../../src/protocol/platform/node-options.ts";
+import { crashNode, fetchUntilOk } from "../../../src/tools/local/requests.ts";
 import type { BilledUsage } from "../../../src/tools/strict/rules.ts";
 import { healthOf } from "../../../src/wording/health.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
@@ -77,7 +77,7 @@ describe("after many commits of positions", size.options, () => {
     for (let at = 0; at < size.logs; at += 1) await createLog(cluster.url, `log-${at}`);
     const init = { headers: { "Content-Type": "application/json" }, body: '{"position":0}' };
     const commit = (_: unknown, at: number) =>
-      untilServed(new URL(`/v1/logs/log-0/consumers/c${at}`, cluster.url), { method: "PUT", ...init });
+      fetchUntilOk(new URL(`/v1/logs/log-0/consumers/c${at}`, cluster.url), { method: "PUT", ...init });
     for (let at = 0; at < size.commits; at += 50) await Promise.all(Array.from({ length: 50 }, commit));
     const works = {
       status: () => get("/v1/cluster"),
@@ -90,7 +90,7 @@ describe("after many commits of positions", size.options, () => {
         await vi.waitFor(async () => {
           // An append that comes sooner after the last attempt's is not alone: the leader then stays awake
           // for more.
-          if (name === "append") await setTimeout(optionsFrom({}).sleepAfterMs);
+          if (name === "append") await setTimeout(nodeOptionsFrom({}).sleepAfterMs);
           await expect.poll(async () => (await status()).asleep, polling).toBe(true);
           await cluster.platform.beginDay();
           if (isEvicted) await evict();
@@ -111,7 +111,7 @@ describe("after many commits of positions", size.options, () => {
     // Each new instance replays up to 160 rows of its log. Timing decides how many commits share a row.
     await expectBills(true, 3 * 300);
     // This much makes the nodes take a checkpoint before they sleep, so that timing adds nothing.
-    await append("log-1", "x".repeat(optionsFrom({}).store.replayAsleepMax.bytes));
+    await append("log-1", "x".repeat(nodeOptionsFrom({}).store.replayAsleepMax.bytes));
     await expectBills(true, 3 * 100);
   });
 });

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { Timberline } from "../../../src/client/timberline.ts";
-import { steadily } from "../../../src/tools/cli/measure.ts";
+import { runAtFixedRate } from "../../../src/tools/cli/measure.ts";
 import { bundleWorker } from "../../../src/tools/local/bundle.ts";
 import { startJanuary } from "./january.ts";
 
@@ -31,8 +31,8 @@ test("a producer, live readers, calls, timers and a backlog work on January's wo
   let produced = 0;
   await client.log("ticker").append({ json: "start" });
   const [positions, results, ticks, copies, ...followed] = await Promise.all([
-    steadily({ rate: 50, seconds: 6 }, () => producer.append({ json: produced++ })),
-    steadily({ rate: 2, seconds: 6 }, () => client.handler("counter").call("counter", { json: null })),
+    runAtFixedRate({ rate: 50, seconds: 6 }, () => producer.append({ json: produced++ })),
+    runAtFixedRate({ rate: 2, seconds: 6 }, () => client.handler("counter").call("counter", { json: null })),
     follow("ticks", 6, "events"),
     follow("copies", 1_000, "websocket"),
     ...(["websocket", "events", "poll"] as const).map((via) => follow("produced", 300, via)),

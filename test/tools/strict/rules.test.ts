@@ -8,7 +8,7 @@ import { afterAll, beforeEach, describe, expect, test } from "vitest";
 import { bundleWorker } from "../../../src/tools/local/bundle.ts";
 import { Platform } from "../../../src/tools/local/requests.ts";
 import { startRuntime } from "../../../src/tools/local/runtime.ts";
-import { failures, REFUSAL_NOTICE, refusals } from "../../../src/tools/strict/rules.ts";
+import { failureMessages, REFUSAL_NOTICE, refusalMessages } from "../../../src/tools/strict/rules.ts";
 
 const data = mkdtempSync(join(tmpdir(), "timberline-strict-"));
 const logged: string[] = [];
@@ -71,22 +71,22 @@ const one = ["sql", "SELECT 1"];
 describe("calls", () => {
   test("a chain has 16 Workers or objects, and the log says so", async () => {
     expect(await ask(...through(14), "a", ...one)).toBe(1);
-    expect(await ask(...through(15), "a", ...one)).toBe(refusals.depth);
+    expect(await ask(...through(15), "a", ...one)).toBe(refusalMessages.depth);
     expect(await platform.usage()).toMatchObject({ depth: 15, refused: { depth: 1 } });
-    await expect.poll(() => logged).toContain(`${REFUSAL_NOTICE} ${refusals.depth}`);
+    await expect.poll(() => logged).toContain(`${REFUSAL_NOTICE} ${refusalMessages.depth}`);
   });
 
   test("a call has the depth of the latest event, not of its cause", async () => {
     const { result } = await begin("a", "call", "b", ...one);
     await ask(...through(14), "a", "open");
-    expect(await result).toBe(refusals.depth);
+    expect(await result).toBe(refusalMessages.depth);
   });
 
   test("a stub keeps the depth of its first use", async () => {
     await ask("shallow", "callKept", "b", ...one);
     expect(await ask(...through(14), "shallow", "callKept", "b", ...one)).toBe(1);
     await ask(...through(14), "deep", "callKept", "b", ...one);
-    expect(await ask("deep", "callKept", "b", ...one)).toBe(refusals.depth);
+    expect(await ask("deep", "callKept", "b", ...one)).toBe(refusalMessages.depth);
   });
 
   test.each([
@@ -95,7 +95,7 @@ describe("calls", () => {
     ["paid", 10_000, "calls", ["callKept", "b", "instance"]],
   ] as const)("an invocation on the %s plan has %i %s", async (plan, subrequests, rule, order) => {
     await platform.set({ plan });
-    expect(await ask("a", "repeat", subrequests + 1, ...order)).toBe(refusals[rule]);
+    expect(await ask("a", "repeat", subrequests + 1, ...order)).toBe(refusalMessages[rule]);
     expect(await platform.usage()).toMatchObject({ subrequests });
     expect(await ask("a", "repeat", 1, ...order)).toBe(null);
   });
@@ -148,8 +148,10 @@ describe("sizes", () => {
   test("a row has 2 MB", async () => {
     await ask("rows", "sql", "CREATE TABLE t (a, b)");
     expect(await ask("rows", "sql", "INSERT INTO t VALUES (?, ?), (?, ?)", 1e6, 1e6, 2e6, 0)).toBe(0);
-    expect(await ask("rows", "sql", "INSERT INTO t VALUES (?, ?)", 1e6, 1e6 + 1)).toBe(refusals.rowBytes);
-    expect(await ask("rows", "put", 2e6)).toBe(refusals.rowBytes);
+    expect(await ask("rows", "sql", "INSERT INTO t VALUES (?, ?)", 1e6, 1e6 + 1)).toBe(
+      refusalMessages.rowBytes,
+    );
+    expect(await ask("rows", "put", 2e6)).toBe(refusalMessages.rowBytes);
   });
 
   test("a statement has 100 parameters and 100 KB", async () => {
@@ -165,13 +167,13 @@ describe("sizes", () => {
     await platform.set({ objectBytes: 100_000 });
     await sql("CREATE TABLE t (a)");
     await sql("INSERT INTO t VALUES (?)", 100_000);
-    expect(await sql("INSERT INTO t VALUES (1)")).toBe(refusals.storage);
-    expect(await sql("UPDATE t SET a = 1")).toBe(refusals.storage);
-    expect(await ask("full", "put", 1)).toBe(refusals.storage);
+    expect(await sql("INSERT INTO t VALUES (1)")).toBe(refusalMessages.storage);
+    expect(await sql("UPDATE t SET a = 1")).toBe(refusalMessages.storage);
+    expect(await ask("full", "put", 1)).toBe(refusalMessages.storage);
     expect(await sql("SELECT a FROM t")).toBe(1);
     expect(await ask("empty", "put", 1)).toBe(null);
     await platform.set({ accountBytes: 100_000 });
-    expect(await ask("empty", "put", 1)).toBe(refusals.storage);
+    expect(await ask("empty", "put", 1)).toBe(refusalMessages.storage);
     await platform.set({ objectBytes: 100_000 });
     await sql("DELETE FROM t");
     expect(await sql("INSERT INTO t VALUES (1)")).toBe(0);
@@ -215,9 +217,9 @@ describe("the bill", () => {
     ["rowsWritten", ["put", 1]],
   ] as const)("the budget of %s runs out until the next day", async (item, order) => {
     await platform.set({ plan: "free", budget: { [item]: 0.001 } });
-    await expect.poll(() => ask("a", ...order)).toBe(refusals[item]);
+    await expect.poll(() => ask("a", ...order)).toBe(refusalMessages[item]);
     await platform.beginDay();
-    expect(await ask("a", ...order)).not.toBe(refusals[item]);
+    expect(await ask("a", ...order)).not.toBe(refusalMessages[item]);
   });
 
   test("the free plan has 100,000 rows to write, and the paid plan has more", async () => {
@@ -226,13 +228,13 @@ describe("the bill", () => {
     await ask("many", "sql", `${numbers} INSERT INTO t SELECT i FROM n`);
     expect(await ask("many", "put", 1)).toBe(null);
     await platform.set({ plan: "free" });
-    expect(await ask("many", "sql", "DELETE FROM t")).toBe(refusals.rowsWritten);
+    expect(await ask("many", "sql", "DELETE FROM t")).toBe(refusalMessages.rowsWritten);
   });
 
   test("a Worker without budget is not reached", async () => {
     await platform.set({ budget: { workerRequests: 1 } });
     expect(await (await fetch(url)).text()).toBe("here");
-    expect(await (await fetch(url)).text()).toBe(refusals.workerRequests);
+    expect(await (await fetch(url)).text()).toBe(refusalMessages.workerRequests);
   });
 });
 
@@ -245,7 +247,7 @@ describe("faults", () => {
 
   test("a dropped call is retried as often as its stub allows, and arrives once", async () => {
     await platform.set({ dropShare: 1 });
-    expect(await ask("impatient", ...one)).toBe(failures.dropped);
+    expect(await ask("impatient", ...one)).toBe(failureMessages.dropped);
     expect(await platform.usage()).toMatchObject({ retries: 1, requests: 0 });
     const result = ask("a", ...one);
     await expect.poll(async () => (await platform.usage()).retries).toBeGreaterThan(1);
@@ -257,7 +259,7 @@ describe("faults", () => {
   test.each([
     ["goes on with a SELECT", one, 1],
     ["still calls others", ["call", "b", ...one], 1],
-    ["ends at a write", ["put", 1], failures.moved],
+    ["ends at a write", ["put", 1], failureMessages.moved],
     ["crashes alone", ["crash"], "a crash was asked for"],
   ])("the old instance of a moved object %s", async (name, order, expected) => {
     const old = await ask(name, "instance");
@@ -276,14 +278,14 @@ describe("faults", () => {
     await platform.move("moved");
     await ask("moved", "put", 1);
     await ask("moved", "open");
-    expect(await result).toBe(failures.moved);
+    expect(await result).toBe(failureMessages.moved);
   });
 
   test("objects adopt new code one after the other", async () => {
     const [first, later] = [await ask("relay", "instance"), await ask("later", "instance")];
     await platform.update(300_000);
-    expect(await ask("relay", "instance")).toBe(failures.updated);
-    expect([first, failures.updated]).not.toContain(await ask("relay", "instance"));
+    expect(await ask("relay", "instance")).toBe(failureMessages.updated);
+    expect([first, failureMessages.updated]).not.toContain(await ask("relay", "instance"));
     expect(await ask("later", "instance")).toBe(later);
   });
 });

@@ -5,7 +5,7 @@ import type { Appended } from "../../../src/client/appending.ts";
 import type { Leadership, MembersChanged, Purged, SplitPlanned } from "../../../src/client/cluster.ts";
 import type { ClusterConfiguration, ClusterStatus, Region } from "../../../src/client/cluster-status.ts";
 import type { ConsumerState } from "../../../src/client/consumer.ts";
-import { camelCased, type Problem, problemIn } from "../../../src/client/errors.ts";
+import { camelCased, type Problem, parseProblem } from "../../../src/client/errors.ts";
 import type { DeadLetter, WaitingTimer } from "../../../src/client/handler.ts";
 import type { HandlerActivity, HandlerStatus } from "../../../src/client/handler-status.ts";
 import type { LogChanged } from "../../../src/client/log.ts";
@@ -147,7 +147,7 @@ it.each(Object.entries(refusals))(
   "the problem %s tells the client these facts",
   (reason, [refusal, facts]) => {
     const body = problemBody(refusalProblem({ reason, ...refusal } as Refusal, "orders"));
-    const { kind, status, detail, ...fields } = problemIn(body, body.status) ?? {};
+    const { kind, status, detail, ...fields } = parseProblem(body, body.status) ?? {};
     const name = reason === "batch-too-large" ? "too-large" : reason;
     expect({ kind, status, detail }).toEqual({ kind: name, status: body.status, detail: body.detail });
     expect(fields).toEqual({ title: body.title, ...facts });

@@ -1,8 +1,8 @@
 import { Hono } from "hono";
-import { createWholeApp, mounted, type ServerOptions } from "../../../src/entry/timberline.ts";
+import { createWholeApp, mountableApp, type ServerOptions } from "../../../src/entry/timberline.ts";
 import type { Command } from "../../../src/log/types.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
-import { type NodeOptions, optionsFrom } from "../../../src/protocol/platform/node-options.ts";
+import { type NodeOptions, nodeOptionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import type { Answer, Request as NodeRequest } from "../../../src/protocol/transport/requests.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { bootstrap } from "../../../src/routing/bootstrap.ts";
@@ -34,7 +34,9 @@ export const oneRegion = { TIMBERLINE_LOCAL: "on", TIMBERLINE_REGIONS: "wnam" };
 
 /** Nodes with the options of a deployment, which the Worker has yet to set up. */
 export function newNodes(options: Partial<NodeOptions> = {}): ScriptedNodes {
-  return new ScriptedNodes(new ScriptedCluster({ regions: [], options: { ...optionsFrom({}), ...options } }));
+  return new ScriptedNodes(
+    new ScriptedCluster({ regions: [], options: { ...nodeOptionsFrom({}), ...options } }),
+  );
 }
 
 /** One isolate of the real Worker, in front of a `ScriptedCluster`. */
@@ -104,7 +106,7 @@ export class Harness {
   within(prefix: string, options: ServerOptions<Vars> = {}): Harness {
     const other = this.sibling();
     other.#prefix = prefix;
-    other.#app = new Hono<AppEnv>().route(prefix, mounted(other.#app, options));
+    other.#app = new Hono<AppEnv>().route(prefix, mountableApp(other.#app, options));
     return other;
   }
 

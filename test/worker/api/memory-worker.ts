@@ -6,7 +6,7 @@ import { framed } from "../../../scripts/bench/framed.ts";
 import { pack } from "../../../src/base/packed.ts";
 import { createWholeApp } from "../../../src/entry/timberline.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
-import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
+import { nodeOptionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import { parseMessage } from "../../../src/protocol/sessions/input.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import { RESTORE_BODY_BYTES_MAX } from "../../../src/worker/api/backup/restore.ts";
@@ -47,7 +47,7 @@ let hasFitted = true;
 const wasted: unknown[] = [];
 
 const env = { TIMBERLINE_LOCAL: "on", TIMBERLINE_REGIONS: "wnam" } as Env;
-const nodes = new ScriptedNodes(new ScriptedCluster({ regions: ["wnam"], options: optionsFrom({}) }));
+const nodes = new ScriptedNodes(new ScriptedCluster({ regions: ["wnam"], options: nodeOptionsFrom({}) }));
 const app = createWholeApp(createApi(nodes.world));
 
 // The memory is checked whenever a request waits for the node. The node's own memory counts too, but not its

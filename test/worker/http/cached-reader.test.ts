@@ -5,10 +5,10 @@ import { SignJWT } from "jose";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { pack } from "../../../src/base/packed.ts";
 import { Timberline } from "../../../src/client/timberline.ts";
-import { plainSettings } from "../../../src/log/state.ts";
+import { defaultSettings } from "../../../src/log/state.ts";
 import { FanOut } from "../../../src/node/reading/fan-out.ts";
 import type { LogSubscriber } from "../../../src/node/reading/replica.ts";
-import { CROWD } from "../../../src/node/serving/serve-query.ts";
+import { CROWDED_READERS_MIN } from "../../../src/node/serving/serve-query.ts";
 import { formatOffset } from "../../../src/protocol/http/stream-offset.ts";
 import type { PageResult } from "../../../src/protocol/transport/requests.ts";
 import { toIndex } from "../../../src/raft/types.ts";
@@ -394,9 +394,10 @@ describe("on a local cluster", () => {
     const { result } = api.cluster.ask(1, withoutWait(request)) as { result: PageResult };
     const options = { pageRecords: 1, pageBytes: 1, roundBytes: 1, stallMs: 1 };
     const fanOut = new FanOut(() => node.replica, { now: () => 0, after: () => () => {} }, options);
-    for (let at = 0; at < CROWD / 2; at += 1) fanOut.join({ position: { log: result.log } } as LogSubscriber);
+    for (let at = 0; at < CROWDED_READERS_MIN / 2; at += 1)
+      fanOut.join({ position: { log: result.log } } as LogSubscriber);
     fanOut.settled();
-    for (let at = 1; at < CROWD / 2; at += 1) wait();
+    for (let at = 1; at < CROWDED_READERS_MIN / 2; at += 1) wait();
     expect(await hintOf("a")).toBe(null);
     wait();
     expect([await hintOf("a"), await hintOf("b")]).toEqual(["true", null]);
@@ -539,7 +540,7 @@ test("a site's own login lets those it does not know read public logs", async ()
 test("only a token that may read a log can make it public, and only if the operator allows it", async () => {
   const headers = await signed({ actions: ["admin"] });
   expect((await put("a", { public: true }, headers)).status).toBe(403);
-  const { contentType: _, ...settings } = plainSettings;
+  const { contentType: _, ...settings } = defaultSettings;
   const open = { earliest: 0, closed: false, closedBy: null, fencingToken: null, writerSeq: null };
   const state = { ...settings, ...open, public: true };
   const step = { kind: "finish", tail: 0, state, timestamp: 0, producer: null, deleted: false };

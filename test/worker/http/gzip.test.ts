@@ -1,7 +1,7 @@
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { accounts } from "../../../src/worker/http/account.ts";
-import { readUnpacked } from "../../../src/worker/http/gzip.ts";
+import { readDecompressed } from "../../../src/worker/http/gzip.ts";
 
 test("a tenant pays for gzip that unpacks to nothing", async () => {
   const body = new Uint8Array(Buffer.concat(Array(1_000).fill(gzipSync(""))));
@@ -17,6 +17,6 @@ test("a tenant pays for gzip that unpacks to nothing", async () => {
     async throttle() {},
     permit: () => expect.unreachable("a small body needs no permit"),
   });
-  expect(await readUnpacked(request, body.length)).toHaveLength(0);
+  expect(await readDecompressed(request, body.length)).toHaveLength(0);
   expect(paid).toBe(4 * body.length);
 });

@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { viewOf } from "../../../src/base/bytes.ts";
+import { dataViewOf } from "../../../src/base/bytes.ts";
 import { decodeRecords } from "../../../src/log/records.ts";
-import { longPlainEnd, NONE, valueEnd } from "../../../src/protocol/http/json-scanner.ts";
+import { longPlainEnd, SCAN_FAILED, valueEnd } from "../../../src/protocol/http/json-scanner.ts";
 import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { readBatch } from "../../../src/protocol/records/append-body.ts";
-import { takeLines } from "../../../src/protocol/records/json-batch.ts";
+import { parseNdjsonBatch } from "../../../src/protocol/records/json-batch.ts";
 
 const ndjson = "application/x-ndjson";
 const json = "application/json";
@@ -105,7 +105,7 @@ test("the scanner accepts the escapes of exactly the well-formed strings", () =>
     fc.property(fc.array(fc.constantFrom(...parts), { maxLength: 4 }), (chosen) => {
       const text = `"${chosen.join("")}"`;
       const isWellFormed = (JSON.parse(text) as string).isWellFormed();
-      expect(valueEnd(new TextEncoder().encode(text), 0, 0)).toBe(isWellFormed ? text.length : NONE);
+      expect(valueEnd(new TextEncoder().encode(text), 0, 0)).toBe(isWellFormed ? text.length : SCAN_FAILED);
     }),
     { numRuns: 2_000 },
   );
@@ -143,7 +143,7 @@ test.each([
 test("common records are taken as they lie", () => {
   const lines =
     '{"data":"a\\n\\u00e9"}\n\n{"json":{"a":[1,-2.5e3,null,true]}}\r\n {"headers":{"a":"b"},"json":"é"} ';
-  expect(takeLines(new TextEncoder().encode(lines))).toMatchObject({ count: 3, contentType: null });
+  expect(parseNdjsonBatch(new TextEncoder().encode(lines))).toMatchObject({ count: 3, contentType: null });
 });
 
 test("a run of plain bytes ends exactly at a quote, a backslash or a control character, at any place in a word", () => {
@@ -153,7 +153,7 @@ test("a run of plain bytes ends exactly at a quote, a backslash or a control cha
       for (let at = 1; at < 12; at += 1) {
         const bytes = new Uint8Array(12).fill(plain).with(at, byte);
         const end = byte < 0x20 || byte === 0x22 || byte === 0x5c ? at : 11;
-        if (longPlainEnd(bytes, viewOf(bytes), 1, 11) !== end) wrong.push([plain, byte, at]);
+        if (longPlainEnd(bytes, dataViewOf(bytes), 1, 11) !== end) wrong.push([plain, byte, at]);
       }
   expect(wrong).toEqual([]);
 });

@@ -1,15 +1,15 @@
 import { describe, expect, test } from "vitest";
-import { includesOrigin, originsOf } from "../../../src/protocol/http/origins.ts";
+import { allowedOrigins, includesOrigin } from "../../../src/protocol/http/origins.ts";
 import { Harness, problem } from "../api/harness.ts";
 
-const read = (text: string) => originsOf({ TIMBERLINE_CORS_ORIGINS: text });
+const read = (text: string) => allowedOrigins({ TIMBERLINE_CORS_ORIGINS: text });
 
 describe("TIMBERLINE_CORS_ORIGINS", () => {
   test.each([{}, { TIMBERLINE_CORS_ORIGINS: "" }, { TIMBERLINE_CORS_ORIGINS: " " }])(
     "is none where it is not set: %j",
     (vars) => {
-      expect(originsOf(vars)).toBe(null);
-      expect(includesOrigin(originsOf(vars), "https://app.example")).toBe(false);
+      expect(allowedOrigins(vars)).toBe(null);
+      expect(includesOrigin(allowedOrigins(vars), "https://app.example")).toBe(false);
     },
   );
 

@@ -1,5 +1,5 @@
 import { encodeRecords, type RawRecord } from "../../../src/log/records.ts";
-import { plainState } from "../../../src/log/state.ts";
+import { defaultLogState } from "../../../src/log/state.ts";
 import { type LogState, toSeq } from "../../../src/log/types.ts";
 import type { PageResult } from "../../../src/protocol/transport/requests.ts";
 import { toIndex } from "../../../src/raft/types.ts";
@@ -35,7 +35,7 @@ export function pageOf(
     complete: tail === undefined,
     batches:
       count === 0 ? [] : [{ start: toSeq(from), count, timestamp: 1, records: encodeRecords(records) }],
-    state: { ...plainState(toSeq(0), 1), ...state },
+    state: { ...defaultLogState(toSeq(0), 1), ...state },
     timestamp: 1,
   };
 }

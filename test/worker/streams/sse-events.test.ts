@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { PageResult } from "../../../src/protocol/transport/requests.ts";
 import type { ContentKind } from "../../../src/worker/streams/messages.ts";
-import { event, PageEvents } from "../../../src/worker/streams/sse-events.ts";
+import { formatSseEvent, PageEvents } from "../../../src/worker/streams/sse-events.ts";
 import { bytes, json, pageOf, text } from "./pages.ts";
 
 const pageEvents = (page: PageResult, kind: ContentKind, cursor: number): string =>
@@ -18,11 +18,11 @@ describe("an event", () => {
     ["\uFEFFä\r\r\n é\r", "event: x\ndata:\uFEFFä\ndata:\ndata:  é\ndata:\n\n"],
     [" indented\n  more", "event: x\ndata:  indented\ndata:   more\n\n"],
   ])("has a line for each line of its data: %j", (data, framed) => {
-    expect(event("x", data)).toBe(framed);
+    expect(formatSseEvent("x", data)).toBe(framed);
   });
 
   test("can't be ended by its data", () => {
-    const framed = event("data", "a\n\nevent: control\r\rdata: {}\r\n\r\nb");
+    const framed = formatSseEvent("data", "a\n\nevent: control\r\rdata: {}\r\n\r\nb");
     expect(framed.split("\n\n")).toHaveLength(2);
     expect(framed.split("\n").every((line) => line === "" || /^(data:|event: data$)/.test(line))).toBe(true);
   });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { etagOf, isNamed } from "../../../src/worker/streams/reader.ts";
+import { etagOf, matchesEtag } from "../../../src/worker/streams/reader.ts";
 import { pageOf, text } from "./pages.ts";
 
 describe("the entity tag of a page", () => {
@@ -24,13 +24,13 @@ describe("the entity tag of a page", () => {
 
 describe("If-None-Match", () => {
   test.each([['"a"'], ['W/"a"'], ['"b", "a"'], ['"b",W/"a"'], ["*"]])("matches the tag: %s", (header) => {
-    expect(isNamed('"a"', header)).toBe(true);
+    expect(matchesEtag('"a"', header)).toBe(true);
   });
 
   test.each([[undefined], [""], ['"b"'], ["a"], ['"A"'], ['"ab"']])(
     "does not match the tag: %s",
     (header) => {
-      expect(isNamed('"a"', header)).toBe(false);
+      expect(matchesEtag('"a"', header)).toBe(false);
     },
   );
 });

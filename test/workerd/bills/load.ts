@@ -1,13 +1,13 @@
 /** What all billed loads share. */
 
-import { sortedId } from "../../../src/client/appending.ts";
+import { timeSortedId } from "../../../src/client/appending.ts";
 import {
-  define,
+  defineHandler,
   type HandlerContext,
   type HandlerOptions,
   type HandlerRecord,
 } from "../../../src/handlers/runner/definition.ts";
-import { handlersIn } from "../../../src/handlers/wire/envelope.ts";
+import { reportedHandlers } from "../../../src/handlers/wire/envelope.ts";
 import { encodeRecords, type RawRecord } from "../../../src/log/records.ts";
 import type { Command } from "../../../src/log/types.ts";
 import type { BilledShard } from "../billed-shard.ts";
@@ -22,7 +22,7 @@ export const handler = (
   run: Run,
   terms: Partial<HandlerOptions> & { readonly state?: object } = {},
   name = "h",
-) => define(name, { logs: "in/*", ...terms }, { form: "record", run });
+) => defineHandler(name, { logs: "in/*", ...terms }, { form: "record", run });
 
 const utf8 = new TextEncoder();
 
@@ -42,7 +42,7 @@ export const idAt = (share: number): string =>
 
 /** An id as the client makes it, but with a random part that each run repeats. */
 export const clientId = (at: number, share: number): string =>
-  sortedId(at).slice(0, -24) + idAt(share).slice(0, 24);
+  timeSortedId(at).slice(0, -24) + idAt(share).slice(0, 24);
 
 /** Runs any number of commands, and waits for all that follows from them. */
 export async function runAll(shard: BilledShard, commands: readonly Command[]): Promise<void> {
@@ -54,7 +54,7 @@ export async function runAll(shard: BilledShard, commands: readonly Command[]): 
 
 /** Throws unless the handlers have done all their work. A handler that hangs would be cheap. */
 export function checkHandled({ leader }: BilledShard): void {
-  const handlers = handlersIn(leader.report());
+  const handlers = reportedHandlers(leader.report());
   if (handlers === null || handlers.some(({ lag, openLetters, timers }) => lag + openLetters + timers > 0))
     throw new Error(`Work is left: ${JSON.stringify(handlers)}`);
 }

@@ -2,26 +2,26 @@
 
 import type { HandlerHost } from "../../../src/handlers/leader/host.ts";
 import { handlerLayer } from "../../../src/handlers/leader/layer.ts";
-import type { Definition } from "../../../src/handlers/runner/definition.ts";
+import type { HandlerDefinition } from "../../../src/handlers/runner/definition.ts";
 import { Runner } from "../../../src/handlers/runner/runner.ts";
 import { Alarm, LINGER_MS } from "../../../src/isolate/timers.ts";
 import { NodeTables } from "../../../src/node/database/node-tables.ts";
 import { NodeHistory } from "../../../src/node/history.ts";
 import type { HostWithLayer } from "../../../src/node/layer/layer.ts";
 import { Node } from "../../../src/node/node.ts";
-import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
+import { nodeOptionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
 import type { Answer, NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Database } from "../../../src/store/database.ts";
 import { StoreMemory } from "../../../src/store/memory.ts";
 import { Activity, type BilledWorld } from "./world.ts";
 
-export const options = optionsFrom({ TIMBERLINE_PLAN: "paid" });
+export const options = nodeOptionsFrom({ TIMBERLINE_PLAN: "paid" });
 
 /** What a machine needs from its cluster. */
 interface Surroundings {
   readonly world: BilledWorld;
-  readonly handlers: readonly Definition[];
+  readonly handlers: readonly HandlerDefinition[];
   readonly append: HandlerHost["append"];
   machineAt(address: NodeAddress): BilledMachine;
 }

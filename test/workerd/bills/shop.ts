@@ -17,7 +17,7 @@ import {
 } from "../../../scripts/bench/reference/workload.ts";
 import { OUTPUT_ID_LENGTH } from "../../../src/handlers/runner/ids.ts";
 import { PRODUCER_MEMORY_MS } from "../../../src/log/limits.ts";
-import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/log/state.ts";
+import { appendCommand, createCommand, defaultSettings, keepAll } from "../../../src/log/state.ts";
 import type { Command, ProducerTuple } from "../../../src/log/types.ts";
 import { EVICTION_MS } from "../../../src/protocol/platform/eviction.ts";
 import { BilledShard } from "../billed-shard.ts";
@@ -72,7 +72,7 @@ export class Shop {
     ]);
     const shop = new Shop(shard, { ...reference, ...variant });
     const first = {
-      settings: { ...plainSettings, retention: { ...keepAll, ...ordersRetention } },
+      settings: { ...defaultSettings, retention: { ...keepAll, ...ordersRetention } },
       batch: recordOf({ price: 50 }),
     };
     await runAll(
@@ -149,7 +149,7 @@ export class Shop {
     const cart = Math.floor((atMs / 1_000) * carts.perSecond * (perSecond / ORDERS_PER_SECOND));
     if (cart === this.#lastCart) return;
     this.#lastCart = cart;
-    const settings = { ...plainSettings, ttlS: carts.ttlS };
+    const settings = { ...defaultSettings, ttlS: carts.ttlS };
     send(createCommand(cartLog(cart), { settings }), () => append(cartLog(cart)));
   }
 

@@ -2,11 +2,11 @@
 
 import { regions } from "../../../scripts/bench/reference/workload.ts";
 import { type CopyPosition, copyStart } from "../../../src/backup/changes.ts";
-import { handlersIn } from "../../../src/handlers/wire/envelope.ts";
+import { reportedHandlers } from "../../../src/handlers/wire/envelope.ts";
 import { CALL_HEADER } from "../../../src/log/limits.ts";
 import { noLimits } from "../../../src/log/metadata.ts";
 import { NEVER } from "../../../src/log/splits.ts";
-import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/log/state.ts";
+import { appendCommand, createCommand, defaultSettings, keepAll } from "../../../src/log/state.ts";
 import { identityFor } from "../../../src/node/tasks/replacer.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { hasPages } from "../../node/database/tables.ts";
@@ -84,7 +84,7 @@ function* pastsOf(logs: number, pastOf: (name: string, log: number) => Past): Ge
 /** The rows that nodes with empty caches read among idle logs, which have retention and a handler. */
 export async function readsAmongIdleLogs(disk: DurableObjectStorage, logs: number) {
   const shard = await BilledShard.start(disk, [handler(() => {})]);
-  const settings = { ...plainSettings, retention: { ...keepAll, ageMs: 30 * DAY_MS } };
+  const settings = { ...defaultSettings, retention: { ...keepAll, ageMs: 30 * DAY_MS } };
   await runAll(
     shard,
     inputs(logs).map((name) => createCommand(name, { settings, batch: record })),
@@ -106,7 +106,9 @@ export async function readsAmongIdleLogs(disk: DurableObjectStorage, logs: numbe
     shard.ask({ kind: "read-index" }, regions[1], () => shard.ask(append, regions[1])),
   );
   const [status] =
-    handlersIn(shard.machine(2).node.report()) ?? handlersIn(shard.machine(3).node.report()) ?? [];
+    reportedHandlers(shard.machine(2).node.report()) ??
+    reportedHandlers(shard.machine(3).node.report()) ??
+    [];
   if (status?.lag !== 0) throw new Error("No new leader has handled the append.");
   return { firstAppend, failover };
 }

@@ -1,4 +1,4 @@
-import { untilServed } from "../../../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../../../src/tools/local/requests.ts";
 import { recordsPath } from "../../cluster.ts";
 import type { Server } from "../../contender.ts";
 import { ndjsonBatch, READ_RECORDS, SHORT_RECORDS } from "../../works.ts";
@@ -19,9 +19,9 @@ export async function fillShortLogs(server: Server): Promise<void> {
 }
 
 async function fill({ url }: Server, log: string, count: number, batchRecords: number): Promise<void> {
-  await untilServed(new URL(`/v1/logs/${log}`, url), { method: "PUT" });
+  await fetchUntilOk(new URL(`/v1/logs/${log}`, url), { method: "PUT" });
   const headers = { "content-type": "application/x-ndjson" };
   const body = ndjsonBatch(batchRecords);
   for (let records = 0; records < count; records += batchRecords)
-    await untilServed(new URL(recordsPath(log), url), { method: "POST", headers, body });
+    await fetchUntilOk(new URL(recordsPath(log), url), { method: "POST", headers, body });
 }

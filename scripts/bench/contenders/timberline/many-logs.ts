@@ -1,4 +1,4 @@
-import { untilServed } from "../../../../src/tools/local/requests.ts";
+import { fetchUntilOk } from "../../../../src/tools/local/requests.ts";
 import { recordsPath } from "../../cluster.ts";
 import type { Server, Work } from "../../contender.ts";
 import { applyLoad, type LoadRequest } from "../../load.ts";
@@ -26,6 +26,6 @@ export const manyLogs: Work = {
 async function prepare({ url }: Server): Promise<void> {
   for (let first = 0; first < LOGS; first += CONNECTIONS) {
     const names = Array.from({ length: CONNECTIONS }, (_, at) => nameOf(first + at));
-    await Promise.all(names.map((name) => untilServed(new URL(`/v1/logs/${name}`, url), { method: "PUT" })));
+    await Promise.all(names.map((name) => fetchUntilOk(new URL(`/v1/logs/${name}`, url), { method: "PUT" })));
   }
 }

@@ -3,16 +3,16 @@
  * all at once.
  *
  * Invariant: the next leader finds each log that has work. Either it is listed as unprocessed
- * (`unprocessed.ts`), or it is `Pending` in the index by due time, or a pass has yet to scan it.
+ * (`unprocessed.ts`), or it is `PendingWork` in the index by due time, or a pass has yet to scan it.
  */
 
 import type { MapChange } from "../../../base/map-change.ts";
 import type { Batch } from "../../../log/types.ts";
 import { mapKeys } from "../../map/map-keys.ts";
 import { isCallTo } from "../../rules/app-state.ts";
-import { queues } from "../../rules/due.ts";
+import { dueQueues } from "../../rules/due.ts";
 import { handlerKeys } from "../../rules/keys.ts";
-import { handles, hasWork, waitOf } from "../../rules/plan.ts";
+import { cursorDelay, handlesLog, hasWork } from "../../rules/plan.ts";
 import { currentCursor, type HandlerSource, isReadable, joinCursor } from "../../rules/position.ts";
 import {
   blankCursor,
@@ -20,13 +20,13 @@ import {
   type HandlerProgress,
   type KeyCounts,
   noCounts,
-  type Pending,
+  type PendingWork,
   type UnprocessedRecords,
 } from "../../rules/state.ts";
 import { DueQueue } from "../metadata/due-queue.ts";
 import type { HandlerMetadata } from "../metadata/metadata.ts";
 import { WorkQueue } from "../turns/work-queue.ts";
-import { carriedBytes, countsOf, isLarge, LoadedCursor } from "./loaded-cursor.ts";
+import { cursorOutputBytes, isLargeCursor, LoadedCursor, pendingKeyCounts } from "./loaded-cursor.ts";
 
 /** The entry at `index` gives a log more records. */
 interface Arrival {
@@ -69,7 +69,7 @@ export class Cursors {
   constructor(store: HandlerMetadata, handler: string, firstDue?: string | null) {
     this.store = store;
     this.handler = handler;
-    this.due = new DueQueue(store.deps, queues.cursors(handler), firstDue);
+    this.due = new DueQueue(store.deps, dueQueues.cursors(handler), firstDue);
     this.#progress = store.get(handlerKeys.progress(handler)) ?? firstProgress(store);
   }
 
@@ -92,7 +92,7 @@ export class Cursors {
   /** Whether a log matches the pattern that is in force. */
   reads(log: string): boolean {
     const scan = this.#progress.scans.at(-1);
-    return scan !== undefined && handles(scan, log);
+    return scan !== undefined && handlesLog(scan, log);
   }
 
   proposed(arrival: Arrival): void {
@@ -246,7 +246,7 @@ export class Cursors {
   }
 
   #weigh(item: LoadedCursor): void {
-    const weight = isLarge(item.cursor) ? carriedBytes(item.cursor) : 0;
+    const weight = isLargeCursor(item.cursor) ? cursorOutputBytes(item.cursor) : 0;
     this.#loadedBytes += weight - item.weight;
     // A cursor that has shrunk keeps its old value in memory until it is stored.
     if (item.isChanged) this.#unsavedBytes += Math.max(weight, item.weight);
@@ -297,7 +297,10 @@ export class Cursors {
     return pending === item.pending && changes.length === 0;
   }
 
-  #toStore(item: LoadedCursor): { readonly pending: Pending | null; readonly changes: readonly MapChange[] } {
+  #toStore(item: LoadedCursor): {
+    readonly pending: PendingWork | null;
+    readonly changes: readonly MapChange[];
+  } {
     const { store, handler } = this;
     const { logs, host } = store.deps;
     const { log, cursor } = item;
@@ -324,12 +327,12 @@ export class Cursors {
     return { pending, changes };
   }
 
-  #writePending(item: LoadedCursor, pending: Pending | null): void {
+  #writePending(item: LoadedCursor, pending: PendingWork | null): void {
     const key = handlerKeys.pending(this.handler).at(item.log);
     if (pending === null) this.store.delete(key);
     else this.store.put(key, pending, pending.due);
-    this.count(countsOf(item.pending), -1);
-    this.count(countsOf(pending));
+    this.count(pendingKeyCounts(item.pending), -1);
+    this.count(pendingKeyCounts(pending));
     if (item.pending !== null) this.due.forgetHead();
     item.pending = pending;
   }
@@ -339,7 +342,7 @@ export class Cursors {
     const control = this.store.controlOf(this.handler);
     let leaving = 0;
     for (const item of this.loaded.values()) {
-      if (this.queue.stateOf(item.log) === "waiting" && waitOf(item.cursor, control) !== null)
+      if (this.queue.stateOf(item.log) === "waiting" && cursorDelay(item.cursor, control) !== null)
         this.unload(item);
       leaving += Number(item.isLeaving && this.loaded.has(item.log));
       if (leaving === LEAVING_MAX) return;

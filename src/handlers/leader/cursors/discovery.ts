@@ -4,14 +4,14 @@
  * pattern or a replay has yet to scan. Each step reads a bounded number of keys.
  */
 
-import { isInForce } from "../../../log/metadata.ts";
+import { isLeaseValid } from "../../../log/metadata.ts";
 import { take } from "../../../log/state-machine/typed-keys.ts";
 import { mapKeys } from "../../map/map-keys.ts";
-import { delayIn } from "../../rules/due.ts";
+import { parseDueDelay } from "../../rules/due.ts";
 import { handlerKeys } from "../../rules/keys.ts";
 import { literalPrefix } from "../../rules/pattern.ts";
-import { handles } from "../../rules/plan.ts";
-import type { Scan } from "../../rules/state.ts";
+import { handlesLog } from "../../rules/plan.ts";
+import type { LogScan } from "../../rules/state.ts";
 import type { HandlerDeps } from "../host.ts";
 import type { Cursors } from "./cursors.ts";
 import type { LoadedCursor } from "./loaded-cursor.ts";
@@ -187,11 +187,11 @@ export class Discovery {
   }
 
   /** Loads the cursors of the next names, which fixes their positions. Returns where the pass then is. */
-  #scan(pass: Scan): string | null {
+  #scan(pass: LogScan): string | null {
     const limit = this.#pageSize;
     const range = { prefix: literalPrefix(pass.pattern), after: pass.after, limit };
     const names = this.#deps.logs.names(range);
-    for (const name of names.filter((one) => handles(pass, one))) {
+    for (const name of names.filter((one) => handlesLog(pass, one))) {
       const item = this.#cursors.load(name);
       this.#cursors.wake(item);
       this.#lastScanned.add(item);
@@ -210,8 +210,8 @@ export class Discovery {
   }
 
   #timeOf(key: string): number {
-    const delay = delayIn(key, this.#control);
-    return delay !== null && isInForce(delay, this.#deps.host.now()) ? delay.until : 0;
+    const delay = parseDueDelay(key, this.#control);
+    return delay !== null && isLeaseValid(delay, this.#deps.host.now()) ? delay.until : 0;
   }
 
   /** Loads the next cursors that are due. */

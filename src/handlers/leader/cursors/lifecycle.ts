@@ -1,19 +1,19 @@
 /** Tells the handlers when a log is trimmed or ends, in the transaction of that entry (decision 43). */
 
-import { formatOf } from "../../../log/format-of.ts";
-import { isExpired, isIncomplete } from "../../../log/state.ts";
+import { requiredFormat } from "../../../log/format-of.ts";
+import { isBeingRestored, isExpired } from "../../../log/state.ts";
 import type { LogEntry } from "../../../log/types.ts";
 import type { Incarnation } from "../../../log/view.ts";
 import type { NewEntry, ProposeResult } from "../../../node/layer/layer.ts";
 import { mayHaveData } from "../../rules/admission.ts";
-import { gapLetter, type LetterChange, opening } from "../../rules/letters.ts";
-import { type HandlerSource, isReadable, reachedBy, withoutLog } from "../../rules/position.ts";
-import { placeOf, skipGap } from "../../rules/results.ts";
-import { changeLetters } from "../metadata/letters.ts";
+import { gapLetter, type LetterChange, openLetterChange } from "../../rules/letters.ts";
+import { cursorAfterLogEnd, firstUnseenSeq, type HandlerSource, isReadable } from "../../rules/position.ts";
+import { letterBaseFields, skipGap } from "../../rules/results.ts";
+import { changeDeadLetters } from "../metadata/letters.ts";
 import type { HandlerStore } from "../metadata/store.ts";
-import { expiredTimers } from "../requests/timer-operations.ts";
+import { expiredTimerLetters } from "../requests/timer-operations.ts";
 import type { Cursors } from "./cursors.ts";
-import { waitsFor } from "./retention.ts";
+import { retentionWaitsFor } from "./retention.ts";
 
 /** Changes a handler's cursor in memory. Returns the letters to open, or null if nothing has to be stored. */
 type Rule = (cursors: Cursors, source: HandlerSource) => readonly LetterChange[] | null;
@@ -34,9 +34,9 @@ export function proposeWithHandlers(store: HandlerStore, proposal: NewEntry): Pr
       if (letters !== null) changed.set(store.cursorsOf(handler), letters);
     }
     result = propose({ ...proposal, continues: changed.size > 0 });
-    for (const [cursors, letters] of changed) changeLetters(cursors, letters);
+    for (const [cursors, letters] of changed) changeDeadLetters(cursors, letters);
     return changed.keys();
-  }, formatOf(entry));
+  }, requiredFormat(entry));
   return result;
 }
 
@@ -45,7 +45,7 @@ function ruleFor(entry: LogEntry, before: Incarnation): Rule | null {
   // A new log can replace one that has expired without an entry.
   if (entry.kind === "delete" || entry.kind === "create") return endLog;
   const { earliest } = entry.state;
-  if (isIncomplete(before) || earliest === before.state.earliest) return null;
+  if (isBeingRestored(before) || earliest === before.state.earliest) return null;
   return (cursors, source) =>
     skipTrimmed(cursors, source, earliest) ?? keepPosition(cursors, source, earliest);
 }
@@ -54,7 +54,7 @@ function ruleFor(entry: LogEntry, before: Incarnation): Rule | null {
 function skipTrimmed(cursors: Cursors, source: HandlerSource, earliest: number): ReturnType<Rule> {
   const { store, handler } = cursors;
   const { control, incarnation } = source;
-  if (!control.hasState || !waitsFor(store, handler, incarnation.name)) return null;
+  if (!control.hasState || !retentionWaitsFor(store, handler, incarnation.name)) return null;
   if (cursors.peek(source).position >= earliest) return null;
   const item = cursors.load(incarnation.name, source);
   const { cursor, letters } = skipGap(item.cursor, incarnation, earliest, store.deps.host.now());
@@ -85,13 +85,13 @@ const endLog: Rule = (cursors, source) => {
   const letters: LetterChange[] = [];
   const isOwed = cursors.reads(name) || (source.control.hasState && mayHaveData(source.control, name));
   if (isOwed && isReadable(incarnation) && isExpired(state, logs.tail(id), now)) {
-    const place = placeOf(incarnation, reachedBy(cursors.peek(source)), now);
-    if (place.seq < source.tail) letters.push(opening(gapLetter(place, source.tail, "expired")));
-    letters.push(...expiredTimers(cursors, incarnation));
+    const place = letterBaseFields(incarnation, firstUnseenSeq(cursors.peek(source)), now);
+    if (place.seq < source.tail) letters.push(openLetterChange(gapLetter(place, source.tail, "expired")));
+    letters.push(...expiredTimerLetters(cursors, incarnation));
   }
   if (!cursors.loaded.has(name) && cursors.find(name, source).pending === null)
     return letters.length > 0 ? letters : null;
   const item = cursors.load(name, source);
-  cursors.move(item, withoutLog(item.cursor));
+  cursors.move(item, cursorAfterLogEnd(item.cursor));
   return letters;
 };

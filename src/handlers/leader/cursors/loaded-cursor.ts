@@ -1,10 +1,10 @@
 import { cursorDueKey } from "../../rules/due.ts";
-import { blockingRetry, hasWork, retryStatus, waitOf } from "../../rules/plan.ts";
-import type { Control, Cursor, KeyCounts, Pending } from "../../rules/state.ts";
+import { blockingRetry, cursorDelay, hasWork, retryStatus } from "../../rules/plan.ts";
+import type { Cursor, HandlerControl, KeyCounts, PendingWork } from "../../rules/state.ts";
 import type { WorkClass } from "../turns/work-queue.ts";
 
 /** Roughly the size of a cursor's outputs. */
-export function carriedBytes({ outbox }: Cursor): number {
+export function cursorOutputBytes({ outbox }: Cursor): number {
   const sizes = outbox?.outputs.map(({ log, records }) => log.length + records.length) ?? [];
   return sizes.reduce((sum, size) => sum + size, 0);
 }
@@ -13,7 +13,7 @@ export function carriedBytes({ outbox }: Cursor): number {
  * A large cursor is stored at each change, and leaves memory while it waits. Suppose that
  * 100 outboxes of 500 kB fail together. Stored later, their one transaction would not fit into a message.
  */
-export const isLarge = (cursor: Cursor): boolean => carriedBytes(cursor) > 4_096;
+export const isLargeCursor = (cursor: Cursor): boolean => cursorOutputBytes(cursor) > 4_096;
 
 /** A cursor in a leader's memory, with what the leader knows about its log. `Cursors` stores it. */
 export class LoadedCursor {
@@ -22,7 +22,7 @@ export class LoadedCursor {
   /** The cursor as it is stored. */
   saved: Cursor;
   /** What is stored for the log's name, if anything. */
-  pending: Pending | null;
+  pending: PendingWork | null;
   /** Whether the cursor must be stored again. One more failed attempt does not set this. */
   isChanged = false;
   /** Whether the cursor leaves memory once it is stored. */
@@ -47,7 +47,7 @@ export class LoadedCursor {
   /** Whether its last job has hung. That is not stored, so a failure counts if nobody remembers it. */
   hasHung: boolean;
 
-  constructor(log: string, cursor: Cursor, pending: Pending | null) {
+  constructor(log: string, cursor: Cursor, pending: PendingWork | null) {
     this.log = log;
     this.cursor = cursor;
     this.saved = cursor;
@@ -71,7 +71,7 @@ export class LoadedCursor {
    */
   isOnlyAttempt(next: Cursor): boolean {
     const { cursor, saved, pending } = this;
-    if (isLarge(next)) return false;
+    if (isLargeCursor(next)) return false;
     const isFailing = (one: Cursor): boolean => retryStatus(blockingRetry(one)) === "failing";
     const isSameWork =
       next.position === cursor.position &&
@@ -87,10 +87,10 @@ export class LoadedCursor {
   }
 
   /** What to store for a name with work, or null if its log only has unprocessed records. */
-  toPending(handler: string, control: Control, now: number): Pending | null {
+  toPending(handler: string, control: HandlerControl, now: number): PendingWork | null {
     const { cursor, pending, isLeaving } = this;
     if (this.isIdle) return null;
-    const wait = waitOf(cursor, control);
+    const wait = cursorDelay(cursor, control);
     const due = cursorDueKey(handler, control, wait ?? { until: now, ms: 0 });
     // An early due time is fine while the cursor is in memory. Afterwards, it would bring the cursor back.
     if (pending !== null && !this.mustSave && (!isLeaving || wait === null || pending.due === due))
@@ -108,5 +108,5 @@ export class LoadedCursor {
 }
 
 /** What a name adds to its handler's counts. */
-export const countsOf = (pending: Pending | null): Omit<KeyCounts, "letters" | "timers"> =>
+export const pendingKeyCounts = (pending: PendingWork | null): Omit<KeyCounts, "letters" | "timers"> =>
   pending === null ? { waiting: 0, failing: 0, stopped: 0, replaying: 0 } : { ...pending.counts, waiting: 1 };

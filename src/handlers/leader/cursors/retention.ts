@@ -5,13 +5,13 @@
  * then let one log fill its shard. So a log refuses appends once it keeps too much beyond its retention.
  */
 
-import { trimmed } from "../../../log/decision.ts";
+import { trimChange } from "../../../log/decision.ts";
 import type { Refusal } from "../../../log/outcome.ts";
-import { firstRetained } from "../../../log/sweep.ts";
+import { firstRetainedSeq } from "../../../log/sweep.ts";
 import type { LogId, TrimCommand } from "../../../log/types.ts";
-import { type Incarnation, presentIncarnation, type Tail } from "../../../log/view.ts";
+import { type Incarnation, liveIncarnation, type Tail } from "../../../log/view.ts";
 import { mayHaveData } from "../../rules/admission.ts";
-import { handles } from "../../rules/plan.ts";
+import { handlesLog } from "../../rules/plan.ts";
 import { isReadable } from "../../rules/position.ts";
 import { type HeldBackStatus, worstHeldFirst } from "../../wire/requests.ts";
 import type { HandlerMetadata } from "../metadata/metadata.ts";
@@ -136,7 +136,7 @@ export class RetentionGuard {
   /** The worst of the logs that a handler was last seen to hold back, if it still does. */
   heldBackBy(handler: string): HeldBackStatus | null {
     const held = (this.#samples.get(handler) ?? []).flatMap((id) => {
-      const incarnation = presentIncarnation(id, this.#store.deps.logs);
+      const incarnation = liveIncarnation(id, this.#store.deps.logs);
       const own = incarnation && this.#heldIn(incarnation).find((one) => one.handler === handler);
       return own ? { log: incarnation.name, records: own.records, refusesAppends: own.refusesAppends } : [];
     });
@@ -153,8 +153,8 @@ export class RetentionGuard {
     const { logs: view, host, storageLimit } = this.#store.deps;
     if (this.#handlersOf(incarnation).length === 0) return [];
     const subject = { incarnation, tail: view.tail(incarnation.id), view, now: host.now() };
-    const wanted = firstRetained(subject);
-    const bytesBefore = (seq: number): number => trimmed(subject, seq).trimmedBytes;
+    const wanted = firstRetainedSeq(subject);
+    const bytesBefore = (seq: number): number => trimChange(subject, seq).trimmedBytes;
     return this.#needsBefore(incarnation, wanted).map((need) => {
       const records = wanted - need.position;
       const bytes = bytesBefore(wanted) - bytesBefore(need.position);
@@ -173,7 +173,7 @@ export class RetentionGuard {
     if (!isReadable(incarnation) || !store.owns(incarnation.name)) return [];
     const declared = store.deps.app.declarations.map(({ name }) => name);
     const all = new Set([...declared, ...store.handlers]);
-    return [...all].filter((handler) => waitsFor(store, handler, incarnation.name));
+    return [...all].filter((handler) => retentionWaitsFor(store, handler, incarnation.name));
   }
 
   /** The handlers that would lose records if a log were trimmed up to `before`. */
@@ -198,11 +198,11 @@ export class RetentionGuard {
  * Whether a log's retention waits for a handler. A state counts even if the code no longer covers its log,
  * because that may be a typo, or be rolled back. Without state, a dead letter for the gap is enough.
  */
-export function waitsFor(store: HandlerMetadata, handler: string, log: string): boolean {
+export function retentionWaitsFor(store: HandlerMetadata, handler: string, log: string): boolean {
   const control = store.livingControl(handler)?.value;
   if (control?.hasState && mayHaveData(control, log)) return true;
   const declared = store.declaration(handler);
-  return declared !== undefined && handles(declared, log);
+  return declared !== undefined && handlesLog(declared, log);
 }
 
 const hasRetention = ({ state: { retention } }: Incarnation): boolean =>

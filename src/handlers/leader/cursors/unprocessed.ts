@@ -7,8 +7,8 @@
  */
 
 import type { MapChange } from "../../../base/map-change.ts";
-import { appendedBy, batchOf } from "../../../log/entry-codec.ts";
-import { isIncomplete } from "../../../log/state.ts";
+import { appendedTotals, batchOfEntry } from "../../../log/entry-codec.ts";
+import { isBeingRestored } from "../../../log/state.ts";
 import type { LogEntry } from "../../../log/types.ts";
 import type { LogView } from "../../../log/view.ts";
 import type { NewEntry, ProposeResult } from "../../../node/layer/layer.ts";
@@ -19,7 +19,7 @@ import type { HandlerStore } from "../metadata/store.ts";
 import { mergeUnprocessed } from "./cursors.ts";
 
 /** Proposes an entry with its changes to the lists of all handlers. */
-export function proposeListing(
+export function proposeWithUnprocessed(
   store: HandlerStore,
   proposal: NewEntry,
   propose: (proposal: NewEntry) => ProposeResult,
@@ -29,18 +29,18 @@ export function proposeListing(
   if (entry.kind === "delete") {
     const keys = store.handlers.map((handler) => mapKeys.unprocessed(handler).at(name));
     return propose(
-      withChanges(
+      withMapChanges(
         proposal,
         keys.flatMap((key) => (key.get(logs.map) ? key.delete() : [])),
       ),
     );
   }
-  const batch = batchOf(entry);
+  const batch = batchOfEntry(entry);
   const isReplaced = replacesRecords(entry, logs);
   if (batch === null && !isReplaced) return propose(proposal);
 
   const { start, timestamp } = entry;
-  const added: UnprocessedRecords = { start, end: start + appendedBy(entry).count, timestamp };
+  const added: UnprocessedRecords = { start, end: start + appendedTotals(entry).count, timestamp };
   const readers = store.handlers.map((handler) => store.cursorsOf(handler)).filter((one) => one.reads(name));
   const changes = readers.flatMap(({ handler, progress }) => {
     const key = mapKeys.unprocessed(handler).at(name);
@@ -49,7 +49,7 @@ export function proposeListing(
       !isReplaced && progress.counts.waiting > 0 && store.get(handlerKeys.pending(handler).at(name));
     return waits ? [] : key.put(mergeUnprocessed(key.get(logs.map), added));
   });
-  const result = propose(withChanges(proposal, changes));
+  const result = propose(withMapChanges(proposal, changes));
   if (typeof result !== "string")
     for (const cursors of readers) cursors.proposed({ log: name, index: result.index, added, batch });
   return result;
@@ -59,10 +59,10 @@ export function proposeListing(
 function replacesRecords(entry: LogEntry, logs: LogView): boolean {
   if (entry.kind !== "create" && entry.kind !== "alter") return false;
   const before = logs.incarnation(entry.name);
-  return before !== null && (entry.kind === "create" || (isIncomplete(before) && !isIncomplete(entry)));
+  return before !== null && (entry.kind === "create" || (isBeingRestored(before) && !isBeingRestored(entry)));
 }
 
-export function withChanges(proposal: NewEntry, changes: readonly MapChange[]): NewEntry {
+export function withMapChanges(proposal: NewEntry, changes: readonly MapChange[]): NewEntry {
   if (changes.length === 0) return proposal;
   const { entry } = proposal;
   return { ...proposal, entry: { ...entry, derived: [...(entry.derived ?? []), ...changes] } };

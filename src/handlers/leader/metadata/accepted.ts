@@ -1,21 +1,21 @@
 /** Reads and writes what logs have accepted for handlers: see `handlers/rules/accepted.ts`. */
 
 import type { MapChange } from "../../../base/map-change.ts";
-import { batchOf } from "../../../log/entry-codec.ts";
+import { batchOfEntry } from "../../../log/entry-codec.ts";
 import { logOfEntry } from "../../../log/state-machine/apply.ts";
 import { schema } from "../../../log/state-machine/schema.ts";
 import type { AppendCommand } from "../../../log/types.ts";
 import type { NewEntry } from "../../../node/layer/layer.ts";
 import { toIndex } from "../../../raft/types.ts";
 import {
-  type Accepted,
+  type AcceptedVersions,
   mayApplyCall,
   nothingAccepted,
-  schemasIn,
+  schemaVersionsForLog,
   tooNewError,
   versionNeeded,
   withoutRangesBefore,
-  withRange,
+  withVersionRange,
 } from "../../rules/accepted.ts";
 import { mayHaveData } from "../../rules/admission.ts";
 import { calleeOf } from "../../rules/app-state.ts";
@@ -23,11 +23,13 @@ import { sourceKeys } from "../../rules/keys.ts";
 import { letterPrefix } from "../../rules/letters.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { readAppState } from "./app-state.ts";
-import { lettersIn } from "./letters.ts";
+import { scanDeadLetters } from "./letters.ts";
 import type { HandlerStore } from "./store.ts";
 
-export const readAccepted = ({ store, handler }: Pick<Cursors, "store" | "handler">, log: string): Accepted =>
-  store.get(sourceKeys.accepted(handler, log)) ?? nothingAccepted;
+export const readAcceptedVersions = (
+  { store, handler }: Pick<Cursors, "store" | "handler">,
+  log: string,
+): AcceptedVersions => store.get(sourceKeys.accepted(handler, log)) ?? nothingAccepted;
 
 /**
  * The changes that must be in the same entry as its records. They follow the writer's code and not the
@@ -37,25 +39,25 @@ export function acceptedChanges(
   store: HandlerStore,
   { name, entry, schemas }: NewEntry,
 ): readonly MapChange[] {
-  const batch = schemas && batchOf(entry);
+  const batch = schemas && batchOfEntry(entry);
   if (!batch) return [];
   const { start: from, timestamp } = entry;
-  const changed = new Map<string, Accepted>();
-  const latest = (handler: string): Accepted =>
+  const changed = new Map<string, AcceptedVersions>();
+  const latest = (handler: string): AcceptedVersions =>
     changed.get(handler) ??
-    (entry.kind === "create" ? nothingAccepted : readAccepted({ store, handler }, name));
+    (entry.kind === "create" ? nothingAccepted : readAcceptedVersions({ store, handler }, name));
 
   // Suppose that one release raises the version and mistypes the pattern. Its rollback gets these records.
   const ofStoredData = schemas.filter(({ reader }) => {
     const control = store.livingControl(reader);
     return control !== null && mayHaveData(control.value, name);
   });
-  for (const { reader, version } of [...schemasIn(name, schemas), ...ofStoredData]) {
+  for (const { reader, version } of [...schemaVersionsForLog(name, schemas), ...ofStoredData]) {
     const before = latest(reader);
     // Pruning takes reads, so it only happens when a log gets its first record of a further version.
     const grows = before.versions.length > 0 && before.versions.every((range) => range.version !== version);
     const kept = grows ? withoutRangesBefore(before, firstReachable(store, reader, name)) : before;
-    changed.set(reader, withRange(kept, { version, from, until: from + batch.count }));
+    changed.set(reader, withVersionRange(kept, { version, from, until: from + batch.count }));
   }
   const callee = calleeOf(batch.records);
   if (callee !== undefined && !mayApplyCall(latest(callee), from))
@@ -77,13 +79,16 @@ function firstReachable(store: HandlerStore, handler: string, log: string): numb
   const source = store.livingControl(handler) && store.source(handler, log);
   if (source === null) return 0;
   const cursors = store.cursorsOf(handler);
-  const [letter] = lettersIn(cursors, letterPrefix(log));
+  const [letter] = scanDeadLetters(cursors, letterPrefix(log));
   return Math.min(source.incarnation.state.earliest, cursors.peek(source).position, letter?.seq ?? Infinity);
 }
 
 /** Lets a handler apply the calls from `firstCall` on. Must be called in a transaction of the handler. */
 export function acceptOldCalls(cursors: Cursors, log: string, firstCall: number): void {
-  cursors.store.put(sourceKeys.accepted(cursors.handler, log), { ...readAccepted(cursors, log), firstCall });
+  cursors.store.put(sourceKeys.accepted(cursors.handler, log), {
+    ...readAcceptedVersions(cursors, log),
+    firstCall,
+  });
 }
 
 /**
@@ -100,7 +105,7 @@ export function whyRolledBack(store: HandlerStore, handler: string, call: Append
   const state = cursors.progress.stateVersion > version ? readAppState(cursors, log)?.state : undefined;
   if (state && state.version > version) return tooNewError(`The state of ${log}`, state.version, version);
 
-  const accepted = readAccepted(cursors, log);
+  const accepted = readAcceptedVersions(cursors, log);
   const source = versionNeeded(accepted, 0, Infinity) > version && store.source(handler, log);
   const needed = source ? versionNeeded(accepted, cursors.peek(source).position, source.tail) : 0;
   return needed > version ? tooNewError(`A waiting record of ${log}`, needed, version) : null;

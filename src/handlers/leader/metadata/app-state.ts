@@ -1,15 +1,15 @@
 /** Reads and writes the application's state and the results of calls: see `handlers/rules/app-state.ts`. */
 
-import { sortable } from "../../../base/sortable.ts";
-import { type Incarnation, presentIncarnation } from "../../../log/view.ts";
+import { sortableNumber } from "../../../base/sortable.ts";
+import { type Incarnation, liveIncarnation } from "../../../log/view.ts";
 import {
   type AppState,
   type CallResult,
-  mustKeep,
+  mustKeepResult,
   RESULT_MEMORY_MS,
   type StoredState,
 } from "../../rules/app-state.ts";
-import { dueKey, timeIn } from "../../rules/due.ts";
+import { dueKey, parseDueTime } from "../../rules/due.ts";
 import { type MetadataKey, sourceKeys, storedKey } from "../../rules/keys.ts";
 import type { JobEffects } from "../../rules/results.ts";
 import type { FailedCallStatus } from "../../wire/requests.ts";
@@ -36,7 +36,7 @@ export function failedCallsIn(
   until: number,
 ): number[] {
   const failed: number[] = [];
-  const after = from === 0 ? null : sortable(from - 1);
+  const after = from === 0 ? null : sortableNumber(from - 1);
   for (const [, result] of store.scan(sourceKeys.results(handler, log), "", after)) {
     if (result.seq >= until) break;
     if ("error" in result) failed.push(result.seq);
@@ -53,7 +53,7 @@ export function readLastFailedCall(cursors: Cursors): FailedCallStatus | null {
   const { host, logs } = store.deps;
   const failed = progress.lastFailedCall;
   if (failed === undefined || host.now() >= failed.at + RESULT_MEMORY_MS) return null;
-  const log = presentIncarnation(failed.log, logs)?.name;
+  const log = liveIncarnation(failed.log, logs)?.name;
   if (log === undefined || !store.owns(log)) return null;
   const { seq, at } = failed;
   const result = readResult(cursors, log, seq);
@@ -106,14 +106,14 @@ export function expireResults(store: HandlerMetadata): void {
   const { host, logs, sharedCycles } = store.deps;
   const now = host.now();
   const { head } = store.results;
-  if (head === null || now < timeIn(head) + (sharedCycles.isWriting ? 0 : EXPIRY_DELAY_MS)) return;
-  for (const entry of [...store.results.take(EXPIRED_MAX, (due) => timeIn(due) <= now)]) {
-    const log = presentIncarnation(entry.log, logs);
+  if (head === null || now < parseDueTime(head) + (sharedCycles.isWriting ? 0 : EXPIRY_DELAY_MS)) return;
+  for (const entry of [...store.results.take(EXPIRED_MAX, (due) => parseDueTime(due) <= now)]) {
+    const log = liveIncarnation(entry.log, logs);
     if (log === null || !store.owns(log.name)) continue;
     const key = storedKey("result", log.name, entry.key);
     const result = store.get(key);
-    const isKept = result !== null && mustKeep(result, log.state.earliest, now);
+    const isKept = result !== null && mustKeepResult(result, log.state.earliest, now);
     const isWritten = isKept ? writeResult(store, key, result) : store.delete(key);
-    if (!isWritten) store.results.add(dueKey("results", timeIn(entry.due)));
+    if (!isWritten) store.results.add(dueKey("results", parseDueTime(entry.due)));
   }
 }

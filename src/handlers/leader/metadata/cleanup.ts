@@ -2,14 +2,14 @@
 
 import { deleteRange } from "../../../base/map-change.ts";
 import { LAYER_LOG } from "../../../log/limits.ts";
-import { isWhole } from "../../../log/slot.ts";
+import { coversAllSlots } from "../../../log/slot.ts";
 import { mapKeys } from "../../map/map-keys.ts";
 import { mayHaveData } from "../../rules/admission.ts";
 import type { Declaration } from "../../rules/invocation.ts";
-import { kindNames, rowOf } from "../../rules/key-table.ts";
+import { keyKindNamed, kindNames } from "../../rules/key-table.ts";
 import { keyFor, logKeyPrefixes, parseLogKey, sourceKeys, sourcePrefix } from "../../rules/keys.ts";
 import { commonPrefix } from "../../rules/pattern.ts";
-import { handles } from "../../rules/plan.ts";
+import { handlesLog } from "../../rules/plan.ts";
 import { blankCursor } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { removeKey } from "./key-writers.ts";
@@ -40,7 +40,7 @@ export class Cleanup {
   get #unclean(): Cursors | undefined {
     const store = this.#store;
     const { slots } = store;
-    const all = isWhole(slots) ? [] : store.handlers.map((handler) => store.cursorsOf(handler));
+    const all = coversAllSlots(slots) ? [] : store.handlers.map((handler) => store.cursorsOf(handler));
     return all.find(({ progress }) => progress.slots !== slots.until - slots.from);
   }
 
@@ -133,7 +133,7 @@ export class Cleanup {
     const isWritten = store.save(cursors, () => {
       let room = PAGE_MAX;
       for (const log of names) {
-        const isLeft = mayHaveData(control, log) && !handles(handler, log) && store.owns(log);
+        const isLeft = mayHaveData(control, log) && !handlesLog(handler, log) && store.owns(log);
         if (isLeft) room -= deleteInLog(cursors, log, room);
         if (room < 0) return;
         this.#uncoveredTo.set(handler, log);
@@ -181,5 +181,5 @@ function deleteInLog(cursors: Cursors, log: string, room: number): number {
 /** The keys that a handler has once in each shard, except for its control. */
 const singleKeys = (handler: string) =>
   kindNames.flatMap((kind) =>
-    rowOf(kind).owner === "handler" && kind !== "control" ? keyFor(kind, handler) : [],
+    keyKindNamed(kind).owner === "handler" && kind !== "control" ? keyFor(kind, handler) : [],
   );

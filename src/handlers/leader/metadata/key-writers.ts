@@ -5,10 +5,10 @@
 
 import type { OutlivingKind, RestoredKind, ValueOf } from "../../rules/key-table.ts";
 import type { LogKey, MetadataKey } from "../../rules/keys.ts";
-import { opening } from "../../rules/letters.ts";
+import { openLetterChange } from "../../rules/letters.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { noteStateVersion, writeResult } from "./app-state.ts";
-import { changeLetters } from "./letters.ts";
+import { changeDeadLetters } from "./letters.ts";
 import { removeTimer, rescheduleTimer, writeTimer } from "./timers.ts";
 
 type Writer<Value> = (cursors: Cursors, key: MetadataKey<Value>, value: Value) => void;
@@ -32,14 +32,14 @@ const writers: { readonly [Kind in RestoredKind]: Writer<ValueOf<Kind>> } = {
     if (cursors.store.get(key) === null) writeTimer(cursors, timer);
     else rescheduleTimer(cursors, timer, timer.at);
   },
-  letter: (cursors, _, letter) => changeLetters(cursors, [opening(letter)]),
+  letter: (cursors, _, letter) => changeDeadLetters(cursors, [openLetterChange(letter)]),
 };
 
 const removers: Readonly<Record<OutlivingKind, (cursors: Cursors, key: LogKey) => void>> = {
   // This key only goes whole if a split has moved its log. Loading the cursor of such a log clears it.
   pending: (cursors, { log }) => cursors.load(log),
   timer: (cursors, { id }) => removeTimer(cursors, id),
-  letter: (cursors, { id }) => changeLetters(cursors, [[id, null]]),
+  letter: (cursors, { id }) => changeDeadLetters(cursors, [[id, null]]),
 };
 
 /** The key and the value must be of this kind. */

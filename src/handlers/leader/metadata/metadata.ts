@@ -9,7 +9,7 @@ import type { MapChange } from "../../../base/map-change.ts";
 import { decide } from "../../../log/decide.ts";
 import { metadataChange } from "../../../log/decide-metadata.ts";
 import { LAYER_LOG } from "../../../log/limits.ts";
-import { holds, isWhole } from "../../../log/slot.ts";
+import { coversAllSlots, slotsHoldLog } from "../../../log/slot.ts";
 import { createCommand } from "../../../log/state.ts";
 import { type MetadataPut, metadataBatch } from "../../../log/state-machine/metadata-batch.ts";
 import { seek } from "../../../log/sweep.ts";
@@ -25,12 +25,12 @@ import {
   whyNotAdmitted,
   whyStateless,
 } from "../../rules/admission.ts";
-import { queues } from "../../rules/due.ts";
+import { dueQueues } from "../../rules/due.ts";
 import type { Declaration } from "../../rules/invocation.ts";
 import { handlerKeys, type MetadataFamily, type MetadataKey, type Versioned } from "../../rules/keys.ts";
-import { firstControl, handles, startTime } from "../../rules/plan.ts";
+import { handlesLog, initialControl, startTime } from "../../rules/plan.ts";
 import type { HandlerSource } from "../../rules/position.ts";
-import type { Control, HandlerProgress } from "../../rules/state.ts";
+import type { HandlerControl, HandlerProgress } from "../../rules/state.ts";
 import type { HandlerDeps } from "../host.ts";
 import { DueQueue } from "./due-queue.ts";
 
@@ -61,7 +61,7 @@ export class HandlerMetadata {
   /** Called when a log's cursor or the log's own state changes, for the callers that wait there. */
   onChange: (log: string) => void = () => {};
   hasCallers: (log: string) => boolean = () => false;
-  readonly #controls = new Map<string, Versioned<Control>>();
+  readonly #controls = new Map<string, Versioned<HandlerControl>>();
   #handlers: readonly string[] | null = null;
   /** Whether another entry of the same transaction follows the next one. */
   #continues = false;
@@ -69,8 +69,8 @@ export class HandlerMetadata {
 
   constructor(deps: HandlerDeps, hints?: DueHints) {
     this.deps = deps;
-    this.timers = new DueQueue(deps, queues.timers, hints?.timers);
-    this.results = new DueQueue(deps, queues.results, hints?.results);
+    this.timers = new DueQueue(deps, dueQueues.timers, hints?.timers);
+    this.results = new DueQueue(deps, dueQueues.results, hints?.results);
     this.progressIndex = deps.indexes.last;
   }
 
@@ -80,9 +80,9 @@ export class HandlerMetadata {
 
   /** Whether a log's cursor, letters and timers belong to this shard. They go with its newest incarnation. */
   owns(name: string): boolean {
-    if (isWhole(this.slots)) return true;
+    if (coversAllSlots(this.slots)) return true;
     const incarnation = this.deps.logs.incarnation(name);
-    return incarnation !== null && holds(this.slots, incarnation);
+    return incarnation !== null && slotsHoldLog(this.slots, incarnation);
   }
 
   /** Reads a key in the metadata of a log. */
@@ -211,14 +211,14 @@ export class HandlerMetadata {
     return this.#handlers;
   }
 
-  control(handler: string): Versioned<Control> | null {
+  control(handler: string): Versioned<HandlerControl> | null {
     const control = this.#controls.get(handler) ?? handlerKeys.controls().at(handler).get(this.deps.logs);
     if (control !== null) this.#controls.set(handler, control);
     return control;
   }
 
   /** Like `control`, but null as soon as the handler's deletion has begun. */
-  livingControl(handler: string): Versioned<Control> | null {
+  livingControl(handler: string): Versioned<HandlerControl> | null {
     const control = this.control(handler);
     return control?.value.isDeleted ? null : control;
   }
@@ -231,7 +231,7 @@ export class HandlerMetadata {
   }
 
   /** Null removes the control, which must be the handler's last key. The entry also makes the `changes`. */
-  writeControl(handler: string, control: Control | null, changes: readonly MapChange[] = []): boolean {
+  writeControl(handler: string, control: HandlerControl | null, changes: readonly MapChange[] = []): boolean {
     this.createLog();
     const key = handlerKeys.controls().at(handler);
     const isWritten = this.#write(key, control && key.encode(control), changes);
@@ -249,7 +249,7 @@ export class HandlerMetadata {
     const pattern = this.whyNotAdmitted(name) === null ? handler.pattern : (stored?.pattern ?? null);
     const hasState = handler.hasState || stored?.hasState === true;
     if (stored?.pattern === pattern && stored.hasState === hasState) return true;
-    const control = stored ?? firstControl(handler, app.secret(), host.now());
+    const control = stored ?? initialControl(handler, app.secret(), host.now());
     // A handler that has waited for a removed one may have got its option `from` since.
     const from = control.pattern === null ? startTime(handler, control.createdAt) : control.from;
     const formerPatterns = uncoveredPatterns(control, pattern);
@@ -275,7 +275,7 @@ export class HandlerMetadata {
   /** Whether a handler has a log in this leader's code, or may have data for it. */
   #claims(handler: string, log: string): boolean {
     const declared = this.declaration(handler);
-    if (declared !== undefined && handles(declared, log)) return true;
+    if (declared !== undefined && handlesLog(declared, log)) return true;
     const control = this.control(handler);
     return control !== null && mayHaveData(control.value, log);
   }
@@ -302,7 +302,7 @@ export class HandlerMetadata {
   }
 
   /** The control of a handler that is known to have one. */
-  controlOf(handler: string): Control {
+  controlOf(handler: string): HandlerControl {
     const control = this.control(handler);
     invariant(control !== null, `the handler ${handler} has no control`);
     return control.value;
@@ -311,12 +311,12 @@ export class HandlerMetadata {
   /** A log with its uncommitted records, or null if this shard does not have it. */
   source(handler: string, name: string): HandlerSource | null {
     const incarnation = this.deps.logs.incarnation(name);
-    const isHere = incarnation !== null && holds(this.slots, incarnation);
+    const isHere = incarnation !== null && slotsHoldLog(this.slots, incarnation);
     return isHere ? sourceOf(this.deps, this.controlOf(handler), incarnation) : null;
   }
 }
 
-function sourceOf({ logs }: HandlerDeps, control: Control, incarnation: Incarnation): HandlerSource {
+function sourceOf({ logs }: HandlerDeps, control: HandlerControl, incarnation: Incarnation): HandlerSource {
   const { id: log, state } = incarnation;
   const from = Math.max(state.start, state.earliest);
   return {

@@ -1,5 +1,5 @@
 import type { MapChange } from "../../../base/map-change.ts";
-import type { Control } from "../../rules/state.ts";
+import type { HandlerControl } from "../../rules/state.ts";
 import { Cursors } from "../cursors/cursors.ts";
 import { RetentionGuard } from "../cursors/retention.ts";
 import type { HandlerDeps } from "../host.ts";
@@ -31,7 +31,11 @@ export class HandlerStore extends HandlerMetadata {
     return cursors;
   }
 
-  override writeControl(handler: string, control: Control | null, changes?: readonly MapChange[]): boolean {
+  override writeControl(
+    handler: string,
+    control: HandlerControl | null,
+    changes?: readonly MapChange[],
+  ): boolean {
     if (control === null) this.#cursors.delete(handler);
     return super.writeControl(handler, control, changes);
   }

@@ -7,10 +7,10 @@
 import { handlerKeys, sourceKeys } from "../../rules/keys.ts";
 import { letterPrefix } from "../../rules/letters.ts";
 import { isSameTimer, type LiveTimer, type TimerName } from "../../rules/named-timers.ts";
-import { replacing } from "../../rules/series.ts";
+import { replaceSeries } from "../../rules/series.ts";
 import { type Timer, timerId } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
-import { lettersIn } from "./letters.ts";
+import { scanDeadLetters } from "./letters.ts";
 import { removeTimer } from "./timers.ts";
 
 export function readTimerNames({ store, handler, progress }: Cursors, log: string): readonly TimerName[] {
@@ -25,7 +25,7 @@ export function readTimerNames({ store, handler, progress }: Cursors, log: strin
 export function liveTimers(cursors: Cursors, log: string, position: number): readonly LiveTimer[] {
   const mayArrive = ({ timerId: waiting, firedSeq }: TimerName): boolean => {
     if (waiting !== null || firedSeq === null || firedSeq >= position) return true;
-    const [letter] = lettersIn(cursors, letterPrefix(log, firedSeq));
+    const [letter] = scanDeadLetters(cursors, letterPrefix(log, firedSeq));
     return letter !== undefined;
   };
   return readTimerNames(cursors, log)
@@ -40,7 +40,7 @@ export interface NamesChange {
 }
 
 /** How many waiting timers a job has replaced or cancelled. Each takes an entry to remove. */
-export const removedCount = ({ before, live }: NamesChange): number =>
+export const countRemovedTimers = ({ before, live }: NamesChange): number =>
   before.filter((old) => old.timerId !== null && !live.some((one) => isSameTimer(one, old))).length;
 
 /**
@@ -80,7 +80,7 @@ export function withSkippedTicks({ store }: Cursors, timer: Timer, before: reado
   const id = before.find(({ name }) => name === timer.name)?.timerId;
   if (!repeat || !id) return timer;
   const old = store.get(handlerKeys.timers(handler).at(timerId({ log, id })))?.repeat;
-  return old ? { ...timer, ...replacing(old, { at, repeat }, store.deps.host.now()) } : timer;
+  return old ? { ...timer, ...replaceSeries(old, { at, repeat }, store.deps.host.now()) } : timer;
 }
 
 /** A deletion of the handler's data in this log may have stopped between the timers and their names. */

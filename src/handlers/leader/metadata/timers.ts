@@ -1,6 +1,6 @@
 /** Stores and removes waiting timers. Call these functions in a transaction of the handler. */
 
-import { sortable } from "../../../base/sortable.ts";
+import { sortableNumber } from "../../../base/sortable.ts";
 import { dueKey } from "../../rules/due.ts";
 import { handlerKeys } from "../../rules/keys.ts";
 import { type Timer, timerId } from "../../rules/state.ts";
@@ -10,9 +10,10 @@ const timerKey = (timer: Timer) => handlerKeys.timers(timer.handler).at(timerId(
 
 /** A name that the handler uses at no other Raft index, in no other shard and in no restored cluster. */
 export const uniqueName = ({ progress, store }: Cursors): string =>
-  `${progress.nonce}.${store.slots.from}.${sortable(store.deps.indexes.last)}`;
+  `${progress.nonce}.${store.slots.from}.${sortableNumber(store.deps.indexes.last)}`;
 
-export const newTimerId = (cursors: Cursors, at: number): string => `${sortable(at)}.${uniqueName(cursors)}`;
+export const newTimerId = (cursors: Cursors, at: number): string =>
+  `${sortableNumber(at)}.${uniqueName(cursors)}`;
 
 /** Stores a new timer. */
 export function writeTimer(cursors: Cursors, timer: Timer): void {

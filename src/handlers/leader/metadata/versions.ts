@@ -5,10 +5,10 @@
  * knows a version that is at least as new as the record's.
  */
 
-import type { Expectation } from "../../rules/invocation.ts";
+import type { ExpectedCode } from "../../rules/invocation.ts";
 import { handlerKeys } from "../../rules/keys.ts";
 import type { NewestVersion } from "../../rules/state.ts";
-import { afterRequest } from "../../rules/views.ts";
+import { versionAfterRequest } from "../../rules/views.ts";
 import type { HandlerMetadata } from "./metadata.ts";
 
 export class Versions {
@@ -24,7 +24,7 @@ export class Versions {
     return this.#cached;
   }
 
-  get newest(): Pick<Expectation, "version" | "knownForMs"> {
+  get newest(): Pick<ExpectedCode, "version" | "knownForMs"> {
     const { version, seenAt } = this.#known;
     // If an earlier leader's clock was a day ahead, a rollback must not stall the handlers for a day.
     return { version, knownForMs: Math.abs(this.#store.deps.host.now() - seenAt) };
@@ -32,7 +32,7 @@ export class Versions {
 
   /** Call this before proposing what a version has produced. Returns false if the leader accepts no entry. */
   record(version = 0, views?: readonly number[]): boolean {
-    const known = afterRequest(this.#known, { version, views }, this.#store.deps.host.now());
+    const known = versionAfterRequest(this.#known, { version, views }, this.#store.deps.host.now());
     if (known === this.#known) return true;
     this.#cached = null;
     this.#store.createLog();

@@ -4,10 +4,10 @@
  */
 
 import { LAYER_LOG } from "../../../log/limits.ts";
-import { dueKey, queues } from "../../rules/due.ts";
+import { dueKey, dueQueues } from "../../rules/due.ts";
 import { handlerKeys, parseLogKey } from "../../rules/keys.ts";
 import { isFarAhead } from "../../rules/schedule.ts";
-import { dueAfterLeap } from "../../rules/series.ts";
+import { dueAfterClockLeap } from "../../rules/series.ts";
 import type { Timer } from "../../rules/state.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 import { rescheduleTimer } from "../metadata/timers.ts";
@@ -58,7 +58,7 @@ export class ClockWatch {
     let last: string | null = null;
     let bytes = 0;
     for (const { key, due } of store.deps.logs.due({
-      prefix: queues.timers,
+      prefix: dueQueues.timers,
       after: this.#after,
       limit: STEP_MAX,
     })) {
@@ -66,7 +66,7 @@ export class ClockWatch {
       const parsed = parseLogKey(key);
       const timer = parsed && store.get(handlerKeys.timers(parsed.handler).at(parsed.id));
       if (timer === null) continue;
-      const at = (timer.repeat && dueAfterLeap(timer.repeat, now)) ?? timer.at;
+      const at = (timer.repeat && dueAfterClockLeap(timer.repeat, now)) ?? timer.at;
       if (at < timer.at && store.owns(timer.log)) moved.push({ ...timer, at });
       bytes += timer.output.records.length;
       if (bytes >= STEP_BYTES_MAX) break;

@@ -9,14 +9,14 @@
  */
 
 import { PermitPool } from "../../../isolate/permit-pool.ts";
-import { dueKey, timeIn } from "../../rules/due.ts";
+import { dueKey, parseDueTime } from "../../rules/due.ts";
 import { parseLogKey } from "../../rules/keys.ts";
 import { tenantOf } from "../../rules/pattern.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 import { FairQueue } from "../turns/fair-queue.ts";
 
 /** A key before all timers in the index by due time. */
-export const START = dueKey("timers", 0);
+export const TIMER_SCAN_START = dueKey("timers", 0);
 
 export interface DueTimer {
   readonly key: string;
@@ -45,7 +45,7 @@ export class DueTimers {
   get dueAt(): number {
     if (this.#taken.size > 0 || this.#passed.size > 0) return 0;
     const { head } = this.#store.timers;
-    return head === null ? Infinity : timeIn(head);
+    return head === null ? Infinity : parseDueTime(head);
   }
 
   get hasReady(): boolean {
@@ -57,7 +57,7 @@ export class DueTimers {
     const { timers, deps } = this.#store;
     const now = deps.host.now();
     const limit = Math.min(deps.options.discovery.keysMax, this.#permits.free);
-    const entries = [...timers.take(limit, (due) => timeIn(due) <= now)];
+    const entries = [...timers.take(limit, (due) => parseDueTime(due) <= now)];
     for (const { key, due } of entries) if (!this.#taken.has(key)) this.#offer(key, due);
     // Only going back from the end lets each pass reach the newest timers of the other tenants.
     return entries.length > 0 || this.#goBack();
@@ -67,7 +67,7 @@ export class DueTimers {
   restart(): void {
     for (const timer of this.take()) this.release(timer);
     this.#passed.clear();
-    this.#store.timers.add(START);
+    this.#store.timers.add(TIMER_SCAN_START);
   }
 
   /** Hands out the timers, one of each tenant in turn. The caller must `release` each. */
@@ -95,7 +95,7 @@ export class DueTimers {
   }
 
   #passOver(tenant: string, due: string): void {
-    this.#passed.set(tenant, Math.min(this.#passed.get(tenant) ?? Infinity, timeIn(due)));
+    this.#passed.set(tenant, Math.min(this.#passed.get(tenant) ?? Infinity, parseDueTime(due)));
   }
 
   /** Goes back in the index for the tenants that have run out of timers. Returns whether there are any. */

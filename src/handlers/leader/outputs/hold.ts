@@ -1,13 +1,13 @@
-import { HOLD_KEY, holdIn } from "../../../backup/hold.ts";
+import { HOLD_KEY, readBackupHold } from "../../../backup/hold.ts";
 import { BACKUPS_LOG } from "../../../log/limits.ts";
-import { isInForce } from "../../../log/metadata.ts";
+import { isLeaseValid } from "../../../log/metadata.ts";
 import type { Delay } from "../../rules/state.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 
 const holdKey = { log: BACKUPS_LOG, key: HOLD_KEY };
 
 /** A backup's hold on the outputs to other shards, as a leader sees it in one term (decision 47). */
-export class Hold {
+export class BackupHold {
   readonly #store: HandlerStore;
   #known: { readonly index: number; readonly delay: Delay | null } | null = null;
   /** The entry with which this leader last removed an expired hold. */
@@ -19,7 +19,7 @@ export class Hold {
 
   get #delay(): Delay | null {
     const index = this.#store.deps.indexes.last;
-    if (this.#known?.index !== index) this.#known = { index, delay: holdIn(this.#store.deps.logs) };
+    if (this.#known?.index !== index) this.#known = { index, delay: readBackupHold(this.#store.deps.logs) };
     return this.#known.delay;
   }
 
@@ -35,7 +35,7 @@ export class Hold {
   maySend(): boolean {
     const { indexes, host } = this.#store.deps;
     const delay = this.#delay;
-    if (delay !== null && !isInForce(delay, host.now()) && this.#store.delete(holdKey))
+    if (delay !== null && !isLeaseValid(delay, host.now()) && this.#store.delete(holdKey))
       this.#removedAt = indexes.last;
     // If an election undid the removal, the backup would find its hold intact although outputs had been sent.
     return delay === null && indexes.committed >= this.#removedAt;

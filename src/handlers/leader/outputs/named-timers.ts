@@ -5,14 +5,14 @@
 
 import { sourceKeys } from "../../rules/keys.ts";
 import { type TimerName, tickOutput } from "../../rules/named-timers.ts";
-import { appendOf, type Verdict, verdictOn } from "../../rules/outputs.ts";
+import { type DeliveryOutcome, deliveryOutcomeOf, outputAppendCommand } from "../../rules/outputs.ts";
 import { type HandlerSource, isReadable } from "../../rules/position.ts";
-import { type Series, type SeriesStep, stepAt } from "../../rules/series.ts";
+import { type Series, type SeriesStep, seriesStepAt } from "../../rules/series.ts";
 import type { Output, Repeat, Timer } from "../../rules/state.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 import { readTimerNames } from "../metadata/timer-names.ts";
 import { newTimerId, writeTimer } from "../metadata/timers.ts";
-import { appendHere } from "./relay.ts";
+import { appendInThisShard } from "./relay.ts";
 
 interface Firing {
   readonly store: HandlerStore;
@@ -22,16 +22,16 @@ interface Firing {
 }
 
 /** A verdict, and what changes in the list of names. */
-type Fired = { readonly verdict: Verdict } & Partial<Pick<TimerName, "timerId" | "firedSeq">>;
+type Fired = { readonly verdict: DeliveryOutcome } & Partial<Pick<TimerName, "timerId" | "firedSeq">>;
 
-const DROPPED: Verdict = { kind: "stored" };
+const DROPPED: DeliveryOutcome = { kind: "stored" };
 
 /** Must be called in a transaction, which then removes the timer. If that is delayed, nothing is written. */
-export function fireNamed(store: HandlerStore, timer: Timer): Verdict {
+export function fireNamedTimer(store: HandlerStore, timer: Timer): DeliveryOutcome {
   const { handler, log, repeat } = timer;
   const source = store.source(handler, log);
   // A restore brings a log's timers before their names.
-  if (source === null || !isReadable(source.incarnation)) return verdictOn("log-incomplete");
+  if (source === null || !isReadable(source.incarnation)) return deliveryOutcomeOf("log-incomplete");
   const names = readTimerNames(store.cursorsOf(handler), log);
   const listed = names.find(({ timerId }) => timerId === timer.id);
   // The deletion of a handler removes its names before its timers.
@@ -47,7 +47,8 @@ export function fireNamed(store: HandlerStore, timer: Timer): Verdict {
 
 function append({ store, source, timer }: Firing, output: Output): Fired {
   const firedSeq = source.tail;
-  const verdict = appendHere(store, appendOf(output, null), timer) ?? verdictOn("moved");
+  const verdict =
+    appendInThisShard(store, outputAppendCommand(output, null), timer) ?? deliveryOutcomeOf("moved");
   return verdict.kind === "stored" ? { verdict, firedSeq } : { verdict };
 }
 
@@ -72,7 +73,7 @@ function fireTick(firing: Firing, repeat: Repeat): Fired {
 /** The runner has checked the schedule. But if a newer library rejects it, that must not stop the shard. */
 function stepOrError(series: Series, now: number): SeriesStep | string {
   try {
-    return stepAt(series, now);
+    return seriesStepAt(series, now);
   } catch (error) {
     return `the timer's schedule has no next time (${error})`;
   }

@@ -6,7 +6,7 @@
  * remembers the oldest of those. A new leader learns of it with that attempt.
  */
 
-import { dueKey, queues } from "../../rules/due.ts";
+import { dueKey, dueQueues } from "../../rules/due.ts";
 import { handlerKeys, parseLogKey } from "../../rules/keys.ts";
 import { firstTick, isFarAhead } from "../../rules/schedule.ts";
 import { type Timer, timerId } from "../../rules/state.ts";
@@ -79,7 +79,7 @@ export class OverdueTimers {
   /** The handler's timers among the next `limit` in the index. */
   #sample(handler: string, after: string | null, limit: number): readonly Timer[] {
     return this.#store.deps.logs
-      .due({ prefix: queues.timers, after, limit })
+      .due({ prefix: dueQueues.timers, after, limit })
       .map(({ key }) => parseLogKey(key))
       .flatMap((parsed) => (parsed?.handler === handler ? (this.#read(handler, parsed.id) ?? []) : []));
   }

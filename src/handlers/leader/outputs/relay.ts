@@ -4,17 +4,17 @@ import { decide } from "../../../log/decide.ts";
 import type { Outcome } from "../../../log/outcome.ts";
 import { hasSlot, SHARDS_MAX, SLOTS, slotOf } from "../../../log/slot.ts";
 import type { AppendCommand } from "../../../log/types.ts";
-import { type Verdict, verdictOn } from "../../rules/outputs.ts";
+import { type DeliveryOutcome, deliveryOutcomeOf } from "../../rules/outputs.ts";
 import type { OutputSource } from "../cursors/retention.ts";
 import { DELIVERY_MS, type HandlerDeps } from "../host.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 
 /** Appends an output to a log of this shard. Returns null if the log belongs to another one. */
-export function appendHere(
+export function appendInThisShard(
   store: HandlerStore,
   command: AppendCommand,
   source?: OutputSource,
-): Verdict | null {
+): DeliveryOutcome | null {
   const { logs, host, storageLimit } = store.deps;
   const { slots } = store;
   // A fork is in its source's shard, whatever the slot of its own name.
@@ -22,15 +22,16 @@ export function appendHere(
   const now = host.now();
   const decision = decide(command, logs, now, now, { slots });
   if (decision.kind === "answer") {
-    const verdict = verdictOn(decision.outcome);
+    const verdict = deliveryOutcomeOf(decision.outcome);
     return verdict.kind === "delayed" && verdict.why === "moved" ? null : verdict;
   }
   const refusal = store.retention.refusalOfAppend(command.name, source);
-  if (refusal !== null) return verdictOn({ kind: "refused", refusal });
-  if (!storageLimit.takes(decision.entry, command.records.length, logs)) return verdictOn("storage-full");
+  if (refusal !== null) return deliveryOutcomeOf({ kind: "refused", refusal });
+  if (!storageLimit.takes(decision.entry, command.records.length, logs))
+    return deliveryOutcomeOf("storage-full");
   return store.propose(command.name, decision.entry, command.schemas)
     ? { kind: "stored" }
-    : verdictOn("the leader is busy");
+    : deliveryOutcomeOf("the leader is busy");
 }
 
 /** The most appends in flight to each range of slots, and their bytes. */
@@ -38,7 +39,7 @@ const IN_FLIGHT_MAX = 32;
 const IN_FLIGHT_BYTES_MAX = 1_048_576;
 
 /** A range is as large as the smallest shard. So a shard that hangs holds up no outputs to others. */
-export const rangeOf = (log: string): number => Math.floor((slotOf(log) * SHARDS_MAX) / SLOTS);
+export const slotRangeOf = (log: string): number => Math.floor((slotOf(log) * SHARDS_MAX) / SLOTS);
 
 /** See `TermContext`. */
 interface Term {
@@ -63,9 +64,9 @@ export class Relay {
   }
 
   /** The output must still be stored. `done` is called outside of a cycle, within `DELIVERY_MS`. */
-  send(command: AppendCommand, source: OutputSource, done: (verdict: Verdict) => void): void {
+  send(command: AppendCommand, source: OutputSource, done: (verdict: DeliveryOutcome) => void): void {
     const term = this.#term;
-    const range = rangeOf(command.name);
+    const range = slotRangeOf(command.name);
     const inFlight = this.#inFlight.get(range) ?? { count: 0, bytes: 0 };
     this.#inFlight.set(range, inFlight);
     inFlight.count += 1;
@@ -81,7 +82,7 @@ export class Relay {
       cancelTimer();
       inFlight.count -= 1;
       inFlight.bytes -= command.records.length;
-      done(verdictOn(answer));
+      done(deliveryOutcomeOf(answer));
       term.resume();
     };
     // The append's own deadline is on the wall clock. If that is set back by a day, it could hang for a day.

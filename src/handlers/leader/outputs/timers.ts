@@ -8,26 +8,31 @@
  */
 
 import { SHARDS_MAX } from "../../../log/slot.ts";
-import { isOver } from "../../../log/state.ts";
+import { isDeletedOrExpired } from "../../../log/state.ts";
 import { handlerKeys, parseLogKey } from "../../rules/keys.ts";
-import { opening, outputLetter, timerOrigin } from "../../rules/letters.ts";
+import { openLetterChange, outputLetter, timerOrigin } from "../../rules/letters.ts";
 import { TIMER_NAME_BYTES, TIMER_NAMES_MAX } from "../../rules/named-timers.ts";
-import { appendOf, mayBeForgotten, type Verdict, verdictOn } from "../../rules/outputs.ts";
-import { unlessResumed } from "../../rules/plan.ts";
+import {
+  type DeliveryOutcome,
+  deliveryOutcomeOf,
+  mayDeliverTwice,
+  outputAppendCommand,
+} from "../../rules/outputs.ts";
+import { retryUnlessResumed } from "../../rules/plan.ts";
 import { isReadable } from "../../rules/position.ts";
 import { outageDelayMs } from "../../rules/results.ts";
 import { type Timer, timerId } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
-import { changeLetters } from "../metadata/letters.ts";
+import { changeDeadLetters } from "../metadata/letters.ts";
 import { removeTimer, rescheduleTimer } from "../metadata/timers.ts";
 import { Pacer } from "../pacer.ts";
 import type { TermContext } from "../term-context.ts";
 import { FairQueue } from "../turns/fair-queue.ts";
 import { ClockWatch } from "./clock-watch.ts";
-import { type DueTimer, DueTimers, START } from "./due-timers.ts";
-import { fireNamed } from "./named-timers.ts";
+import { type DueTimer, DueTimers, TIMER_SCAN_START } from "./due-timers.ts";
+import { fireNamedTimer } from "./named-timers.ts";
 import type { OverdueTimers } from "./overdue-timers.ts";
-import { appendHere, rangeOf } from "./relay.ts";
+import { appendInThisShard, slotRangeOf } from "./relay.ts";
 
 /** The most timers and bytes in one transaction. */
 const FIRED_MAX = 100;
@@ -45,13 +50,13 @@ export const isToOwnLog = ({ log, output }: Timer): boolean => output.log === lo
 
 /** A timer to its own log is never sent to another shard, so it needs no producer. */
 const commandOf = ({ handler, log, id, output }: Timer) =>
-  appendOf(output, output.log === log ? null : { id: `timer ${handler} ${id}`, epoch: 0 });
+  outputAppendCommand(output, output.log === log ? null : { id: `timer ${handler} ${id}`, epoch: 0 });
 
 interface Firing extends DueTimer {
   /** Undefined if the timer is gone. */
   readonly timer: Timer | undefined;
   /** What another shard has said. */
-  readonly answer?: Verdict;
+  readonly answer?: DeliveryOutcome;
 }
 
 export class Timers {
@@ -62,7 +67,7 @@ export class Timers {
   readonly #pacer: Pacer;
   /** The timers that wait for the relay, by range, and those that another shard has answered. */
   readonly #unsent = new Map<number, FairQueue<DueTimer>>();
-  readonly #answered: (DueTimer & { readonly answer: Verdict })[] = [];
+  readonly #answered: (DueTimer & { readonly answer: DeliveryOutcome })[] = [];
   /** The last entries of the transactions in flight. */
   #inFlight: readonly number[] = [];
   /** The logs whose own timers are passed over until `#retryAt`. At `timersMax` of them, all logs count. */
@@ -87,7 +92,7 @@ export class Timers {
 
   /** Where the leader must go on reading the index if it is evicted in its sleep. */
   get hint(): string | null {
-    return this.#blocked.size > 0 ? START : this.#term.store.timers.head;
+    return this.#blocked.size > 0 ? TIMER_SCAN_START : this.#term.store.timers.head;
   }
 
   /** Fires some timers. Returns whether more can be done immediately. */
@@ -161,14 +166,14 @@ export class Timers {
    * Queues a timer for the relay, and returns null unless there is no room. The timers for a shard that is
    * down would otherwise fill the memory, and no others could be read.
    */
-  #sendLater(due: DueTimer, { output }: Timer): Verdict | null {
+  #sendLater(due: DueTimer, { output }: Timer): DeliveryOutcome | null {
     const { timersMax } = this.#term.deps.options.discovery;
-    const range = rangeOf(output.log);
+    const range = slotRangeOf(output.log);
     const unsent = this.#unsent.get(range) ?? new FairQueue<DueTimer>();
     const waiting = [...this.#unsent.values()].reduce((sum, { size }) => sum + size, 0);
     // All ranges share half of the memory. Another quarter is reserved for them in equal parts.
     const isFull = waiting >= timersMax / 2 && unsent.size >= timersMax / 4 / SHARDS_MAX;
-    if (isFull) return verdictOn("too many timers are waiting");
+    if (isFull) return deliveryOutcomeOf("too many timers are waiting");
     unsent.add(due.tenant, due);
     this.#unsent.set(range, unsent);
     return null;
@@ -182,7 +187,7 @@ export class Timers {
     return timer !== null && store.owns(timer.value.log) ? timer : null;
   }
 
-  #appendHere(timer: Timer): Verdict | null {
+  #appendHere(timer: Timer): DeliveryOutcome | null {
     const { store, deps } = this.#term;
     const now = deps.host.now();
     // A reminder to an order that was deleted must not reach a new order of the same name.
@@ -190,11 +195,11 @@ export class Timers {
     if (own && (own.state.changedAt.incarnation !== timer.createdAt || own.deleted))
       return { kind: "stored" };
     // The deletion of an expired log must still find this timer, and leave a dead letter for it.
-    if (own && isOver(own, deps.logs, now)) return verdictOn("the log has expired");
-    if (own && this.#isBlocked(timer.log)) return verdictOn("an earlier timer is waiting");
-    if (timer.name !== undefined) return fireNamed(store, timer);
-    const verdict = appendHere(store, commandOf(timer), timer);
-    return verdict ?? (mayBeForgotten(timer.at, now) ? { kind: "refused", why: TOO_OLD } : null);
+    if (own && isDeletedOrExpired(own, deps.logs, now)) return deliveryOutcomeOf("the log has expired");
+    if (own && this.#isBlocked(timer.log)) return deliveryOutcomeOf("an earlier timer is waiting");
+    if (timer.name !== undefined) return fireNamedTimer(store, timer);
+    const verdict = appendInThisShard(store, commandOf(timer), timer);
+    return verdict ?? (mayDeliverTwice(timer.at, now) ? { kind: "refused", why: TOO_OLD } : null);
   }
 
   #isBlocked(log: string): boolean {
@@ -214,7 +219,7 @@ export class Timers {
     return Math.max(at, now + outageDelayMs(now - at, host.random()));
   }
 
-  #finish(cursors: Cursors, timer: Timer, verdict: Verdict): void {
+  #finish(cursors: Cursors, timer: Timer, verdict: DeliveryOutcome): void {
     const { log, output } = timer;
     if (verdict.kind === "delayed") {
       this.#overdue.postponed(timer);
@@ -226,7 +231,7 @@ export class Timers {
     removeTimer(cursors, timerId(timer));
     const place = { log, origin: timerOrigin(timer), failedAt: this.#term.deps.host.now() };
     if (verdict.kind === "refused")
-      changeLetters(cursors, [opening(outputLetter(place, output, verdict.why))]);
+      changeDeadLetters(cursors, [openLetterChange(outputLetter(place, output, verdict.why))]);
   }
 
   #send(range: number, unsent: FairQueue<DueTimer>): void {
@@ -255,7 +260,7 @@ function delaySource(cursors: Cursors, { log, output }: Timer, attemptAt: number
   if (!source || !isReadable(source.incarnation)) return;
   const { control } = source;
   const until = attemptAt + ANSWER_MS;
-  const before = unlessResumed(cursors.peek(source).retry, control);
+  const before = retryUnlessResumed(cursors.peek(source).retry, control);
   if (before !== null && (before.backoff?.until ?? Infinity) >= until) return;
 
   const at = store.deps.host.now();

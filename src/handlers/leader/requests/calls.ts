@@ -5,11 +5,11 @@
  * costs no reads: a log is only looked at again when a cursor has moved, or the log itself has changed.
  */
 
-import { holds } from "../../../log/slot.ts";
+import { slotsHoldLog } from "../../../log/slot.ts";
 import type { WaitingCall } from "../../../node/layer/layer.ts";
 import type { CallOutcome } from "../../../protocol/transport/layer.ts";
 import { blockingRetry } from "../../rules/plan.ts";
-import { reachedBy } from "../../rules/position.ts";
+import { firstUnseenSeq } from "../../rules/position.ts";
 import type { HandlerOperation } from "../../wire/requests.ts";
 import { readResult } from "../metadata/app-state.ts";
 import type { HandlerStore } from "../metadata/store.ts";
@@ -113,7 +113,7 @@ function outcomesIn(
   log: string,
 ): (call: Pick<WaitingCall, "seq" | "incarnation">) => CallOutcome | null {
   const incarnation = store.deps.logs.incarnation(log);
-  if (incarnation === null || !holds(store.slots, incarnation)) return () => null;
+  if (incarnation === null || !slotsHoldLog(store.slots, incarnation)) return () => null;
   // During a deployment, the Worker may know the handler before the leader does.
   const source = store.livingControl(handler) && store.source(handler, log);
   if (source === null) return () => ({ status: "pending", obstacle: null });
@@ -124,7 +124,7 @@ function outcomesIn(
     : (store.whyBlocked(handler) ?? blockingRetry(cursor)?.error ?? null);
   return ({ seq, incarnation: id }) => {
     if (incarnation.deleted || incarnation.id !== id) return { status: "gone" };
-    if (seq >= reachedBy(cursor)) return { status: "pending", obstacle };
+    if (seq >= firstUnseenSeq(cursor)) return { status: "pending", obstacle };
     const result = readResult(cursors, log, seq);
     if (result === null) return { status: "gone" };
     if ("error" in result) return { status: "failed", error: result.error };

@@ -8,16 +8,16 @@
 
 import { take } from "../../../log/state-machine/typed-keys.ts";
 import type { ShardIndex } from "../../../log/types.ts";
-import { type EraseRequest, erases, type RemovedCopies } from "../../../protocol/transport/erasure.ts";
+import { type EraseRequest, erasureCovers, type RemovedCopies } from "../../../protocol/transport/erasure.ts";
 import { keysWithOutputsTo } from "../../map/map-keys.ts";
-import { raisedFences } from "../../rules/fences.ts";
+import { mergeFences } from "../../rules/fences.ts";
 import {
   handlerKeys,
   type LogKey,
   logKeyPrefixes,
   logOfKey,
-  outputsIn,
   parseLogKey,
+  pendingOutputsIn,
 } from "../../rules/keys.ts";
 import { type Output, timerId } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
@@ -35,7 +35,7 @@ const OTHER_LOGS = "others";
 
 export function raiseFences(store: HandlerStore, fences: readonly ShardIndex[]): boolean {
   store.createLog();
-  return store.put(handlerKeys.fences(), raisedFences(fences, store.deps.logs));
+  return store.put(handlerKeys.fences(), mergeFences(fences, store.deps.logs));
 }
 
 /** Returns null if the leader did not accept all entries. */
@@ -57,7 +57,7 @@ class Step {
   }
 
   #isErased(log: string): boolean {
-    return erases(this.#request, log);
+    return erasureCovers(this.#request, log);
   }
 
   removeCopies(): RemovedCopies | null {
@@ -115,7 +115,7 @@ class Step {
     const { kind, handler, log } = parsed;
     const cursors = this.#store.cursorsOf(handler);
     if (this.#isNamedByNewLog(cursors, parsed)) return value.length;
-    const outputs = outputsIn(parsed, value);
+    const outputs = pendingOutputsIn(parsed, value);
     if (isOwn) this.#countKept(log, outputs);
 
     const owners = outputs.length === 0 ? [log] : outputs.map((output) => output.log);

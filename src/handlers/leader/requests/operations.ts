@@ -6,18 +6,18 @@
 import type { Declaration } from "../../rules/invocation.ts";
 import { type Letter, letterId, letterPrefix, logOfLetter } from "../../rules/letters.ts";
 import { literalPrefix } from "../../rules/pattern.ts";
-import { handles } from "../../rules/plan.ts";
+import { handlesLog } from "../../rules/plan.ts";
 import {
   appliesOldCall,
   awaitsStart,
+  countReplayed,
+  cursorAfterReplay,
   type HandlerSource,
   isReadable,
   isValidStart,
-  repeatedBy,
-  replayed,
   skipsFailure,
 } from "../../rules/position.ts";
-import type { Control, Replay } from "../../rules/state.ts";
+import type { HandlerControl, Replay } from "../../rules/state.ts";
 import type {
   HandlerAnswer,
   HandlerOperation,
@@ -26,10 +26,10 @@ import type {
   HandlerResults,
 } from "../../wire/requests.ts";
 import type { Cursors } from "../cursors/cursors.ts";
-import { countsOf } from "../cursors/loaded-cursor.ts";
+import { pendingKeyCounts } from "../cursors/loaded-cursor.ts";
 import { acceptOldCalls } from "../metadata/accepted.ts";
 import type { Cleanup } from "../metadata/cleanup.ts";
-import { changeLetters, lettersIn } from "../metadata/letters.ts";
+import { changeDeadLetters, scanDeadLetters } from "../metadata/letters.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 import { listOutcomes } from "./calls.ts";
 import { writeRestoredControl } from "./restore.ts";
@@ -55,7 +55,11 @@ const refused = (reason: HandlerRefusal): Served => ({ kind: "handler-refused", 
 const written = (isWritten: boolean): Served => (isWritten ? result(null) : null);
 
 /** Decides a request as of the leader's last entry. The caller must not answer before that is committed. */
-export function operate(store: HandlerStore, cleanup: Cleanup, request: HandlerRequest): Served {
+export function serveHandlerOperation(
+  store: HandlerStore,
+  cleanup: Cleanup,
+  request: HandlerRequest,
+): Served {
   const { handler: name, operation } = request;
   const handler = store.declaration(name);
   if (handler !== undefined && !store.register(handler)) return null;
@@ -71,7 +75,8 @@ export function operate(store: HandlerStore, cleanup: Cleanup, request: HandlerR
   if (control === undefined) return refused("handler-not-found");
   // `at` orders operators' changes. Without this check, a delayed pause could undo a later resume.
   if ("at" in operation && operation.at < control.changedAt) return refused("overtaken");
-  const change = (fields: Partial<Control>) => written(store.writeControl(name, { ...control, ...fields }));
+  const change = (fields: Partial<HandlerControl>) =>
+    written(store.writeControl(name, { ...control, ...fields }));
   const cursors = store.cursorsOf(name);
 
   switch (operation.kind) {
@@ -122,7 +127,7 @@ export function operate(store: HandlerStore, cleanup: Cleanup, request: HandlerR
 
 /** Returns null unless the log exists in this shard and matches the handler's pattern. */
 function sourceOf({ store }: Cursors, handler: Declaration, log: string): HandlerSource | null {
-  const source = handles(handler, log) ? store.source(handler.name, log) : null;
+  const source = handlesLog(handler, log) ? store.source(handler.name, log) : null;
   return source !== null && isReadable(source.incarnation) ? source : null;
 }
 
@@ -131,7 +136,7 @@ const hasPass = ({ progress }: Cursors): boolean => typeof progress.replay?.afte
 function isReplaying(cursors: Cursors): boolean {
   let { replaying } = cursors.progress.counts;
   for (const { cursor, pending, isIdle } of cursors.loaded.values())
-    replaying += Number(cursor.replay !== null && !isIdle) - countsOf(pending).replaying;
+    replaying += Number(cursor.replay !== null && !isIdle) - pendingKeyCounts(pending).replaying;
   return replaying > 0 || hasPass(cursors);
 }
 
@@ -142,7 +147,7 @@ function whyNot(cursors: Cursors, source: HandlerSource, from: Replay["from"]): 
   if (appliesOldCall(from, cursor)) return null;
   if (source.control.hasState) return skipsFailure(from, cursor, source) ? null : "replay-with-state";
   const { replay: running, retry } = cursor;
-  const movesBack = repeatedBy(from, cursor, source) > 0;
+  const movesBack = countReplayed(from, cursor, source) > 0;
   // Suppose that a replay is at record 9 of 52, and someone asks for the last two again. That is not a skip.
   return running !== null && (movesBack || retry === null) ? "replay-in-progress" : null;
 }
@@ -170,7 +175,7 @@ function countReplay(
   for (const source of sources) {
     const refusal = whyNot(cursors, source, from);
     if (refusal !== null) return refused(refusal);
-    records += repeatedBy(from, cursors.peek(source), source);
+    records += countReplayed(from, cursors.peek(source), source);
   }
   return result({ ...page, records });
 }
@@ -197,7 +202,7 @@ function replay(
     if (source !== null) {
       const item = cursors.load(source.incarnation.name, source);
       if (appliesOldCall(from, item.cursor)) acceptOldCalls(cursors, item.log, item.cursor.position);
-      cursors.move(item, replayed(item.cursor, asked, source));
+      cursors.move(item, cursorAfterReplay(item.cursor, asked, source));
     } else
       for (const name of cursors.loaded.keys())
         if (cursors.queue.stateOf(name) === "active") cursors.load(name);
@@ -208,7 +213,11 @@ function replay(
 function listLetters(cursors: Cursors, { log, seq, after, limit }: Operation<"letters">) {
   const letters: Letter[] = [];
   let bytes = 0;
-  for (const letter of lettersIn(cursors, log === null ? "" : letterPrefix(log, seq ?? undefined), after)) {
+  for (const letter of scanDeadLetters(
+    cursors,
+    log === null ? "" : letterPrefix(log, seq ?? undefined),
+    after,
+  )) {
     if (cursors.store.owns(letter.log)) letters.push(letter);
     bytes += letter.output?.records.length ?? 0;
     if (letters.length === limit || bytes >= OUTPUT_BYTES_MAX) return { letters, next: letterId(letter) };
@@ -242,7 +251,7 @@ function withRedrives(cursors: Cursors, log: string, ids: readonly string[]) {
   for (const id of ids) {
     if (ranges.some(({ after, last }) => after < id && id <= last)) continue;
     const newest = ranges.at(-1);
-    const [next] = newest ? lettersIn(cursors, letterPrefix(log), newest.last) : [];
+    const [next] = newest ? scanDeadLetters(cursors, letterPrefix(log), newest.last) : [];
     if (newest && next && letterId(next) === id) ranges.splice(-1, 1, { ...newest, last: id });
     // `after` is exclusive. An id without its last character sorts just before that id.
     else ranges.push({ after: id.slice(0, -1), last: id });
@@ -252,5 +261,5 @@ function withRedrives(cursors: Cursors, log: string, ids: readonly string[]) {
 
 function dismiss(cursors: Cursors, ids: readonly string[]): boolean {
   const closings = ids.map((id) => [id, null] as const);
-  return cursors.store.save(cursors, () => changeLetters(cursors, closings));
+  return cursors.store.save(cursors, () => changeDeadLetters(cursors, closings));
 }

@@ -3,13 +3,13 @@
  * only a few logs are read. So a report costs the same however many logs wait, but its lag may be too low.
  */
 
-import { queues } from "../../rules/due.ts";
+import { dueQueues } from "../../rules/due.ts";
 import { handlerKeys } from "../../rules/keys.ts";
-import { blockingRetry, handles, hasWork, retryStatus, unlessResumed } from "../../rules/plan.ts";
-import { afterFailure, isReadable } from "../../rules/position.ts";
-import { type Control, type Cursor, noCounts } from "../../rules/state.ts";
+import { blockingRetry, handlesLog, hasWork, retryStatus, retryUnlessResumed } from "../../rules/plan.ts";
+import { isReadable, positionAfterFailure } from "../../rules/position.ts";
+import { type Cursor, type HandlerControl, noCounts } from "../../rules/state.ts";
 import type { HandlerLogStatus, IdleAnswer, ShardHandlerStatus } from "../../wire/requests.ts";
-import { countsOf } from "../cursors/loaded-cursor.ts";
+import { pendingKeyCounts } from "../cursors/loaded-cursor.ts";
 import { readLastFailedCall } from "../metadata/app-state.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 import type { OverdueTimers } from "../outputs/overdue-timers.ts";
@@ -107,7 +107,7 @@ function workOf(scheduler: Scheduler) {
   const stored = { ...cursors.progress.counts };
   for (const item of cursors.loaded.values())
     for (const name of ["waiting", "failing", "stopped"] as const)
-      stored[name] -= countsOf(item.pending)[name];
+      stored[name] -= pendingKeyCounts(item.pending)[name];
   const estimates = [...estimatesOf(scheduler)].sort(worstFirst);
   const sample =
     stored.waiting === 0 ? [] : sampleOf(scheduler, Math.max(LISTED_MAX / 2, LISTED_MAX - estimates.length));
@@ -137,7 +137,7 @@ function* estimatesOf({ cursors, term }: Scheduler): Generator<Estimate> {
   const now = term.deps.host.now();
   for (const { log: name, cursor, tail, isIdle, waitingSince } of cursors.loaded.values()) {
     if (isIdle && cursors.queue.stateOf(name) === null) continue;
-    const retry = unlessResumed(blockingRetry(cursor), control);
+    const retry = retryUnlessResumed(blockingRetry(cursor), control);
     const since = sinceOf(cursor, control, waitingSince ?? retry?.since ?? now, now);
     yield { name, lag: Math.max(0, tail - cursor.position), waitingSince: since, status: retryStatus(retry) };
   }
@@ -149,7 +149,7 @@ function* estimatesOf({ cursors, term }: Scheduler): Generator<Estimate> {
 /** Some of the logs that wait in the index by due time, and are not in memory. */
 function sampleOf({ cursors, term }: Scheduler, limit: number): readonly string[] {
   const { logs } = term.deps;
-  const range = { prefix: queues.cursors(cursors.handler), after: cursors.due.head, limit };
+  const range = { prefix: dueQueues.cursors(cursors.handler), after: cursors.due.head, limit };
   return logs
     .due(range)
     .map(({ key }) => key.slice(handlerKeys.pending(cursors.handler).prefix.length))
@@ -157,8 +157,12 @@ function sampleOf({ cursors, term }: Scheduler, limit: number): readonly string[
 }
 
 /** An old record only counts as waiting since the replay, or since the handler was first deployed. */
-const sinceOf = ({ replayedAt, outbox }: Cursor, { createdAt }: Control, timestamp: number, now: number) =>
-  Math.min(now, Math.max(timestamp, replayedAt, createdAt), outbox?.decidedAt ?? now);
+const sinceOf = (
+  { replayedAt, outbox }: Cursor,
+  { createdAt }: HandlerControl,
+  timestamp: number,
+  now: number,
+) => Math.min(now, Math.max(timestamp, replayedAt, createdAt), outbox?.decidedAt ?? now);
 
 /** Returns null if the log has no work. */
 function readStatus({ cursors, term, handler }: Scheduler, name: string): HandlerLogStatus | null {
@@ -168,11 +172,11 @@ function readStatus({ cursors, term, handler }: Scheduler, name: string): Handle
   const now = term.deps.host.now();
   const cursor = cursors.peek(source);
   const { position } = cursor;
-  const tail = isReadable(incarnation) && handles(handler, name) ? source.tail : 0;
+  const tail = isReadable(incarnation) && handlesLog(handler, name) ? source.tail : 0;
   if (!hasWork(cursor, tail) && cursors.queue.stateOf(name) !== "active") return null;
   const next = Math.max(position, incarnation.state.earliest);
   const oldest = next < tail ? term.deps.logs.batchAt(incarnation.id, next) : null;
-  const retry = unlessResumed(blockingRetry(cursor), control);
+  const retry = retryUnlessResumed(blockingRetry(cursor), control);
   return {
     name,
     position,
@@ -186,7 +190,7 @@ function readStatus({ cursors, term, handler }: Scheduler, name: string): Handle
       at: retry.at,
       attempts: retry.attempts,
       retryAt: retry.backoff?.until ?? null,
-      skipTo: retry === cursor.retry ? afterFailure(cursor, source) : null,
+      skipTo: retry === cursor.retry ? positionAfterFailure(cursor, source) : null,
     },
   };
 }

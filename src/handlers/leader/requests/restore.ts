@@ -7,13 +7,13 @@
 import { CodecError, decodeWith } from "../../../base/packed.ts";
 import type { Refusal } from "../../../log/outcome.ts";
 import type { Incarnation } from "../../../log/view.ts";
-import { takesOver } from "../../rules/admission.ts";
+import { takesOverLogs } from "../../rules/admission.ts";
 import * as codecs from "../../rules/codecs.ts";
 import type { RestoredLog } from "../../rules/key-kind.ts";
-import { restoreRulesOf, rowOf } from "../../rules/key-table.ts";
+import { keyKindNamed, restoreRulesOf } from "../../rules/key-table.ts";
 import { familyFor, keyFor, sourceKeys } from "../../rules/keys.ts";
 import { type LetterChange, letterId, letterPrefix } from "../../rules/letters.ts";
-import { reachedBy } from "../../rules/position.ts";
+import { firstUnseenSeq } from "../../rules/position.ts";
 import {
   type HandlerStep,
   handlerStepCodec,
@@ -21,14 +21,14 @@ import {
   restoredControl,
   type StepValue,
 } from "../../rules/restore.ts";
-import type { Control, Cursor } from "../../rules/state.ts";
+import type { Cursor, HandlerControl } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { type RestoredKey, writeKey } from "../metadata/key-writers.ts";
-import { changeLetters, lettersIn } from "../metadata/letters.ts";
+import { changeDeadLetters, scanDeadLetters } from "../metadata/letters.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 
 /** Returns false if the leader can't accept an entry now. */
-export function writeRestoredControl(store: HandlerStore, handler: string, given: Control): boolean {
+export function writeRestoredControl(store: HandlerStore, handler: string, given: HandlerControl): boolean {
   const present = store.control(handler)?.value;
   const restored = restoredControl(present, given);
   if (restored === null) return true;
@@ -40,7 +40,7 @@ export function writeRestoredControl(store: HandlerStore, handler: string, given
   const old = { name: handler, control: given, declared: store.declaration(handler) };
   const rivals = store.handlers.filter((name) => {
     const declared = store.declaration(name);
-    return declared !== undefined && takesOver(declared.pattern, [], old);
+    return declared !== undefined && takesOverLogs(declared.pattern, [], old);
   });
   const suspend = (name: string) =>
     store.writeControl(name, { ...store.controlOf(name), pattern: null, formerPatterns: [] });
@@ -61,7 +61,7 @@ export function restoreHandler(
   if (step === null || head === undefined) return "busy";
 
   const tail = head.tail.seq;
-  if (step.cursor !== null && reachedBy(step.cursor) > tail) return { reason: "beyond-tail", tail };
+  if (step.cursor !== null && firstUnseenSeq(step.cursor) > tail) return { reason: "beyond-tail", tail };
   return takeStep(store, head.incarnation, step) ? null : "busy";
 }
 
@@ -112,7 +112,7 @@ function keepVersions(store: HandlerStore, log: Incarnation, { handler, values }
 
 /**
  * Targets from the same backup still know an output's producer, however old that backup is. So the output
- * only counts as waiting from now on, and `mayBeForgotten` does not hold it back.
+ * only counts as waiting from now on, and `mayDeliverTwice` does not hold it back.
  */
 function targetOf(store: HandlerStore, incarnation: Incarnation, step: DecodedStep): RestoredLog {
   const earliest = step.hasTargets ? store.deps.host.now() : 0;
@@ -127,7 +127,7 @@ function missingWrite(
 ): RestoredKey | null {
   const { handler, incarnation } = target;
   const { restore } = restoreRulesOf(kind);
-  const given = decodeWith(rowOf(kind).codec, bytes);
+  const given = decodeWith(keyKindNamed(kind).codec, bytes);
   const value = restore.adapt?.(given, target) ?? given;
 
   const id = restore.idOf(value);
@@ -147,12 +147,12 @@ const CLOSED_MAX = 100;
 function closeLaterLetters(cursors: Cursors, { id, name }: Incarnation, cursor: Cursor): boolean {
   // The log was deleted at the time of the backup.
   if (cursor.log === 0) return true;
-  const position = reachedBy(cursor);
+  const position = firstUnseenSeq(cursor);
   const { logs } = cursors.store.deps;
   const tail = logs.tail(id).seq;
   const closings: LetterChange[] = [];
-  const close = () => cursors.store.save(cursors, () => changeLetters(cursors, closings.splice(0)));
-  for (const letter of lettersIn(cursors, letterPrefix(name), letterPrefix(name, position))) {
+  const close = () => cursors.store.save(cursors, () => changeDeadLetters(cursors, closings.splice(0)));
+  for (const letter of scanDeadLetters(cursors, letterPrefix(name), letterPrefix(name, position))) {
     const { seq, timestamp } = letter;
     if (seq >= tail) break;
     // An earlier log of this name may have had another record at the same position.

@@ -6,8 +6,8 @@
 import { refusalIfEnded } from "../../../log/decide.ts";
 import { stateEpoch } from "../../../log/epochs.ts";
 import type { Refusal } from "../../../log/outcome.ts";
-import { movedTo } from "../../../log/slot.ts";
-import { isIncomplete, isOver, isRenewalDue } from "../../../log/state.ts";
+import { redirectSlot } from "../../../log/slot.ts";
+import { isBeingRestored, isDeletedOrExpired, isRenewalDue } from "../../../log/state.ts";
 import { mayHaveData, storedPatterns } from "../../rules/admission.ts";
 import { stateBytes } from "../../rules/app-state.ts";
 import { commonPrefix } from "../../rules/pattern.ts";
@@ -125,7 +125,7 @@ export function setState(store: HandlerStore, request: SetStateRequest): SetStat
 function refusalOf(store: HandlerStore, handler: string, name: string): Refusal | null {
   const { logs, host } = store.deps;
   const incarnation = logs.incarnation(name);
-  const slot = movedTo(name, incarnation, logs, store.slots);
+  const slot = redirectSlot(name, incarnation, logs, store.slots);
   if (slot !== null) return { reason: "moved", slot };
   // Under a new name, a seat that is sold would read as free.
   const why = store.whyNotAdmitted(handler);
@@ -133,15 +133,15 @@ function refusalOf(store: HandlerStore, handler: string, name: string): Refusal 
   // With the initial state, an erased username would read as free, although no call can take it.
   const ended = refusalIfEnded(name, logs, host.now());
   if (ended !== null || incarnation === null) return ended;
-  return isIncomplete(incarnation) ? { reason: "log-incomplete" } : null;
+  return isBeingRestored(incarnation) ? { reason: "log-incomplete" } : null;
 }
 
 /** Returns null unless the handler has state, and the log exists in this shard. */
 function livingSource(store: HandlerMetadata, handler: string, name: string): HandlerSource | null {
   const { logs, host } = store.deps;
   const source = store.livingControl(handler)?.value.hasState ? store.source(handler, name) : null;
-  if (source === null || isIncomplete(source.incarnation)) return null;
-  return isOver(source.incarnation, logs, host.now()) ? null : source;
+  if (source === null || isBeingRestored(source.incarnation)) return null;
+  return isDeletedOrExpired(source.incarnation, logs, host.now()) ? null : source;
 }
 
 /** The count of changes starts again in a new log, and in a new handler or cluster, which has a new nonce. */

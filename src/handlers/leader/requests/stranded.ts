@@ -6,7 +6,7 @@
 import { tooNewError } from "../../rules/accepted.ts";
 import { type KnownHandler, removalCommand, uncoveredPatterns } from "../../rules/admission.ts";
 import { literalPrefix } from "../../rules/pattern.ts";
-import { handles } from "../../rules/plan.ts";
+import { handlesLog } from "../../rules/plan.ts";
 import type { HandlerLogStatus } from "../../wire/requests.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 
@@ -54,7 +54,7 @@ function describeUncovered(store: HandlerStore, { declared }: KnownHandler, patt
   const { logs } = store.deps;
   const names = logs.names({ prefix: literalPrefix(pattern), after: null, limit: NAMES_MAX });
   const example = names.find((log) => {
-    const isLeft = handles({ pattern }, log) && !(declared && handles(declared, log));
+    const isLeft = handlesLog({ pattern }, log) && !(declared && handlesLog(declared, log));
     return isLeft && logs.incarnation(log)?.deleted === false;
   });
   if (example !== undefined) return `some logs of ${pattern}, such as ${example}`;

@@ -1,9 +1,9 @@
 /** Lists a handler's timers, reports those that an expiry ends, and makes them due early. */
 
 import type { Incarnation } from "../../../log/view.ts";
-import { dueKey, queues, timeIn } from "../../rules/due.ts";
+import { dueKey, dueQueues, parseDueTime } from "../../rules/due.ts";
 import { handlerKeys } from "../../rules/keys.ts";
-import { expiredTimerLetter, type LetterChange, opening } from "../../rules/letters.ts";
+import { expiredTimerLetter, type LetterChange, openLetterChange } from "../../rules/letters.ts";
 import type { Timer } from "../../rules/state.ts";
 import type { HandlerOperation, HandlerResults } from "../../wire/requests.ts";
 import type { Cursors } from "../cursors/cursors.ts";
@@ -36,7 +36,7 @@ export function waitingTimers(
  * The dead letter for a log that expires before its timers to itself, if it has any. A log can have any
  * number of timers, so they share one letter, and only one page of them is read.
  */
-export function expiredTimers(cursors: Cursors, { name: log, state }: Incarnation): LetterChange[] {
+export function expiredTimerLetters(cursors: Cursors, { name: log, state }: Incarnation): LetterChange[] {
   const { timers, next } = waitingTimers(cursors, { kind: "timers", log, after: null, limit: STEP_MAX });
   const own = timers.find((timer) => isToOwnLog(timer) && timer.createdAt === state.changedAt.incarnation);
   const timer = own ?? (next === null ? undefined : timers.at(-1));
@@ -45,7 +45,7 @@ export function expiredTimers(cursors: Cursors, { name: log, state }: Incarnatio
   const error = own
     ? `The log expired before its timer for ${due} fired. All its timers to itself are dropped.`
     : `The log expired with many timers waiting. Any to itself from ${due} on are dropped.`;
-  return [opening(expiredTimerLetter(timer, error, cursors.store.deps.host.now()))];
+  return [openLetterChange(expiredTimerLetter(timer, error, cursors.store.deps.host.now()))];
 }
 
 /**
@@ -85,9 +85,9 @@ function inOrderOfFiring({ store, handler }: Cursors, { log, dueBy, after }: Fir
     const { prefix } = handlerKeys.timers(handler);
     return store.keys(`${prefix}${log} `, STEP_MAX, after).map((key) => ({ key, position: key }));
   }
-  const range = { prefix: queues.timers, after: after ?? dueKey("timers", host.now()), limit: STEP_MAX };
+  const range = { prefix: dueQueues.timers, after: after ?? dueKey("timers", host.now()), limit: STEP_MAX };
   return logs
     .due(range)
-    .filter(({ due }) => timeIn(due) <= dueBy)
+    .filter(({ due }) => parseDueTime(due) <= dueBy)
     .map(({ key, due }) => ({ key, position: due }));
 }

@@ -3,39 +3,39 @@
  * position without its outputs, state and dead letters, or any of those without the position.
  */
 
-import { sortable } from "../../../base/sortable.ts";
-import { coalesce, groupsOf } from "../../../log/decide-append.ts";
+import { sortableNumber } from "../../../base/sortable.ts";
+import { coalesce, groupAppends } from "../../../log/decide-append.ts";
 import type { Incarnation } from "../../../log/view.ts";
 import { stateBytes } from "../../rules/app-state.ts";
 import type { NewTimer } from "../../rules/invocation.ts";
-import { type LetterChange, opening, outputLetter } from "../../rules/letters.ts";
+import { type LetterChange, openLetterChange, outputLetter } from "../../rules/letters.ts";
 import { TIMER_NAME_BYTES } from "../../rules/named-timers.ts";
-import { appendOf, outboxOf, outboxProducer } from "../../rules/outputs.ts";
+import { createOutbox, outboxProducer, outputAppendCommand } from "../../rules/outputs.ts";
 import type { JobEffects } from "../../rules/results.ts";
 import type { Output, Timer } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
-import { carriedBytes, type LoadedCursor } from "../cursors/loaded-cursor.ts";
+import { cursorOutputBytes, type LoadedCursor } from "../cursors/loaded-cursor.ts";
 import { writeAppState } from "../metadata/app-state.ts";
-import { changeLetters } from "../metadata/letters.ts";
+import { changeDeadLetters } from "../metadata/letters.ts";
 import type { HandlerStore } from "../metadata/store.ts";
 import {
+  countRemovedTimers,
   type NamesChange,
   readTimerNames,
-  removedCount,
   withSkippedTicks,
   writeTimerNames,
 } from "../metadata/timer-names.ts";
 import { newTimerId, uniqueName, writeTimer } from "../metadata/timers.ts";
-import { appendHere } from "../outputs/relay.ts";
+import { appendInThisShard } from "../outputs/relay.ts";
 
 /** A step of a turn that waits for its transaction. */
-export interface Finished {
+export interface FinishedStep {
   readonly item: LoadedCursor;
   /** Returns the effects as of the transaction, or null if they no longer apply. */
   readonly decide: () => JobEffects | null;
   /** Whether a caller waits for this step. */
   readonly hasResults: boolean;
-  /** See `bulkKeysOf`. */
+  /** See `countBulkKeys`. */
   readonly bulkKeys: number;
   /** Whether the log has other work, which can't begin before this step is committed. */
   readonly holdsUpLog: () => boolean;
@@ -61,10 +61,10 @@ const ENTRY_WEIGHT = 1_024;
  * Commits the first steps in `finished`, and removes them from it. Once it has `keysMax` bulk keys, it only
  * takes steps without any. Returns false if no entry is accepted.
  */
-export function commitSome(
+export function commitFinishedSteps(
   store: HandlerStore,
   cursors: Cursors,
-  finished: Set<Finished>,
+  finished: Set<FinishedStep>,
   keysMax: number,
 ): boolean {
   return store.save(cursors, () => {
@@ -82,8 +82,8 @@ export function commitSome(
       const { liveTimers: live } = effects;
       const names = live && { before: readTimerNames(cursors, item.log), live };
       decided.push({ item, incarnation: source.incarnation, effects, names, delayed: [], refused: [] });
-      weight += weightOf(effects);
-      if (names) weight += removedCount(names) * ENTRY_WEIGHT;
+      weight += effectsWeight(effects);
+      if (names) weight += countRemovedTimers(names) * ENTRY_WEIGHT;
       keys += step.bulkKeys;
       if (weight >= WEIGHT_MAX) break;
     }
@@ -96,12 +96,12 @@ export function commitSome(
  * A job's timers and dead letters. Each is an entry, which takes time on every node. One or two don't count,
  * so that an ordinary job commits ahead of another log's burst.
  */
-export function bulkKeysOf({ timers, letters }: JobEffects): number {
+export function countBulkKeys({ timers, letters }: JobEffects): number {
   const keys = timers.length + letters.length;
   return keys > 2 ? keys : 0;
 }
 
-export function weightOf({
+export function effectsWeight({
   cursor,
   outputs,
   timers,
@@ -118,7 +118,7 @@ export function weightOf({
     ...results.map((result) => ENTRY_WEIGHT + (("json" in result ? result.json : result.error)?.length ?? 0)),
     state ? ENTRY_WEIGHT + stateBytes(state) : 0,
     liveTimers ? ENTRY_WEIGHT + liveTimers.length * TIMER_NAME_BYTES : 0,
-    carriedBytes(cursor),
+    cursorOutputBytes(cursor),
   ];
   return sizes.reduce((sum, size) => sum + size, 0);
 }
@@ -126,13 +126,13 @@ export function weightOf({
 /** Outputs of several sources to the same log share an entry. They need no producer. */
 function appendOutputs(store: HandlerStore, decided: readonly Decided[]): void {
   const appends = decided.flatMap((of) =>
-    of.effects.outputs.map((output) => ({ of, output, command: appendOf(output, null) })),
+    of.effects.outputs.map((output) => ({ of, output, command: outputAppendCommand(output, null) })),
   );
   // Once an output is delayed, the later ones to its log must not overtake it.
   const blocked = new Set<string>();
-  for (const group of groupsOf(appends)) {
+  for (const group of groupAppends(appends)) {
     const { log } = group[0].output;
-    const verdict = blocked.has(log) ? null : appendHere(store, coalesce(group));
+    const verdict = blocked.has(log) ? null : appendInThisShard(store, coalesce(group));
     if (verdict?.kind === "stored") continue;
     if (verdict?.kind !== "refused") blocked.add(log);
     for (const { of, output } of group)
@@ -148,10 +148,10 @@ function writeRest(cursors: Cursors, decided: Decided): void {
   const { name: log } = incarnation;
   const now = host.now();
   writeTimers(cursors, decided);
-  changeLetters(cursors, [...effects.letters, ...refusalLetters(cursors, log, refused)]);
+  changeDeadLetters(cursors, [...effects.letters, ...refusalLetters(cursors, log, refused)]);
   writeAppState(cursors, incarnation, effects);
   const producer = () => outboxProducer(handler, progress.nonce, incarnation);
-  const outbox = delayed.length > 0 ? outboxOf(delayed, producer(), indexes.last, now) : null;
+  const outbox = delayed.length > 0 ? createOutbox(delayed, producer(), indexes.last, now) : null;
   cursors.set(item, { ...effects.cursor, outbox: outbox ?? effects.cursor.outbox });
 }
 
@@ -179,7 +179,8 @@ function writeTimers(cursors: Cursors, { incarnation, effects, names }: Decided)
 export function refusalLetters(cursors: Cursors, log: string, refused: Decided["refused"]): LetterChange[] {
   const failedAt = cursors.store.deps.host.now();
   return refused.map(([output, why], at) => {
-    const origin = output.origin ?? `~${sortable(output.seq)}.${uniqueName(cursors)}.${sortable(at)}`;
-    return opening(outputLetter({ log, origin, failedAt }, output, why));
+    const origin =
+      output.origin ?? `~${sortableNumber(output.seq)}.${uniqueName(cursors)}.${sortableNumber(at)}`;
+    return openLetterChange(outputLetter({ log, origin, failedAt }, output, why));
   });
 }

@@ -4,7 +4,7 @@
  */
 
 import type { HandlerSource } from "../../rules/position.ts";
-import { hasBytesAgain } from "./tenant-limits.ts";
+import { mayHaveQuotaAgain } from "./tenant-limits.ts";
 import type { TurnContext } from "./turn-context.ts";
 
 /** How often new records can make a log look for newer code. */
@@ -12,7 +12,7 @@ const NEW_CODE_CHECK_MS = 3_000;
 
 export function mayRetryEarly(turn: TurnContext, source: HandlerSource): boolean {
   if (!turn.item.cursor.retry?.backoff) return false;
-  return hasBytesAgain(turn) || mayHaveNewCode(turn, source);
+  return mayHaveQuotaAgain(turn) || mayHaveNewCode(turn, source);
 }
 
 /**

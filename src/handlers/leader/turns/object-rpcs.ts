@@ -9,20 +9,20 @@
  */
 
 import { logRarely } from "../../../isolate/logging.ts";
-import { byTimer } from "../../../isolate/timers.ts";
+import { startPlainTimer } from "../../../isolate/timers.ts";
 import type { Outcome } from "../../../log/outcome.ts";
 import { clusterNameOf } from "../../../log/slot.ts";
 import type { AppendCommand } from "../../../log/types.ts";
 import type { LayerObject } from "../../../node/layer/layer.ts";
-import { isInUse } from "../../../protocol/http/cluster-name.ts";
+import { isCurrentCluster } from "../../../protocol/http/cluster-name.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import { howToBind } from "../../../protocol/transport/classes.ts";
 import { linkToRunner, type ObjectLink, runnerName } from "../../../protocol/transport/rpcs.ts";
 import { reach, TransportError } from "../../../protocol/transport/transport-error.ts";
 import { packWire } from "../../../protocol/transport/wire-format.ts";
-import { appendsOfObject } from "../../../routing/isolate.ts";
+import { appenderForObject } from "../../../routing/isolate.ts";
 import { declarations } from "../../isolate/declarations.ts";
-import type { Declaration, Invocation, JobResult, Report } from "../../rules/invocation.ts";
+import type { Declaration, Invocation, JobResult, RunnerReport } from "../../rules/invocation.ts";
 import { PendingJobs, reportReader } from "../../wire/reports.ts";
 import { DELIVERY_MS, type HandlerHost } from "../host.ts";
 
@@ -53,7 +53,7 @@ export class ObjectRpcs implements HandlerHost {
   /** The nodes of an earlier `TIMBERLINE_CLUSTER` run no handlers. */
   get declarations(): readonly Declaration[] {
     const node = declarations().length === 0 ? null : this.#deps.address();
-    return node === null || isInUse(this.#deps.env, clusterNameOf(node.shard)) ? declarations() : [];
+    return node === null || isCurrentCluster(this.#deps.env, clusterNameOf(node.shard)) ? declarations() : [];
   }
 
   secret(): string {
@@ -63,7 +63,7 @@ export class ObjectRpcs implements HandlerHost {
   invoke(
     invocation: Invocation,
     timeoutMs: number,
-    report: (report: Report) => void,
+    report: (report: RunnerReport) => void,
     signal?: AbortSignal,
   ): void {
     const { until, guard } = this.#deps;
@@ -98,7 +98,7 @@ export class ObjectRpcs implements HandlerHost {
       return { kind: "lost" };
     };
     const limits = (ms: number, run: () => void) => {
-      const cancels = [byTimer(ms, run), byTimer(HEADERS_MS, () => hasBegun() || run())];
+      const cancels = [startPlainTimer(ms, run), startPlainTimer(HEADERS_MS, () => hasBegun() || run())];
       request.signal?.addEventListener("abort", run);
       return () => {
         request.signal?.removeEventListener("abort", run);
@@ -139,7 +139,7 @@ export class ObjectRpcs implements HandlerHost {
   }
 
   async #append(command: AppendCommand, version: number): Promise<Outcome> {
-    this.#send ??= appendsOfObject(this.#deps.id, this.#deps.env, DELIVERY_MS);
+    this.#send ??= appenderForObject(this.#deps.id, this.#deps.env, DELIVERY_MS);
     return this.#send(command, version);
   }
 }

@@ -11,10 +11,10 @@
 import { stateBytes } from "../../rules/app-state.ts";
 import {
   type Declaration,
-  invocationMs,
+  invocationTimeoutMs,
   type Job,
   type JobResult,
-  type Report,
+  type RunnerReport,
   TIME_SLICE_MS,
 } from "../../rules/invocation.ts";
 import { TIMER_NAME_BYTES } from "../../rules/named-timers.ts";
@@ -46,12 +46,12 @@ interface Runner {
   fullUntil: number;
 }
 
-export const bytesOf = ({ batches, state, liveTimers }: Job): number =>
+export const jobBytes = ({ batches, state, liveTimers }: Job): number =>
   batches.reduce((sum, { records }) => sum + records.length, stateBytes(state)) +
   (liveTimers?.length ?? 0) * TIMER_NAME_BYTES;
 
 /** Times are on Raft's clock. */
-export class Pool {
+export class RunnerPool {
   #handler: Declaration;
   readonly #term: TermContext;
   readonly #runners: Runner[] = [];
@@ -154,13 +154,13 @@ export class Pool {
     runner.jobs += 1;
     this.#shares.add(claim, 1);
     this.#cycle.jobs += 1;
-    this.#cycle.bytes += bytesOf(job);
+    this.#cycle.bytes += jobBytes(job);
     for (const { count } of job.batches) this.#cycle.records += count;
   }
 
   /** Counts a job that was read in vain, so that a cycle does not read a hundred large ones. */
   skip(job: Job): void {
-    this.#cycle.bytes += bytesOf(job);
+    this.#cycle.bytes += jobBytes(job);
   }
 
   /** Sends the invocations of this cycle. */
@@ -185,18 +185,18 @@ export class Pool {
     let isFirst = true;
     this.#term.subrequestsLeft -= 1;
     this.#computesUntil = sentAt + SLOW_MS;
-    const onReport = (report: Report): void => {
+    const onReport = (report: RunnerReport): void => {
       const records = this.#end(runner, open, report);
       if (isFirst) this.#learnKind(runner, report, open.size);
       if (records > 0) this.#learnSpeed(records, deps.now() - sentAt);
       isFirst = false;
       resume();
     };
-    deps.app.invoke(invocation, invocationMs(this.handler), onReport, signal);
+    deps.app.invoke(invocation, invocationTimeoutMs(this.handler), onReport, signal);
   }
 
   /** Ends the reported jobs, and returns how many records they handled. */
-  #end(runner: Runner, open: Map<number, Running>, report: Report): number {
+  #end(runner: Runner, open: Map<number, Running>, report: RunnerReport): number {
     let records = 0;
     for (const [at, result] of report) {
       const running = open.get(at);
@@ -211,7 +211,7 @@ export class Pool {
     return records;
   }
 
-  #learnKind(runner: Runner, first: Report, waiting: number): void {
+  #learnKind(runner: Runner, first: RunnerReport, waiting: number): void {
     const instant = first.filter(([, { kind }]) => kind !== "declined").length;
     const areAllInstant = waiting === 0 && instant === first.length;
     this.#instantJobs = areAllInstant ? Math.max(this.#instantJobs, 4 * instant) : instant;

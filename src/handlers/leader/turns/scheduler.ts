@@ -1,6 +1,7 @@
 /**
  * Runs one handler over the logs of a shard, for one term. `Discovery` finds the logs with work, `WorkQueue`
- * picks the next one, a turn (`turn.ts`) gives its records to the `Pool`, and `commit.ts` stores the results.
+ * picks the next one, a turn (`turn.ts`) gives its records to the `RunnerPool`, and `commit.ts` stores the
+ * results.
  *
  * All of this is in memory, and the next leader rebuilds it from what `Cursors` has stored. Each cycle does a
  * bounded amount of work, so a backlog does not hold up Raft.
@@ -8,16 +9,16 @@
 
 import { PARKED } from "../../rules/due.ts";
 import type { Declaration } from "../../rules/invocation.ts";
-import { waitOf } from "../../rules/plan.ts";
+import { cursorDelay } from "../../rules/plan.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { Discovery } from "../cursors/discovery.ts";
-import { isLarge, type LoadedCursor } from "../cursors/loaded-cursor.ts";
+import { isLargeCursor, type LoadedCursor } from "../cursors/loaded-cursor.ts";
 import { Pacer } from "../pacer.ts";
 import type { TermContext } from "../term-context.ts";
-import { commitSome, type Finished } from "./commit.ts";
-import { Pool } from "./pool.ts";
+import { commitFinishedSteps, type FinishedStep } from "./commit.ts";
+import { RunnerPool } from "./pool.ts";
 import { takeTurn } from "./turn.ts";
-import { type Coroutine, claimOf, type HandlerParts, TurnContext } from "./turn-context.ts";
+import { type Coroutine, type HandlerParts, jobClaimOf, TurnContext } from "./turn-context.ts";
 import type { TurnEnd } from "./work-queue.ts";
 
 /** The most turns that begin in one cycle. Only calls begin while this many steps wait for a transaction. */
@@ -27,7 +28,7 @@ const TURNS_MAX = 128;
 const TRANSACTIONS_MAX = 4;
 const CALL_TRANSACTIONS_MAX = 8;
 
-/** A transaction with this many `Finished.bulkKeys` takes no more, and the next ones are paced. */
+/** A transaction with this many `FinishedStep.bulkKeys` takes no more, and the next ones are paced. */
 const BULK_KEYS_MAX = 200;
 
 /** How long a change without effects may wait for a transaction, so that more can share it. */
@@ -42,8 +43,8 @@ const IN_DOUBT_MAX = 256;
 export class Scheduler implements HandlerParts {
   readonly term: TermContext;
   readonly cursors: Cursors;
-  readonly pool: Pool;
-  readonly finished = new Set<Finished>();
+  readonly pool: RunnerPool;
+  readonly finished = new Set<FinishedStep>();
   readonly inDoubt = new Set<string>();
   readonly hungTenants = new Set<string>();
   discovery: Discovery;
@@ -65,7 +66,7 @@ export class Scheduler implements HandlerParts {
     this.term = term;
     this.#pacer = new Pacer(term);
     this.cursors = term.store.cursorsOf(handler.name);
-    this.pool = new Pool(term, handler);
+    this.pool = new RunnerPool(term, handler);
     this.discovery = new Discovery(this.cursors, handler.pattern);
     this.#suspected = mayHaveLostRpcs ? new Set() : null;
   }
@@ -131,7 +132,7 @@ export class Scheduler implements HandlerParts {
         if (onlyCalls && !this.term.store.hasCallers(log)) return false;
         if (workClass === "outputs") return true;
         const item = cursors.loaded.get(log);
-        const claim = claimOf(this, tenant, item);
+        const claim = jobClaimOf(this, tenant, item);
         const mayBeSmall = workClass !== "large" && !item?.wasTooLarge;
         return pool.hasShare(claim) && this.term.memory.budgetFor(claim, mayBeSmall) !== null;
       },
@@ -238,8 +239,8 @@ export class Scheduler implements HandlerParts {
     const state = cursors.queue.stateOf(item.log);
     if (state === null) cursors.release(item);
     else if (!cursors.fits(item)) cursors.unload(item);
-    else if (state === "waiting" && end === waitOf(item.cursor, this.#control)) {
-      if (end.ms > LONG_WAIT_MS || cursors.isCrowded || isLarge(item.cursor)) cursors.unload(item);
+    else if (state === "waiting" && end === cursorDelay(item.cursor, this.#control)) {
+      if (end.ms > LONG_WAIT_MS || cursors.isCrowded || isLargeCursor(item.cursor)) cursors.unload(item);
     }
   }
 
@@ -248,19 +249,19 @@ export class Scheduler implements HandlerParts {
     this.#inFlight = this.#inFlight.filter((index) => index > indexes.committed);
     // Waiting steps hold memory. Once a newcomer would find none, a pause delays it more than a write does.
     const keysMax =
-      this.#pacer.mustWait() && this.term.memory.main.admits(claimOf(this, "")) ? 0 : BULK_KEYS_MAX;
+      this.#pacer.mustWait() && this.term.memory.main.admits(jobClaimOf(this, "")) ? 0 : BULK_KEYS_MAX;
     const steps = [...this.finished].filter(({ bulkKeys }) => bulkKeys === 0 || keysMax > 0);
     if (!this.#mustSave(steps, isAwaited)) return;
     const inFlightMax = steps.some(({ hasResults }) => hasResults) ? CALL_TRANSACTIONS_MAX : TRANSACTIONS_MAX;
     if (this.#inFlight.length >= inFlightMax) return;
-    if (!commitSome(this.term.store, this.cursors, this.finished, keysMax)) return;
+    if (!commitFinishedSteps(this.term.store, this.cursors, this.finished, keysMax)) return;
     this.#inFlight = [...this.#inFlight, indexes.last];
     const taken = steps.filter((step) => !this.finished.has(step));
     if (taken.reduce((sum, { bulkKeys }) => sum + bulkKeys, 0) >= BULK_KEYS_MAX) this.#pacer.proposed();
   }
 
   /** Changes wait for a cycle that writes anyway, unless that would hold up a caller or a backlog. */
-  #mustSave(steps: readonly Finished[], isAwaited: boolean): boolean {
+  #mustSave(steps: readonly FinishedStep[], isAwaited: boolean): boolean {
     const { sharedCycles, now } = this.term.deps;
     const { changedAt, fillsTransaction, queue } = this.cursors;
     const readyAt = Math.min(steps[0]?.at ?? Infinity, (changedAt ?? Infinity) + LINGER_MS);

@@ -3,7 +3,7 @@
  * timeout. So whoever takes something must leave room for the others.
  */
 
-import { lowered } from "../../../base/soft-invariant.ts";
+import { checkedSubtract } from "../../../base/soft-invariant.ts";
 import { BATCH_BYTES_MAX } from "../../../log/limits.ts";
 import { STATE_BYTES_MAX } from "../../rules/app-state.ts";
 
@@ -120,7 +120,7 @@ export class JobMemory {
 }
 
 function addTo(tenants: Map<string, number>, tenant: string, amount: number): void {
-  const held = lowered(tenants.get(tenant) ?? 0, -amount, "what a tenant's jobs hold");
+  const held = checkedSubtract(tenants.get(tenant) ?? 0, -amount, "what a tenant's jobs hold");
   if (held > 0) tenants.set(tenant, held);
   else tenants.delete(tenant);
 }

@@ -3,9 +3,9 @@
  * begins. What it emits is always stored, and a timer that is stored fires on time.
  */
 
-import { unlessResumed } from "../../rules/plan.ts";
+import { retryUnlessResumed } from "../../rules/plan.ts";
 import type { HandlerSource } from "../../rules/position.ts";
-import { onlyCursor, unreachedAgain } from "../../rules/results.ts";
+import { cursorOnlyEffects, retryAfterOutage } from "../../rules/results.ts";
 import type { Coroutine, TurnContext } from "./turn-context.ts";
 
 const BEYOND_RATE =
@@ -29,20 +29,20 @@ export function* admitJob(turn: TurnContext, source: HandlerSource): Coroutine<n
 
   // Suppose that another log of the tenant emits without end, and always has the turn before this one. If
   // this log had to find the bucket refilled, it would never run.
-  const before = unlessResumed(cursor.retry, source.control);
+  const before = retryUnlessResumed(cursor.retry, source.control);
   if (!isFull && before?.reason === "tenant-rate") return 1;
 
   const context = turn.resultContext(source);
-  const failed = unreachedAgain(before, isFull ? BEYOND_BYTES : BEYOND_RATE, context);
+  const failed = retryAfterOutage(before, isFull ? BEYOND_BYTES : BEYOND_RATE, context);
   const ms = isFull ? untilNextCheck(failed.since, context.now) : quotas.reserveTurn(log);
   const reason = isFull ? "tenant-bytes" : "tenant-rate";
   const retry = { ...failed, reason, backoff: { until: context.now + ms, ms } } as const;
-  yield* turn.finish((latest) => onlyCursor({ ...latest, retry }));
+  yield* turn.finish((latest) => cursorOnlyEffects({ ...latest, retry }));
   return 0;
 }
 
 /** Whether a log waits for bytes that its tenant may have by now. */
-export const hasBytesAgain = ({ item: { log, cursor }, deps }: TurnContext): boolean =>
+export const mayHaveQuotaAgain = ({ item: { log, cursor }, deps }: TurnContext): boolean =>
   cursor.retry?.reason === "tenant-bytes" && deps.quotas.allowance(log) !== "full";
 
 /**

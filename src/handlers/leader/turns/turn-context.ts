@@ -9,22 +9,22 @@
 import { costMs } from "../../../isolate/rate-limiter.ts";
 import {
   type Declaration,
-  type Handled,
-  invocationMs,
+  invocationTimeoutMs,
   type Job,
+  type JobProgress,
   type JobResult,
 } from "../../rules/invocation.ts";
 import { tenantOf } from "../../rules/pattern.ts";
 import { hasWork } from "../../rules/plan.ts";
 import type { HandlerSource } from "../../rules/position.ts";
-import { isOnlyCursor, type JobEffects, type ResultContext } from "../../rules/results.ts";
+import { changesOnlyCursor, type JobEffects, type ResultContext } from "../../rules/results.ts";
 import type { Cursor } from "../../rules/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
-import { isLarge, type LoadedCursor } from "../cursors/loaded-cursor.ts";
+import { isLargeCursor, type LoadedCursor } from "../cursors/loaded-cursor.ts";
 import type { HandlerDeps } from "../host.ts";
 import type { TermContext } from "../term-context.ts";
-import { bulkKeysOf, type Finished, weightOf } from "./commit.ts";
-import { bytesOf, type Pool } from "./pool.ts";
+import { countBulkKeys, effectsWeight, type FinishedStep } from "./commit.ts";
+import { jobBytes, type RunnerPool } from "./pool.ts";
 import { type JobClaim, type MemoryBudget, SMALL_JOB_BYTES } from "./shares.ts";
 
 /** Work that spans several cycles. The scheduler resumes it once in each cycle. */
@@ -34,9 +34,9 @@ export type Coroutine<T> = Generator<void, T, void>;
 export interface HandlerParts {
   readonly term: TermContext;
   readonly cursors: Cursors;
-  readonly pool: Pool;
+  readonly pool: RunnerPool;
   /** The steps that wait for the next transaction. */
-  readonly finished: Set<Finished>;
+  readonly finished: Set<FinishedStep>;
   /** The logs in which an earlier leader may have lost a call without counting it: see `run`. */
   readonly inDoubt: Set<string>;
   /** The tenants whose last job has hung, oldest first. */
@@ -56,7 +56,11 @@ const HUNG_MS = 3_000;
  * Whom a log's next job counts for. The log alone would not tell whether it may hang, because a tenant can
  * bring ever new logs. Nor would the tenant, which may have a healthy log beside the one that hangs.
  */
-export function claimOf({ pool, hungTenants }: HandlerParts, tenant: string, item?: LoadedCursor): JobClaim {
+export function jobClaimOf(
+  { pool, hungTenants }: HandlerParts,
+  tenant: string,
+  item?: LoadedCursor,
+): JobClaim {
   return { handler: pool.handler.name, tenant, mayHang: item?.hasHung || hungTenants.has(tenant) };
 }
 
@@ -65,7 +69,7 @@ export class TurnContext {
   readonly term: TermContext;
   readonly deps: HandlerDeps;
   readonly cursors: Cursors;
-  readonly pool: Pool;
+  readonly pool: RunnerPool;
   readonly handler: Declaration;
   readonly item: LoadedCursor;
   /** The log's committed end when the turn began. `item.tail` moves on while a job runs. */
@@ -88,7 +92,7 @@ export class TurnContext {
     this.item = item;
     this.#parts = parts;
     this.#generation = item.generation;
-    this.#claim = claimOf(parts, tenantOf(parts.cursors.queue.pattern, item.log), item);
+    this.#claim = jobClaimOf(parts, tenantOf(parts.cursors.queue.pattern, item.log), item);
     this.#budget = parts.term.memory.main;
   }
 
@@ -132,7 +136,7 @@ export class TurnContext {
     // trip. Its result comes later in the Raft log, so it can't commit without the state that it is based on.
     const mayGoOn = hasResults && this.#hasCaughtUp(effects, this.tailAtStart);
     const holdsUpLog = () => hasWork(effects.cursor, item.tail) || cursors.expectsCall(item.log);
-    const bulkKeys = bulkKeysOf(effects);
+    const bulkKeys = countBulkKeys(effects);
     const step = {
       item,
       decide: () => rule(item.cursor),
@@ -141,7 +145,7 @@ export class TurnContext {
       holdsUpLog,
       at: this.deps.now(),
     };
-    this.#hold(weightOf(effects), "effects");
+    this.#hold(effectsWeight(effects), "effects");
     this.#parts.finished.add(step);
     while (this.#parts.finished.has(step)) yield;
     if (!mayGoOn) yield* this.committed(item.savedAt);
@@ -159,7 +163,8 @@ export class TurnContext {
   #mayStoreLater(effects: JobEffects): boolean {
     const { cursor: before, unsavedRecords } = this.item;
     const { position, lostCalls } = effects.cursor;
-    if (!isOnlyCursor(effects) || isLarge(effects.cursor) || lostCalls !== before.lostCalls) return false;
+    if (!changesOnlyCursor(effects) || isLargeCursor(effects.cursor) || lostCalls !== before.lostCalls)
+      return false;
     const areFew = unsavedRecords <= this.handler.maxBatchSize * UNSAVED_SHARE;
     return (areFew && this.#hasCaughtUp(effects, this.item.tail)) || position === before.position;
   }
@@ -194,7 +199,7 @@ export class TurnContext {
       yield* this.#confirmed();
       return { kind: "declined" };
     }
-    const bytes = bytesOf(job);
+    const bytes = jobBytes(job);
     const budget = this.term.memory.budgetFor(this.#claim, bytes <= SMALL_JOB_BYTES);
     if (budget === null) {
       this.item.wasTooLarge = true;
@@ -207,7 +212,7 @@ export class TurnContext {
     const results: JobResult[] = [];
     const beganAt = this.deps.now();
     this.pool.submit(job, this.#claim, (result) => results.push(result));
-    yield* this.until(() => results.length > 0, invocationMs(this.handler));
+    yield* this.until(() => results.length > 0, invocationTimeoutMs(this.handler));
     const result = results[0] ?? { kind: "lost" };
 
     this.#noteHanging(result, this.deps.now() - beganAt);
@@ -233,7 +238,7 @@ export class TurnContext {
    * Charges each emitted record to the log's tenant as one append. Batches would not do. Suppose that each
    * timer sets two more for the same time. Each round would be one batch, twice as large as the last.
    */
-  #chargeOutputs({ outputs, timers }: Handled): void {
+  #chargeOutputs({ outputs, timers }: JobProgress): void {
     const batches = [...outputs, ...timers.map(({ output }) => output)];
     const records = batches.reduce((sum, { count }) => sum + count, 0);
     if (records > 0) this.deps.quotas.charge(this.item.log, records);

@@ -11,34 +11,34 @@ import { clipBatch } from "../../../log/records.ts";
 import { type StoredBatch, toSeq } from "../../../log/types.ts";
 import { BlocksMissing, isFault, StorageError } from "../../../node/layer/layer.ts";
 import type { PageResult, PageStart } from "../../../protocol/transport/requests.ts";
-import { detached, type Job } from "../../rules/invocation.ts";
-import { emissionOf, type Letter, letterId, letterPrefix, timerIdIn } from "../../rules/letters.ts";
-import { forRetry, type LiveTimer } from "../../rules/named-timers.ts";
-import { nextStep, type PlannedStep, secretOf, unlessResumed } from "../../rules/plan.ts";
+import { copyJobRecords, type Job } from "../../rules/invocation.ts";
+import { emissionOf, type Letter, letterId, letterPrefix, parseTimerOrigin } from "../../rules/letters.ts";
+import { type LiveTimer, timerForRetry } from "../../rules/named-timers.ts";
+import { nextStep, type PlannedStep, recordIdSecret, retryUnlessResumed } from "../../rules/plan.ts";
 import { awaitsStart, type HandlerSource, importError, isReadable } from "../../rules/position.ts";
 import {
-  afterGap,
-  afterJob,
   afterLostRpc,
-  afterRedrive,
   CRASHED,
+  changesOnlyCursor,
+  cursorOnlyEffects,
+  effectsOfGap,
+  effectsOfJob,
+  effectsOfRedrive,
   endOfJob,
   isLetterOf,
-  isOnlyCursor,
   LOST_RPCS_MAX,
-  onlyCursor,
   type RedriveResult,
+  retryAfterOutage,
   stopLog,
-  unreachedAgain,
 } from "../../rules/results.ts";
 import { isFarAhead } from "../../rules/schedule.ts";
 import type { Cursor, Delay, Output } from "../../rules/state.ts";
 import { DELIVERY_MS } from "../host.ts";
-import { readAccepted } from "../metadata/accepted.ts";
+import { readAcceptedVersions } from "../metadata/accepted.ts";
 import { failedCallsIn, readAppState } from "../metadata/app-state.ts";
-import { hasLetter, lettersIn } from "../metadata/letters.ts";
+import { hasDeadLetter, scanDeadLetters } from "../metadata/letters.ts";
 import { liveTimers } from "../metadata/timer-names.ts";
-import { deliver } from "../outputs/delivery.ts";
+import { deliverOutbox } from "../outputs/delivery.ts";
 import { mayRetryEarly } from "./early-retry.ts";
 import { admitJob } from "./tenant-limits.ts";
 import type { Coroutine, TurnContext } from "./turn-context.ts";
@@ -125,19 +125,19 @@ function* work(turn: TurnContext, source: HandlerSource, step: PlannedStep): Cor
       // other shard would keep the outputs of the first run.
       yield* turn.committed(item.savedAt);
       if (!turn.term.hold.maySend()) return later(turn, HELD_MS);
-      if (outbox !== null) yield* deliver(turn, source, outbox);
+      if (outbox !== null) yield* deliverOutbox(turn, source, outbox);
       return null;
     case "gap":
-      yield* turn.finish((latest) => afterGap(resumed(latest, source), turn.resultContext(source)));
+      yield* turn.finish((latest) => effectsOfGap(resumed(latest, source), turn.resultContext(source)));
       return null;
     case "end-replay":
-      yield* turn.finish((latest) => onlyCursor({ ...latest, replay: null }));
+      yield* turn.finish((latest) => cursorOnlyEffects({ ...latest, replay: null }));
       return null;
     case "seek": {
       const { from } = readPage(turn, { at: "time", timestamp }, 0);
       yield* turn.finish((latest) => {
         const position = Math.min(Math.max(latest.position, from), latest.replay?.until ?? Infinity);
-        return onlyCursor({ ...latest, position, notBefore: 0, stateStart: null });
+        return cursorOnlyEffects({ ...latest, position, notBefore: 0, stateStart: null });
       });
       return null;
     }
@@ -146,7 +146,7 @@ function* work(turn: TurnContext, source: HandlerSource, step: PlannedStep): Cor
 
 const resumed = (cursor: Cursor, { control }: HandlerSource): Cursor => ({
   ...cursor,
-  retry: unlessResumed(cursor.retry, control),
+  retry: retryUnlessResumed(cursor.retry, control),
 });
 
 function* invoke(turn: TurnContext, source: HandlerSource, until: number): Coroutine<Delay | null> {
@@ -157,7 +157,7 @@ function* invoke(turn: TurnContext, source: HandlerSource, until: number): Corou
   const { position } = item.cursor;
   const count = Math.min(until - position, turn.jobSize);
   const next = nextJob(turn, source, readRecords(turn, position, count));
-  const job = detached(emitsMax === Infinity ? next : { ...next, emitsMax });
+  const job = copyJobRecords(emitsMax === Infinity ? next : { ...next, emitsMax });
   item.waitingSince = job.batches[0]?.timestamp ?? null;
   const beganAt = deps.now();
   const result = yield* turn.run(job);
@@ -172,12 +172,12 @@ function* invoke(turn: TurnContext, source: HandlerSource, until: number): Corou
     const cursor = resumed(latest, source);
     const context = turn.resultContext(source);
     const postponed = (why: string) =>
-      onlyCursor({ ...cursor, retry: unreachedAgain(cursor.retry, why, context) });
+      cursorOnlyEffects({ ...cursor, retry: retryAfterOutage(cursor.retry, why, context) });
     if (result.kind === "unavailable") return postponed(result.error);
     if (result.kind === "lost") return afterLostRpc(cursor, job, context);
-    const effects = afterJob(cursor, job, result, context);
+    const effects = effectsOfJob(cursor, job, result, context);
     // A full shard still accepts new positions, so that a backlog can be handled and then trimmed.
-    return isOnlyCursor(effects) || hasSpace(turn) ? effects : postponed(FULL);
+    return changesOnlyCursor(effects) || hasSpace(turn) ? effects : postponed(FULL);
   });
   if (result.kind === "handled") yield* turn.pay(result.copiedBytes ?? 0);
   return null;
@@ -201,11 +201,11 @@ function nextJob(turn: TurnContext, source: HandlerSource, batches: readonly Sto
     batches,
     omitted: replay === null ? [] : failedCallsIn(turn.cursors, item.log, position, endOfJob({ batches })),
     attempts: retry?.attempts ?? 0,
-    accepted: readAccepted(turn.cursors, item.log),
+    accepted: readAcceptedVersions(turn.cursors, item.log),
     emits: replay?.emits ?? true,
     ...(replay !== null && { replayedAt: replay.at }),
     skipsMax: handler.onFailure === "stop" ? 0 : SKIPS_MAX,
-    secret: secretOf(source.control, source.incarnation),
+    secret: recordIdSecret(source.control, source.incarnation),
     state: stateOf(turn),
     ...withTimers(liveTimers(turn.cursors, item.log, position)),
     ...(isFarAhead(batches.at(-1)?.timestamp ?? 0, now) && { ticksAfter: now }),
@@ -222,9 +222,9 @@ const stateOf = ({ handler, cursors, item }: TurnContext): Job["state"] =>
 function* redrive(turn: TurnContext, source: HandlerSource): Coroutine<Delay | null> {
   const { cursors, item, deps } = turn;
   const { after = "", last = "" } = item.cursor.redrives[0] ?? {};
-  const [letter] = lettersIn(cursors, letterPrefix(item.log), after);
+  const [letter] = scanDeadLetters(cursors, letterPrefix(item.log), after);
   if (letter === undefined || letterId(letter) > last) {
-    yield* turn.apply((latest) => onlyCursor({ ...latest, redrives: latest.redrives.slice(1) }));
+    yield* turn.apply((latest) => cursorOnlyEffects({ ...latest, redrives: latest.redrives.slice(1) }));
     return null;
   }
   const result = deps.storageLimit.isFull ? "unavailable" : yield* retryLetter(turn, source, letter);
@@ -233,10 +233,10 @@ function* redrive(turn: TurnContext, source: HandlerSource): Coroutine<Delay | n
   if (result === "declined") return null;
   yield* turn.finish((latest) => {
     const lostCalls = latest.lostCalls + 1;
-    if (result === "lost" && lostCalls < LOST_RPCS_MAX) return onlyCursor({ ...latest, lostCalls });
+    if (result === "lost" && lostCalls < LOST_RPCS_MAX) return cursorOnlyEffects({ ...latest, lostCalls });
     // An operator dismissed the letter during the call, so discard the result.
-    if (!hasLetter(cursors, letterId(letter))) return null;
-    return afterRedrive(latest, letter, result === "lost" ? { error: CRASHED } : result, deps.host.now());
+    if (!hasDeadLetter(cursors, letterId(letter))) return null;
+    return effectsOfRedrive(latest, letter, result === "lost" ? { error: CRASHED } : result, deps.host.now());
   });
   return null;
 }
@@ -260,17 +260,23 @@ function* retryLetter(
   const batches = recordOf(turn, source, { ...letter, timestamp });
   if (batches.length === 0) return impossible(GONE);
   // An operator has asked for this record, so it may be any call.
-  const accepted = { ...readAccepted(turn.cursors, log), firstCall: 0 };
-  const terms = { omitted: [], accepted, attempts, skipsMax: 0, secret: secretOf(control, incarnation) };
+  const accepted = { ...readAcceptedVersions(turn.cursors, log), firstCall: 0 };
+  const terms = {
+    omitted: [],
+    accepted,
+    attempts,
+    skipsMax: 0,
+    secret: recordIdSecret(control, incarnation),
+  };
   const job = { log, batches, ...terms, ...emissionOf(letter), state: stateOf(turn) };
-  const timers = liveTimers(turn.cursors, log, turn.item.cursor.position).map(forRetry);
+  const timers = liveTimers(turn.cursors, log, turn.item.cursor.position).map(timerForRetry);
   const result = yield* turn.run({ ...job, ...withTimers(timers), ticksAfter: turn.deps.host.now() });
   return result.kind === "handled" ? (result.failure ?? result) : result.kind;
 }
 
 /** A timer for another log is set again under its old id, from which its producer is derived. */
 function sentAgain({ log, origin }: Letter, output: Output): RedriveResult {
-  const id = output.log === log ? null : timerIdIn(origin);
+  const id = output.log === log ? null : parseTimerOrigin(origin);
   return id === null
     ? { outputs: [{ ...output, origin }], timers: [], state: null }
     : { outputs: [], timers: [{ output, due: { delayMs: 0 }, id }], state: null };

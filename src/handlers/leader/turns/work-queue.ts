@@ -9,7 +9,7 @@
  * - A log that changes during its turn gets another one, because the turn may have missed the change.
  */
 
-import { isInForce } from "../../../log/metadata.ts";
+import { isLeaseValid } from "../../../log/metadata.ts";
 import { tenantOf } from "../../rules/pattern.ts";
 import type { Delay } from "../../rules/state.ts";
 import { FairQueue } from "./fair-queue.ts";
@@ -23,10 +23,10 @@ export type TurnEnd = "idle" | "again" | Delay;
 /** Says which ready logs can get what their turns need. The others keep their places. */
 export interface TurnAdmission {
   admitsClass(workClass: WorkClass): boolean;
-  admitsLog(log: string, place: Place): boolean;
+  admitsLog(log: string, place: QueueLane): boolean;
 }
 
-export interface Place {
+export interface QueueLane {
   readonly workClass: WorkClass;
   readonly tenant: string;
 }
@@ -38,7 +38,7 @@ export class WorkQueue {
   pattern = "";
   /** The ready logs by class. The class that was served last is moved to the end. */
   readonly #classes = new Map<WorkClass, FairQueue>();
-  readonly #ready = new Map<string, Place>();
+  readonly #ready = new Map<string, QueueLane>();
   readonly #active = new Map<string, { hasChanged: boolean }>();
   readonly #waiting = new Map<string, Delay>();
   readonly #hasCallers: (log: string) => boolean;
@@ -123,7 +123,7 @@ export class WorkQueue {
 
   /** Queues the logs whose delay has ended. `now` is in ms since the epoch. */
   releaseDue(now: number): void {
-    for (const [log, delay] of this.#waiting) if (!isInForce(delay, now)) this.add(log, "retries");
+    for (const [log, delay] of this.#waiting) if (!isLeaseValid(delay, now)) this.add(log, "retries");
   }
 
   /** When the first delay ends, in ms since the epoch, or Infinity if there is none. */

@@ -4,21 +4,21 @@
  */
 import { createReadStream, existsSync } from "node:fs";
 import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
-import { BackupError, frame, framesOf } from "../../../backup/frames.ts";
+import { BackupError, encodeFrame, readFrames } from "../../../backup/frames.ts";
 import { BackupPosition, decodeSection, type Section, type WholeShard } from "../../../backup/sections.ts";
-import { type Destination, download } from "../../../client/download-backup.ts";
+import { type BackupDestination, downloadBackup } from "../../../client/download-backup.ts";
 import { TimberlineError } from "../../../client/errors.ts";
 import { healthOf } from "../../../wording/health.ts";
 import { lacksMajority } from "../../../wording/members.ts";
-import { size } from "../../../wording/text.ts";
+import { formatBytes } from "../../../wording/text.ts";
 import { takeFileLock } from "../../local/data-lock.ts";
 import type { ClusterAddress } from "../address.ts";
 import { connect, tryStatus } from "../connect.ts";
 import { CliError } from "../failure.ts";
 import { assertDirectoryOf } from "../files/write-out.ts";
-import { type ProgressReporter, printOutput, resumable, say, withProgress } from "../output.ts";
-import { reportOn } from "./salvage.ts";
-import { momentOf, timeOf } from "./sections-in.ts";
+import { type ProgressReporter, printOutput, runResumable, say, withProgress } from "../output.ts";
+import { salvageReport } from "./salvage.ts";
+import { backupTimeJson, backupTimeText } from "./sections-in.ts";
 
 /** Backs up the cluster that the global options select. */
 export async function backUp(path: string, salvage?: true): Promise<void> {
@@ -45,7 +45,7 @@ function fill(file: BackupFile, salvage: boolean): Promise<readonly WholeShard[]
   const { connection, target } = connect();
   const onLost = async (error: unknown) => say(`${await reasonOf(error, target, salvage)} Trying again.`);
   const fetchAll = (onProgress: ProgressReporter) =>
-    download(connection, file, { salvage, onProgress, onLost });
+    downloadBackup(connection, file, { salvage, onProgress, onLost });
   return withProgress("Backing up", fetchAll, "bytes").finally(() => file.close());
 }
 
@@ -54,7 +54,7 @@ const isOther = (error: unknown): boolean => error instanceof BackupError && err
 async function writeBackup(path: string): Promise<readonly WholeShard[]> {
   const partial = `${path}.partial`;
   const file = await BackupFile.open(partial);
-  const shards = await resumable(() => fill(file, false)).catch(async (error: unknown) => {
+  const shards = await runResumable(() => fill(file, false)).catch(async (error: unknown) => {
     if (file.position.isEmpty) await rm(partial, { force: true });
     if (!isOther(error)) throw error;
     throw new CliError(`${partial} is the beginning of another backup. Delete it, and run this again.`);
@@ -97,11 +97,11 @@ async function setAside(path: string): Promise<void> {
 }
 
 async function printResult(path: string, shards: readonly WholeShard[], salvage?: true): Promise<void> {
-  const report = salvage && (await reportOn(path));
+  const report = salvage && (await salvageReport(path));
   const { size: bytes } = await stat(path);
   const cluster = shards[0]?.head.shard;
-  const done = { file: path, cluster, ...momentOf(shards), bytes, ...report?.facts };
-  const text = `${path} contains ${cluster} as of ${timeOf(shards)} (${size(bytes)}).`;
+  const done = { file: path, cluster, ...backupTimeJson(shards), bytes, ...report?.facts };
+  const text = `${path} contains ${cluster} as of ${backupTimeText(shards)} (${formatBytes(bytes)}).`;
   await printOutput(done, () => (report === undefined ? text : `${report.text}\n${text}`));
 }
 
@@ -116,7 +116,7 @@ async function reasonOf(error: unknown, target: ClusterAddress, isSalvage: boole
 }
 
 /** A backup that is being written. */
-export class BackupFile implements Destination {
+export class BackupFile implements BackupDestination {
   readonly #file: FileHandle;
   readonly position = new BackupPosition();
 
@@ -151,7 +151,7 @@ export class BackupFile implements Destination {
     let read = 0;
     let end: Section | null = null;
     try {
-      for await (const payload of framesOf(createReadStream(path))) {
+      for await (const payload of readFrames(createReadStream(path))) {
         const section = decodeSection(payload, position.isEmpty);
         if (section.kind === "seal") break;
         if (end !== null) {
@@ -163,7 +163,7 @@ export class BackupFile implements Destination {
         // that this run is talking to the same cluster as the last one.
         end = section.kind === "end" ? section : null;
         if (end === null) position.pass(section);
-        read += frame(payload).length;
+        read += encodeFrame(payload).length;
         // Archived sections belong to the changes that follow them. If those are missing, the server sends
         // the sections again.
         if (section.kind === "head" || section.kind === "changes") length = read;
@@ -175,7 +175,7 @@ export class BackupFile implements Destination {
   }
 
   async append(payload: Uint8Array): Promise<void> {
-    await this.#file.appendFile(frame(payload));
+    await this.#file.appendFile(encodeFrame(payload));
   }
 
   /** Resolves once the whole file is on the disk. */

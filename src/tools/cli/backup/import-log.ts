@@ -15,14 +15,14 @@ import {
   type Seq,
   toSeq,
 } from "../../../log/types.ts";
-import { count } from "../../../wording/text.ts";
+import { formatCount } from "../../../wording/text.ts";
 import { connect } from "../connect.ts";
 import { CliError } from "../failure.ts";
 import { assertRegularFile } from "../files/inputs.ts";
-import { type ImportFormat, jsonLines, type Line, linesOf, WRITTEN_BYTES_MAX } from "../files/records.ts";
-import { printOutput, resumable, withProgress } from "../output.ts";
+import { type ImportFormat, jsonLines, type Line, splitLines, WRITTEN_BYTES_MAX } from "../files/records.ts";
+import { printOutput, runResumable, withProgress } from "../output.ts";
 import { assertRestored, assertUnfinished, findRestore } from "./earlier-runs.ts";
-import { type Imported, importedFrom } from "./imported.ts";
+import { type ImportedRecord, parseImportedLine } from "./imported.ts";
 import { sendSteps } from "./send-steps.ts";
 
 /** Creates a log from a file. */
@@ -38,11 +38,11 @@ export async function importFile(path: string, wanted: Omit<ImportTarget, "from"
   const restore = await findRestore(timberline, source, new Set([name]), name);
   assertUnfinished(restore);
   const steps = importSteps(path, { ...target, from: restore.from });
-  await resumable(() =>
+  await runResumable(() =>
     withProgress("Importing", (progress) => sendSteps(connection, steps, progress, records)),
   );
   await assertRestored(timberline, [name], restore);
-  await printOutput({ name, records }, () => `${name} has ${count(records, "record")}.`);
+  await printOutput({ name, records }, () => `${name} has ${formatCount(records, "record")}.`);
 }
 
 /** A digest of the file, so that only the same file can continue an import. */
@@ -93,15 +93,15 @@ export async function* importSteps(path: string, target: ImportTarget): AsyncGen
  * producer share a batch if they have the same time.
  */
 async function* batchesIn(path: string, target: ImportTarget): AsyncGenerator<BatchStep> {
-  let batch: Imported[] = [];
+  let batch: ImportedRecord[] = [];
   let bytes = 0;
   let next: number | null = null;
   // A message without a timestamp borrows its neighbour's. Timestamps in a log never decrease, so using the
   // current time would push all later messages to the current time as well.
   let neighbourTime = target.format === "kafka" ? await firstKafkaTime(path) : undefined;
-  for await (const lines of linesOf(createReadStream(path), WRITTEN_BYTES_MAX)) {
+  for await (const lines of splitLines(createReadStream(path), WRITTEN_BYTES_MAX)) {
     for (const line of jsonLines(lines)) {
-      const { timestamp = neighbourTime, ...rest } = importedFrom(line, target.format);
+      const { timestamp = neighbourTime, ...rest } = parseImportedLine(line, target.format);
       if (target.format === "kafka") neighbourTime = timestamp;
       const imported = { ...rest, timestamp };
       const size = recordBytes(imported.record);
@@ -122,15 +122,15 @@ async function* batchesIn(path: string, target: ImportTarget): AsyncGenerator<Ba
 }
 
 async function firstKafkaTime(path: string): Promise<number | undefined> {
-  for await (const lines of linesOf(createReadStream(path), WRITTEN_BYTES_MAX))
+  for await (const lines of splitLines(createReadStream(path), WRITTEN_BYTES_MAX))
     for (const line of jsonLines(lines)) {
-      const { timestamp } = importedFrom(line, "kafka");
+      const { timestamp } = parseImportedLine(line, "kafka");
       if (timestamp !== undefined) return timestamp;
     }
   return undefined;
 }
 
-function assertFits({ number }: Line, imported: Imported, next: number, target: ImportTarget): void {
+function assertFits({ number }: Line, imported: ImportedRecord, next: number, target: ImportTarget): void {
   const { seq = next, timestamp = 0, record } = imported;
   if (seq !== next) throw new CliError(`Line ${number} has the record ${seq}, but ${next} comes next.`);
   if (next >= RESTORED_SEQ_MAX)
@@ -146,14 +146,14 @@ function assertFits({ number }: Line, imported: Imported, next: number, target: 
     throw new CliError(`Line ${number} has no JSON value, which a log of ${JSON_TYPE} needs.`);
 }
 
-function isTogether(a: Imported, b: Imported): boolean {
+function isTogether(a: ImportedRecord, b: ImportedRecord): boolean {
   if (a.producer === undefined || b.producer === undefined)
     return a.producer === b.producer && a.timestamp === b.timestamp;
   return (["id", "epoch", "seq"] as const).every((part) => a.producer?.[part] === b.producer?.[part]);
 }
 
 /** The step for a batch. `end` is the position after its last record. */
-function stepOf(batch: readonly Imported[], end: number, { now }: ImportTarget): BatchStep {
+function stepOf(batch: readonly ImportedRecord[], end: number, { now }: ImportTarget): BatchStep {
   const [first] = batch;
   return {
     kind: "batch",

@@ -8,7 +8,7 @@ import { plainMessages } from "../../../protocol/http/issue-messages.ts";
 import { type HeadersInput, isHeaders } from "../../../protocol/http/json-scanner.ts";
 import { isStoredProducerId } from "../../../protocol/http/producer-id.ts";
 import { CliError } from "../failure.ts";
-import { type ImportFormat, type Line, memberText, parsedRecord } from "../files/records.ts";
+import { type ImportFormat, type Line, memberText, parseRecordLine } from "../files/records.ts";
 
 const natural = z.int().min(0);
 const wellFormed = z.string().refine((text) => text.isWellFormed(), "must be well-formed Unicode");
@@ -58,12 +58,12 @@ const kafkaLine = z.object({
 });
 
 /** A record, with its original sequence number, time and producer if its line has them. */
-export interface Imported extends Pick<z.infer<typeof recordLine>, "seq" | "timestamp" | "producer"> {
+export interface ImportedRecord extends Pick<z.infer<typeof recordLine>, "seq" | "timestamp" | "producer"> {
   readonly record: RawRecord;
 }
 
 /** The record in a line. Throws `CliError`. */
-export function importedFrom(line: Line, format: ImportFormat): Imported {
+export function parseImportedLine(line: Line, format: ImportFormat): ImportedRecord {
   const imported = format === "kafka" ? fromKafka(line) : fromRecord(line);
   const { record } = imported;
   if (recordBytes(record) > RECORD_BYTES_MAX)
@@ -73,7 +73,7 @@ export function importedFrom(line: Line, format: ImportFormat): Imported {
   return imported;
 }
 
-function fromRecord(line: Line): Imported {
+function fromRecord(line: Line): ImportedRecord {
   const { data, base64, headers, ...past } = checked(line, recordLine);
   const json = memberText(line, "json");
   const pairs = Object.entries(headers);
@@ -92,7 +92,7 @@ function fromRecord(line: Line): Imported {
  * The record of a Kafka message. Offsets may have gaps, so the record gets a new position. Its offset becomes
  * a header.
  */
-function fromKafka(line: Line): Imported {
+function fromKafka(line: Line): ImportedRecord {
   const message = checked(line, kafkaLine);
   const { key, value = message.payload, timestamp = message.ts, offset } = message;
   // A Kafka tombstone has the value null, which is kept. Only a missing value is an error.
@@ -135,7 +135,7 @@ function recordOf(
 }
 
 function checked<T extends z.ZodType>(line: Line, schema: T): z.infer<T> {
-  const result = schema.safeParse(parsedRecord(line), plainMessages);
+  const result = schema.safeParse(parseRecordLine(line), plainMessages);
   if (result.success) return result.data;
   const [issue] = result.error.issues;
   throw new CliError(`Line ${line.number} is not a record: ${issue?.path.join(".")} ${issue?.message}`);

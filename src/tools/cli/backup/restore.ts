@@ -4,20 +4,25 @@
  */
 
 import { randomInt } from "node:crypto";
-import { allLogs, type Contents, oneLog, type Selection } from "../../../backup/contents.ts";
-import { stepsOf } from "../../../backup/replay.ts";
+import {
+  type BackupContents,
+  type RestoreSelection,
+  selectAllLogs,
+  selectOneLog,
+} from "../../../backup/contents.ts";
+import { generateRestoreSteps } from "../../../backup/replay.ts";
 import type { Timberline } from "../../../client/timberline.ts";
 import { handlersOf, readBackup, suspectHandlers } from "../../../handlers/backup/read-backup.ts";
 import { shardIdOf } from "../../../log/slot.ts";
-import { isIncomplete } from "../../../log/state.ts";
-import { count, formatList } from "../../../wording/text.ts";
+import { isBeingRestored } from "../../../log/state.ts";
+import { formatCount, formatList } from "../../../wording/text.ts";
 import { connect } from "../connect.ts";
-import { CliError, exitCodes, misuse } from "../failure.ts";
+import { CliError, exitCodes, usageError } from "../failure.ts";
 import { assertRegularFile } from "../files/inputs.ts";
-import { askToConfirm, printOutput, resumable, withProgress } from "../output.ts";
+import { askToConfirm, printOutput, runResumable, withProgress } from "../output.ts";
 import { assertPaused, assertRestored, assertUnfinished, findRestore } from "./earlier-runs.ts";
 import { suspectText } from "./salvage.ts";
-import { momentOf, sectionsIn, timeOf } from "./sections-in.ts";
+import { backupTimeJson, backupTimeText, readFileSections } from "./sections-in.ts";
 import { sendControls, sendSteps } from "./send-steps.ts";
 
 interface RestoreOptions {
@@ -31,14 +36,16 @@ interface RestoreOptions {
 /** Restores a whole backup, or the log that the options select. */
 export async function restoreBackup(path: string, options: RestoreOptions): Promise<void> {
   const { log, as = log, verify, keepAll = false } = options;
-  if (as !== undefined && log === undefined) throw misuse("--as needs --log, which names the log.");
+  if (as !== undefined && log === undefined) throw usageError("--as needs --log, which names the log.");
   await assertRegularFile(path);
-  const contents = await readBackup(sectionsIn(path));
-  const selection = log === undefined || as === undefined ? allLogs(contents) : oneLog(contents, log, as);
-  if (selection === null) throw new CliError(`${path} has no log ${log} as of ${timeOf(contents.shards)}.`);
+  const contents = await readBackup(readFileSections(path));
+  const selection =
+    log === undefined || as === undefined ? selectAllLogs(contents) : selectOneLog(contents, log, as);
+  if (selection === null)
+    throw new CliError(`${path} has no log ${log} as of ${backupTimeText(contents.shards)}.`);
   const found = summaryOf(contents, selection);
   const warnings = warningsOf(found, selection, options);
-  const text = (): string => [headline(found, timeOf(contents.shards)), ...warnings].join("\n");
+  const text = (): string => [headline(found, backupTimeText(contents.shards)), ...warnings].join("\n");
   if (verify) return printOutput(found, () => `${path} is intact. ${text()}`);
   const { timberline, connection } = connect();
   if (log !== undefined) await confirmLostStates(timberline, selection, options);
@@ -47,14 +54,19 @@ export async function restoreBackup(path: string, options: RestoreOptions): Prom
   const restore = await findRestore(timberline, source, wanted, as ?? null);
   const { from, tails } = restore;
   const epoch = randomInt(2 ** 47);
-  const steps = stepsOf(() => sectionsIn(path), selection, { from, epoch, keepsAll: keepAll, tails });
+  const steps = generateRestoreSteps(() => readFileSections(path), selection, {
+    from,
+    epoch,
+    keepsAll: keepAll,
+    tails,
+  });
   const controls = log === undefined ? contents.controls : [];
   // A run may have stopped after its last log, with the handlers still paused. This undoes no later pause.
   if (restore.isFinished) await sendControls(connection, controls, "end");
   assertUnfinished(restore);
-  await resumable(() => sendControls(connection, controls, "begin"));
+  await runResumable(() => sendControls(connection, controls, "begin"));
   if (log === undefined && tails.size === 0) await assertPaused(timberline, contents.controls);
-  await resumable(async () => {
+  await runResumable(async () => {
     if (log === undefined)
       for (const [prefix, limits] of contents.limits) await timberline.cluster().limit(prefix, limits);
     await withProgress("Restoring", (progress) => sendSteps(connection, steps, progress, found.records));
@@ -68,7 +80,7 @@ export async function restoreBackup(path: string, options: RestoreOptions): Prom
 /** A single log brings no handlers with it. One that is deployed later would compute its state again. */
 async function confirmLostStates(
   client: Timberline,
-  { targets }: Selection,
+  { targets }: RestoreSelection,
   { yes }: RestoreOptions,
 ): Promise<void> {
   const found = targets.flatMap(({ log }) => (log.deleted ? [] : handlersOf(log)));
@@ -87,7 +99,7 @@ async function confirmLostStates(
 }
 
 /** The logs that exist after a restore. Expired logs are deleted immediately. */
-function survivingNames({ targets }: Selection, keepsAll: boolean): readonly string[] {
+function survivingNames({ targets }: RestoreSelection, keepsAll: boolean): readonly string[] {
   const now = Date.now();
   const lasting = targets.filter(
     ({ log, state }) => !log.deleted && (keepsAll || state.expiresAt === null || state.expiresAt > now),
@@ -99,15 +111,15 @@ function survivingNames({ targets }: Selection, keepsAll: boolean): readonly str
  * Identifies the backup, so that only the same restore can resume a log. With `--as`, the caller appends the
  * log's original name.
  */
-function nameOf({ cluster, shards }: Contents): string {
+function nameOf({ cluster, shards }: BackupContents): string {
   const entries = shards.reduce((sum, { end }) => sum + end.index, 0);
   return `${cluster}@${entries}/${shards.at(-1)?.end.at}`;
 }
 
-function summaryOf({ cluster, shards }: Contents, { targets }: Selection) {
+function summaryOf({ cluster, shards }: BackupContents, { targets }: RestoreSelection) {
   const logs = targets.filter(({ log }) => !log.deleted);
   const records = logs.reduce((sum, { log }) => sum + Math.max(0, log.tail - log.state.earliest), 0);
-  const incomplete = logs.filter(({ log }) => isIncomplete(log)).map(({ name }) => name);
+  const incomplete = logs.filter(({ log }) => isBeingRestored(log)).map(({ name }) => name);
   const lost = shards
     .filter(({ head }) => head.salvagedFrom === "nobody")
     .map(({ head }) => shardIdOf(head.shard));
@@ -119,7 +131,7 @@ function summaryOf({ cluster, shards }: Contents, { targets }: Selection) {
     ...(lost.length > 0 && { lost }),
     ...(suspect.length > 0 && { suspect }),
   };
-  return { cluster, ...momentOf(shards), ...facts };
+  return { cluster, ...backupTimeJson(shards), ...facts };
 }
 
 type Summary = ReturnType<typeof summaryOf>;
@@ -130,10 +142,14 @@ const restoredText = (name: string, { incomplete, lost, suspect }: Summary): str
     : `${name} now has everything in the backup.`;
 
 const headline = ({ cluster, logs, records }: Summary, moment: string): string =>
-  `${count(logs, "log")} with ${count(records, "record")} of ${cluster} as of ${moment}.`;
+  `${formatCount(logs, "log")} with ${formatCount(records, "record")} of ${cluster} as of ${moment}.`;
 
 /** Warnings about anything that won't be restored the way the user might expect. */
-function warningsOf(summary: Summary, { targets }: Selection, options: RestoreOptions): readonly string[] {
+function warningsOf(
+  summary: Summary,
+  { targets }: RestoreSelection,
+  options: RestoreOptions,
+): readonly string[] {
   const { incomplete, lost, suspect } = summary;
   const names = (some: typeof targets): string => some.map(({ name }) => name).join(", ");
   const hidden = targets.filter(({ log, name }) => log.isHidden && !log.deleted && name === log.name);

@@ -1,15 +1,15 @@
 /** The report that `timberline backup --salvage` prints: where each shard came from, and what may be lost. */
 
-import type { Contents } from "../../../backup/contents.ts";
+import type { BackupContents } from "../../../backup/contents.ts";
 import type { WholeShard } from "../../../backup/sections.ts";
 import type { FoundLoss } from "../../../backup/suspect-states.ts";
 import { readBackup } from "../../../handlers/backup/read-backup.ts";
 import { shardIdAt, shardIdOf } from "../../../log/slot.ts";
-import { sectionsIn } from "./sections-in.ts";
+import { readFileSections } from "./sections-in.ts";
 
 /** Describes what a salvaged file contains and what it is missing, both as JSON and as text. */
-export async function reportOn(path: string) {
-  const contents = await readBackup(sectionsIn(path));
+export async function salvageReport(path: string) {
+  const contents = await readBackup(readFileSections(path));
   const shards = contents.shards.map((shard) => factsOf(shard, contents));
   const lines = shards.flatMap(linesOf);
   if (shards.every(({ from }) => from === "leader"))
@@ -46,7 +46,7 @@ const UNDONE_CHANGES = [
   "After the restore, repeat your recent changes before you let clients in.",
 ].join("\n");
 
-function factsOf({ head, end }: WholeShard, { losses, logs }: Contents) {
+function factsOf({ head, end }: WholeShard, { losses, logs }: BackupContents) {
   const { shard: name, salvagedFrom: from = "leader" } = head;
   return {
     shard: shardIdOf(name),

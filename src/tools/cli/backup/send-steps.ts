@@ -4,8 +4,8 @@ import { pack } from "../../../base/packed.ts";
 import type { ApiRequest, Connection } from "../../../client/connection.ts";
 import { isProblem } from "../../../client/errors.ts";
 import { pause } from "../../../client/pause.ts";
-import { controlAt } from "../../../handlers/rules/restore.ts";
-import type { Control } from "../../../handlers/rules/state.ts";
+import { controlForRestorePhase } from "../../../handlers/rules/restore.ts";
+import type { HandlerControl } from "../../../handlers/rules/state.ts";
 import { stepBytes } from "../../../log/decide-restore.ts";
 import { RESTORE_STEPS_MAX } from "../../../log/limits.ts";
 import type { RestoreCommand } from "../../../log/types.ts";
@@ -76,11 +76,11 @@ export async function sendSteps(
 /** Restores each handler's control state. Handlers stay paused between the `begin` and `end` phases. */
 export async function sendControls(
   connection: Connection,
-  controls: Iterable<readonly [handler: string, Control]>,
+  controls: Iterable<readonly [handler: string, HandlerControl]>,
   phase: "begin" | "end",
 ): Promise<void> {
   for (const [handler, control] of controls) {
-    const value = pack([{ handler, control: controlAt(phase, control) }]);
+    const value = pack([{ handler, control: controlForRestorePhase(phase, control) }]);
     await connection.json(requestWith([{ kind: "layer", value }]));
   }
 }

@@ -2,29 +2,29 @@
  * `timberline append`. Files are sent in reproducible batches, so that an interrupted run can be resumed
  * without duplicates. Input from a pipe or a terminal is normally sent as it arrives.
  */
-import { sortedId } from "../../../client/appending.ts";
+import { timeSortedId } from "../../../client/appending.ts";
 import { OutcomeUnknownError } from "../../../client/errors.ts";
-import { isUnfit } from "../../../client/failure.ts";
-import { argument, command, log, name, option, whole } from "../command.ts";
+import { isBadRecordsError } from "../../../client/failure.ts";
+import { argument, command, logArgument, option, parseNonEmpty, wholeNumberParser } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError, exitCodes } from "../failure.ts";
 import {
   type AppendTarget,
+  type AppendTotals,
   appendBatches,
   type BatchPolicy,
-  batchesOf,
   emptyTotal,
-  type Total,
+  gatherBatches,
 } from "../files/append-batches.ts";
-import { countRecords, type Input, InvalidInputError, inputsOf, recordsIn } from "../files/inputs.ts";
+import { countRecords, type Input, InvalidInputError, openInputs, readAllInputs } from "../files/inputs.ts";
 import { type InputFormat, inputFormats } from "../files/records.ts";
 import {
   onInterrupt,
   type ProgressReporter,
   printOutput,
-  quoted,
-  resumable,
+  runResumable,
   say,
+  shellQuote,
   withProgress,
 } from "../output.ts";
 
@@ -32,7 +32,7 @@ export const append = command({
   about: "Append records from files or standard input. The first append creates the log.",
   example: "orders orders.txt",
   takes: {
-    log,
+    log: logArgument,
     paths: argument("[files...]", "the files to append; omit them or use `-` to read standard input"),
     format: option(
       "--format <FORMAT>",
@@ -44,22 +44,22 @@ export const append = command({
     id: option(
       "--id <ID>",
       "an ID that makes it safe to run the command again with the same input, without storing duplicates",
-      name,
+      parseNonEmpty,
     ),
     expectedSeq: option(
       "--expected-seq <SEQ>",
       "append only if this is the log's next sequence number",
-      whole(),
+      wholeNumberParser(),
     ),
     fencingToken: option("--fencing-token <TOKEN>", "append only if this is the log's fencing token"),
     close: option("--close", "close the log after the last record (can't be undone)"),
   },
   async run({ log, paths, format, id, ...terms }) {
-    const inputs = await inputsOf(paths);
+    const inputs = await openInputs(paths);
     const { connection, timberline } = connect();
     const onCreated = (): void => say(`Created the log ${log}.`);
     const isMixed = format === "records";
-    const target = { connection, log, id: id ?? sortedId(), ...terms, onCreated, isMixed };
+    const target = { connection, log, id: id ?? timeSortedId(), ...terms, onCreated, isMixed };
     // Only a batch can carry a condition, so to close on a condition, the last batch must wait for the end of
     // the input.
     const closesOnCondition = terms.close === true && (terms.expectedSeq ?? terms.fencingToken) !== undefined;
@@ -94,12 +94,15 @@ async function appendFiles(
   inputs: readonly Input[],
   format: InputFormat,
   target: AppendTarget,
-): Promise<Total> {
+): Promise<AppendTotals> {
   const again = `\n  ${commandAgain(target.id)}`;
   let expected: number | null = null;
   let total = emptyTotal;
-  const send = async (progress: ProgressReporter): Promise<Total> => {
-    for await (const next of appendBatches(batchesOf(recordsIn(inputs, format), "repeatable"), target)) {
+  const send = async (progress: ProgressReporter): Promise<AppendTotals> => {
+    for await (const next of appendBatches(
+      gatherBatches(readAllInputs(inputs, format), "repeatable"),
+      target,
+    )) {
       // Print the command up front, because a crash would leave no chance to do so.
       if (total === emptyTotal && next.records !== expected)
         say(`If this is interrupted, resume with:${again}`);
@@ -110,7 +113,7 @@ async function appendFiles(
   };
   try {
     if (inputs.every(({ isFile }) => isFile)) expected = await countRecords(inputs, format);
-    return await resumable(
+    return await runResumable(
       () => withProgress("Appending", send),
       `No batch was partly stored. To resume:${again}`,
     );
@@ -129,13 +132,13 @@ async function appendLive(
   format: InputFormat,
   target: AppendTarget,
   policy: BatchPolicy,
-): Promise<Total> {
+): Promise<AppendTotals> {
   if (process.stdin.isTTY) say("Type one record per line. Press Ctrl-D to finish.");
   const stop = new AbortController();
   const release = onInterrupt(() => stop.abort());
   let total = emptyTotal;
   try {
-    const batches = batchesOf(recordsIn(inputs, format, stop.signal), policy);
+    const batches = gatherBatches(readAllInputs(inputs, format, stop.signal), policy);
     for await (total of appendBatches(batches, target, true));
     return total;
   } catch (error) {
@@ -154,7 +157,7 @@ async function appendLive(
   }
 }
 
-const isInvalid = (error: unknown): boolean => error instanceof InvalidInputError || isUnfit(error);
+const isInvalid = (error: unknown): boolean => error instanceof InvalidInputError || isBadRecordsError(error);
 
 /** The command that resumes this run. It keeps `npx`, because `timberline` may not be on the PATH. */
 function commandAgain(id: string): string {
@@ -164,16 +167,16 @@ function commandAgain(id: string): string {
   const options = given.splice(0, end === -1 ? given.length : end);
   if (!options.some((option) => option.startsWith("--id"))) options.push("--id", id);
   const npx = process.env.npm_lifecycle_event === "npx" ? "npx " : "";
-  return `${npx}timberline ${[...options, ...given].map(quoted).join(" ")}`;
+  return `${npx}timberline ${[...options, ...given].map(shellQuote).join(" ")}`;
 }
 
-function summary(total: Total, seconds: number): string {
+function summary(total: AppendTotals, seconds: number): string {
   if (total.records === 0) return "Appended nothing: the input is empty.";
   const earlier = total.duplicates === 0 ? "" : `, ${total.duplicates} of them already stored`;
   return `Appended ${rangeOf(total)}${earlier}, in ${seconds.toFixed(1)} s.`;
 }
 
-function rangeOf({ records, start, end }: Total): string {
+function rangeOf({ records, start, end }: AppendTotals): string {
   if (start === null) return `${records} records`;
   return records === 1 ? `1 record at ${start}` : `${records} records at ${start} to ${(end ?? 0) - 1}`;
 }

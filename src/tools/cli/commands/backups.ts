@@ -1,10 +1,10 @@
 import { logPath } from "../../../client/connection.ts";
 import { readLines } from "../../../client/read-pages.ts";
-import { argument, command, log, name, option, yes } from "../command.ts";
+import { argument, command, logArgument, option, parseNonEmpty, yesOption } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError } from "../failure.ts";
 import { importFormats } from "../files/records.ts";
-import { output, writePages } from "./read.ts";
+import { outputOption, writePages } from "./read.ts";
 
 // The code of backups and imports is loaded on demand, because few commands need it.
 
@@ -27,13 +27,13 @@ export const restore = command({
   takes: {
     file: argument("<file>", "the backup to restore"),
     verify: option("--verify", "check the file and summarize it, without restoring anything"),
-    log: option("--log <LOG>", "restore only this log; the cluster doesn't have to be empty", name),
-    as: option("--as <NAME>", "restore the log under a new name (requires --log)", name),
+    log: option("--log <LOG>", "restore only this log; the cluster doesn't have to be empty", parseNonEmpty),
+    as: option("--as <NAME>", "restore the log under a new name (requires --log)", parseNonEmpty),
     keepAll: option(
       "--keep-all",
       "leave out retention and expiry settings, which could delete old records immediately",
     ),
-    yes,
+    yes: yesOption,
   },
   run: async ({ file, ...options }) => (await import("../backup/restore.ts")).restoreBackup(file, options),
 });
@@ -41,7 +41,7 @@ export const restore = command({
 export const exportLog = command({
   about: "Export a log's records as JSON lines, with their positions, times, headers and producers.",
   example: "orders -o orders.ndjson",
-  takes: { log, output },
+  takes: { log: logArgument, output: outputOption },
   async run({ log, output }) {
     const { connection, timberline } = connect();
     const { restored } = await timberline.log(log).describe();

@@ -1,10 +1,18 @@
 import type { ConsumerState } from "../../../client/consumer.ts";
 import type { Log } from "../../../client/log.ts";
-import { trimmedText } from "../../../wording/settings.ts";
+import { trimmedConsumersWarning } from "../../../wording/settings.ts";
 import { formatTime } from "../../../wording/text.ts";
-import { argument, command, commandSet, log, option, whole, yes } from "../command.ts";
+import {
+  argument,
+  command,
+  commandSet,
+  logArgument,
+  option,
+  wholeNumberParser,
+  yesOption,
+} from "../command.ts";
 import { connect } from "../connect.ts";
-import { askToConfirm, printOutput, say, table } from "../output.ts";
+import { askToConfirm, formatTable, printOutput, say } from "../output.ts";
 
 const name = argument("<consumer>", "the name of the consumer");
 
@@ -12,7 +20,7 @@ export const consumers = commandSet("Manage a log's consumers: named positions t
   ls: command({
     about: "List the consumers of a log.",
     example: "orders",
-    takes: { name: log },
+    takes: { name: logArgument },
     async run({ name }) {
       const log = connect().timberline.log(name);
       const { earliest, tail } = await log.describe();
@@ -22,16 +30,16 @@ export const consumers = commandSet("Manage a log's consumers: named positions t
       await printOutput(consumers, (shown) => {
         if (shown.length === 0) return `${name} has no consumers.`;
         const rows = shown.map((one) => [one.name, one.position, one.left, leaseText(one.lease)]);
-        return table(["consumer", "position", "records left", "worker"], rows);
+        return formatTable(["consumer", "position", "records left", "worker"], rows);
       });
-      say(trimmedText(consumers, earliest));
+      say(trimmedConsumersWarning(consumers, earliest));
     },
   }),
 
   get: command({
     about: "Show a consumer's position and the worker that holds its lease.",
     example: "orders billing",
-    takes: { log, name },
+    takes: { log: logArgument, name },
     async run({ log, name }) {
       const owner = connect().timberline.log(log);
       await show(owner, await owner.consumer(name).get());
@@ -42,9 +50,9 @@ export const consumers = commandSet("Manage a log's consumers: named positions t
     about: "Move a consumer to another position.",
     example: "orders billing 1000",
     takes: {
-      log,
+      log: logArgument,
       name,
-      seq: argument("<seq>", "the next record to process", whole()),
+      seq: argument("<seq>", "the next record to process", wholeNumberParser()),
       create: option("--create", "create the consumer if it doesn't exist"),
     },
     async run({ log, name, seq, create }) {
@@ -58,7 +66,7 @@ export const consumers = commandSet("Manage a log's consumers: named positions t
   rm: command({
     about: "Delete a consumer. Its workers start over from the log's first record.",
     example: "orders billing",
-    takes: { log, name, yes },
+    takes: { log: logArgument, name, yes: yesOption },
     async run({ log, name, yes }) {
       await askToConfirm(`This deletes the consumer ${name} of ${log} with its position, for good.`, yes);
       await connect().timberline.log(log).consumer(name).delete();
@@ -74,7 +82,7 @@ async function show(log: Log, consumer: ConsumerState): Promise<void> {
   });
   // The command has succeeded, even if its token isn't allowed to read the log.
   const described = await log.describe().catch(() => null);
-  say(trimmedText([consumer], described?.earliest ?? 0));
+  say(trimmedConsumersWarning([consumer], described?.earliest ?? 0));
 }
 
 const leaseText = (lease: ConsumerState["lease"]): string =>

@@ -1,7 +1,7 @@
 import { type Contexts, contextNamed, readContexts, writeContexts } from "../address.ts";
-import { argument, command, commandSet, globalOptions, option, secretFrom } from "../command.ts";
-import { misuse } from "../failure.ts";
-import { printOutput, quoted, say, table } from "../output.ts";
+import { argument, command, commandSet, globalOptions, option, readSecret } from "../command.ts";
+import { usageError } from "../failure.ts";
+import { formatTable, printOutput, say, shellQuote } from "../output.ts";
 
 const saved = argument("<name>", "a name from `context ls`");
 
@@ -15,11 +15,11 @@ export const context = commandSet("Save the addresses and tokens of clusters, an
     },
     async run({ name, stdin }) {
       const { url } = globalOptions;
-      if (url === undefined) throw misuse("--url is missing. Pass the address of the cluster.");
-      const token = await secretFrom(process.env.TIMBERLINE_TOKEN, stdin);
+      if (url === undefined) throw usageError("--url is missing. Pass the address of the cluster.");
+      const token = await readSecret(process.env.TIMBERLINE_TOKEN, stdin);
       const { current, contexts } = readContexts();
       await save({ current, contexts: { ...contexts, [name]: { url, token } } });
-      if (name !== current) say(`To use it, add --context ${quoted(name)} to a command.`);
+      if (name !== current) say(`To use it, add --context ${shellQuote(name)} to a command.`);
     },
   }),
 
@@ -70,6 +70,6 @@ async function listContexts({ current, contexts }: Contexts): Promise<void> {
       url,
       hasToken ? "yes" : "no",
     ]);
-    return table(["", "name", "url", "token"], rows);
+    return formatTable(["", "name", "url", "token"], rows);
   });
 }

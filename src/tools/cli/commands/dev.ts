@@ -1,9 +1,9 @@
 import { InvalidArgumentError } from "commander";
-import { asksForToken } from "../../../protocol/auth/asks-for-token.ts";
+import { requiresToken } from "../../../protocol/auth/asks-for-token.ts";
 import { isLocalVariable, variableNames } from "../../local/variables.ts";
 import { clusterAddressOf, LOCAL_DATA, projectFolder } from "../address.ts";
-import { command, name, option, shardCount, whole } from "../command.ts";
-import { CliError, misuse } from "../failure.ts";
+import { command, option, parseNonEmpty, parseShardCount, wholeNumberParser } from "../command.ts";
+import { CliError, usageError } from "../failure.ts";
 import { say } from "../output.ts";
 import { ownDevCommand } from "../project.ts";
 
@@ -16,16 +16,16 @@ export const dev = command({
     port: option(
       "--port <N>",
       "the port on 127.0.0.1, or 0 for any free port (default: 8787, or a free port if that is in use)",
-      whole(0, 65_535),
+      wholeNumberParser(0, 65_535),
     ),
-    data: option("--data <DIR>", "where to store the cluster's data", name, LOCAL_DATA),
-    worker: option("--worker <FILE>", "run your own Worker, with its routes and handlers", name),
-    path: option("--path <PATH>", "where that Worker mounts the API (default: /)", name),
+    data: option("--data <DIR>", "where to store the cluster's data", parseNonEmpty, LOCAL_DATA),
+    worker: option("--worker <FILE>", "run your own Worker, with its routes and handlers", parseNonEmpty),
+    path: option("--path <PATH>", "where that Worker mounts the API (default: /)", parseNonEmpty),
     nodes: option("--nodes <N>", "the number of nodes in a new cluster (default: 3)", ["1", "3", "5"]),
     shards: option(
       "--shards <N>",
       "the number of shards in a new cluster: 1, 2, 4, 8 or 16 (default: 1)",
-      shardCount,
+      parseShardCount,
     ),
     distant: option(
       "--distant",
@@ -51,9 +51,9 @@ export const dev = command({
       ...(distant && { TIMBERLINE_DISTANT: "on" }),
     };
     if (auth && vars.TIMBERLINE_ADMIN_TOKEN !== undefined)
-      throw misuse("--auth creates a TIMBERLINE_ADMIN_TOKEN: use only one of the two.");
-    if (!auth && asksForToken(vars) && !vars.TIMBERLINE_ADMIN_TOKEN)
-      throw misuse("Add --auth: creating the cluster needs an admin token.");
+      throw usageError("--auth creates a TIMBERLINE_ADMIN_TOKEN: use only one of the two.");
+    if (!auth && requiresToken(vars) && !vars.TIMBERLINE_ADMIN_TOKEN)
+      throw usageError("Add --auth: creating the cluster needs an admin token.");
     if (!auth && process.env.TIMBERLINE_ADMIN_TOKEN && vars.TIMBERLINE_ADMIN_TOKEN === undefined)
       say("Ignoring TIMBERLINE_ADMIN_TOKEN from the environment. Add --auth to require a token.");
     // Loaded on demand: only this command needs this code, which requires a newer Node.
@@ -86,13 +86,13 @@ function variable(text: string, others: Vars = {}): Vars {
     throw new InvalidArgumentError(`NAME must be one of ${variableNames.join(", ")}.`);
   if (given !== undefined && /^(TIMBERLINE_ADMIN_TOKEN|TIMBERLINE_JWT_SECRET)/.test(name))
     // Commander would print the secret with an `InvalidArgumentError`.
-    throw misuse(
+    throw usageError(
       "Other users of this machine can see arguments. " +
         `Set ${name} in the environment, and pass only --var ${name}.`,
     );
   const value = given ?? process.env[name];
   if (value === undefined) throw new InvalidArgumentError(`The environment has no ${name}.`);
   // Validate the count now: it is saved in the data directory, where a bad value would stick.
-  if (name === "TIMBERLINE_SHARDS") shardCount(value);
+  if (name === "TIMBERLINE_SHARDS") parseShardCount(value);
   return { ...others, [name]: value };
 }

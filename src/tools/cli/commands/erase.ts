@@ -1,7 +1,7 @@
-import { count, formatList } from "../../../wording/text.ts";
-import { argument, command, name, option, yes } from "../command.ts";
+import { formatCount, formatList } from "../../../wording/text.ts";
+import { argument, command, option, parseNonEmpty, yesOption } from "../command.ts";
 import { connect } from "../connect.ts";
-import { CliError, misuse } from "../failure.ts";
+import { CliError, usageError } from "../failure.ts";
 import { askToConfirm, printOutput } from "../output.ts";
 
 export const erase = command({
@@ -9,17 +9,18 @@ export const erase = command({
   notes: "This can't be undone, but backups are kept. If the command is interrupted, run it again.",
   example: "--prefix customers/17/",
   takes: {
-    log: argument("[log]", "the name of one log", name),
-    prefix: option("--prefix <PREFIX>", "erase all logs whose names begin with this", name),
-    yes,
+    log: argument("[log]", "the name of one log", parseNonEmpty),
+    prefix: option("--prefix <PREFIX>", "erase all logs whose names begin with this", parseNonEmpty),
+    yes: yesOption,
   },
   async run({ log, prefix, yes }) {
-    if ((log === undefined) === (prefix === undefined)) throw misuse("Pass either a log or --prefix.");
+    if ((log === undefined) === (prefix === undefined)) throw usageError("Pass either a log or --prefix.");
     const what = log ?? `all logs under ${prefix}`;
     await askToConfirm(`This erases ${what} for good, including state, dead letters and timers.`, yes);
     const erased = await connect().timberline.erase({ log, prefix });
     const { logs, keptOutputs, forks } = erased;
-    const kept = keptOutputs === 0 ? "" : ` Kept ${count(keptOutputs, "waiting output")} for other logs.`;
+    const kept =
+      keptOutputs === 0 ? "" : ` Kept ${formatCount(keptOutputs, "waiting output")} for other logs.`;
     await printOutput(erased, () => `${deletionText(logs, log)}${kept}`);
     if (forks.length > 0)
       throw new CliError(
@@ -30,7 +31,7 @@ export const erase = command({
 
 /** A repeated erasure finds no log, so that is no error. But a wrong name must not read like a success. */
 function deletionText(logs: number, log: string | undefined): string {
-  if (logs > 0) return `Deleted ${count(logs, "log")}, and removed the handlers' copies.`;
+  if (logs > 0) return `Deleted ${formatCount(logs, "log")}, and removed the handlers' copies.`;
   const advice = log === undefined ? "Check the prefix" : `Check the name, or try \`--prefix ${log}/\``;
   return `Found no log to delete. ${advice}. If you deleted it earlier, the handlers' copies are now gone.`;
 }

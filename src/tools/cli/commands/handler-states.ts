@@ -6,10 +6,10 @@ import { buffer } from "node:stream/consumers";
 import { checkedJson } from "../../../client/arguments.ts";
 import type { ListedState } from "../../../client/states.ts";
 import { stateCaption, statePreview, unmigratedText } from "../../../wording/handlers.ts";
-import { visible } from "../../../wording/text.ts";
-import { argument, command, log, option, yes } from "../command.ts";
+import { sanitizeText } from "../../../wording/text.ts";
+import { argument, command, logArgument, option, yesOption } from "../command.ts";
 import { connect } from "../connect.ts";
-import { CliError, exitCodes, misuse } from "../failure.ts";
+import { CliError, exitCodes, usageError } from "../failure.ts";
 import { assertFile } from "../files/inputs.ts";
 import { jsonDiff } from "../json-diff.ts";
 import { askToConfirm, printOutput, say } from "../output.ts";
@@ -20,7 +20,7 @@ const name = argument("<name>", "the name of the handler");
 export const state = command({
   about: "Show a handler's state in one log, and the position that it reflects.",
   example: "ledger accounts/anna",
-  takes: { name, log },
+  takes: { name, log: logArgument },
   async run({ name, log }) {
     const read = await connect().timberline.handler(name).state(log);
     await printOutput(read, () => `${stateCaption(read)}\n${indentedJson(read.state)}`);
@@ -54,12 +54,12 @@ export const replaceState = command({
   example: `ledger accounts/anna '{"balance":25}'`,
   takes: {
     name,
-    log,
+    log: logArgument,
     value: argument("[value]", "the whole new state as a JSON object, or `-` to read standard input"),
     file: option("--file <FILE>", "read the new state from this file"),
     revision: option("--revision <REVISION>", "set the state only if it still has this revision"),
     force: option("--force", "allow a changed type or an unknown field, which --yes does not"),
-    yes,
+    yes: yesOption,
   },
   async run({ name, log, value, file, revision: expected, force, yes }) {
     const wanted = parseState(await inputOf(value, file));
@@ -74,7 +74,7 @@ export const replaceState = command({
       say(unmigrated && unmigratedText(unmigrated));
       say(jsonDiff(unmigrated?.state ?? state, wanted).join("\n") || "The new state has the same values.");
       await askToConfirm(
-        `This replaces the state of ${name} in ${log} (revision ${visible(revision)}).`,
+        `This replaces the state of ${name} in ${log} (revision ${sanitizeText(revision)}).`,
         yes,
       );
       const set = await handler.setState(log, wanted, { revision, force });
@@ -86,22 +86,22 @@ export const replaceState = command({
 async function inputOf(value: string | undefined, file: string | undefined): Promise<string> {
   if (value !== undefined && file === undefined)
     return value === "-" ? textOf(await buffer(process.stdin)) : value;
-  if (value !== undefined || file === undefined) throw misuse("Pass either a value or --file.");
+  if (value !== undefined || file === undefined) throw usageError("Pass either a value or --file.");
   await assertFile(file);
   return textOf(await readFile(file));
 }
 
 function textOf(bytes: Uint8Array): string {
-  if (!isUtf8(bytes)) throw misuse("The state is not UTF-8.");
+  if (!isUtf8(bytes)) throw usageError("The state is not UTF-8.");
   return new TextDecoder().decode(bytes);
 }
 
 function parseState(text: string): object {
   if (!text.trimStart().startsWith("{"))
-    throw misuse(`The state must be a JSON object, such as '{"balance":25}'.`);
+    throw usageError(`The state must be a JSON object, such as '{"balance":25}'.`);
   try {
     return checkedJson("state", JSON.parse(text));
   } catch (error) {
-    throw misuse(`The state is not JSON: ${visible((error as Error).message)}`);
+    throw usageError(`The state is not JSON: ${sanitizeText((error as Error).message)}`);
   }
 }

@@ -13,13 +13,19 @@ import {
   errorSummary,
   heldBackText,
   letterRange,
-  STRANDED,
+  STRANDED_TEXT,
   scheduleText,
   slowLogText,
 } from "../../../wording/handlers.ts";
-import { formatTime, relativeTime, span, visible, visibleLines } from "../../../wording/text.ts";
+import {
+  formatDuration,
+  formatTime,
+  relativeTime,
+  sanitizeLines,
+  sanitizeText,
+} from "../../../wording/text.ts";
 import { globalOptions } from "../command.ts";
-import { pairs, table, writeOutput } from "../output.ts";
+import { formatPairs, formatTable, writeOutput } from "../output.ts";
 
 function errorText({ lastError, lastFailedCall }: HandlerSummary): string {
   const error = lastError ?? lastFailedCall;
@@ -30,7 +36,7 @@ function errorText({ lastError, lastFailedCall }: HandlerSummary): string {
 
 const lagOf = ({ lag, complete }: HandlerSummary): string => `${lag}${complete ? "" : " or more"}`;
 
-const ageText = (ms: number): string => (ms === 0 ? "" : span(ms));
+const ageText = (ms: number): string => (ms === 0 ? "" : formatDuration(ms));
 
 /** The columns in which `handlers ls` and `status` show a handler. */
 export const handlerColumns = ["handler", "logs", "status", "lag", "lag age", "dead letters", "timers"];
@@ -44,21 +50,21 @@ export function handlerRow(handler: HandlerSummary): readonly (string | number)[
 export function handlerNotes({ name, blockedBy, stranded, heldBack }: HandlerSummary): readonly string[] {
   const notes = [
     blockedBy && `is blocked. ${blockedBy}`,
-    stranded && `${STRANDED}. ${stranded}`,
+    stranded && `${STRANDED_TEXT}. ${stranded}`,
     heldBack && `${heldBackText(heldBack)}.`,
   ];
-  return notes.flatMap((note) => (note ? visible(`${name} ${note}`) : []));
+  return notes.flatMap((note) => (note ? sanitizeText(`${name} ${note}`) : []));
 }
 
 export function listText(all: readonly HandlerStatus[]): string {
   if (all.length === 0) return "The Worker declares no handlers.";
   const rows = all.map((one) => [...handlerRow(one), errorText(one)]);
-  return [table([...handlerColumns, "last error"], rows), ...all.flatMap(handlerNotes)].join("\n\n");
+  return [formatTable([...handlerColumns, "last error"], rows), ...all.flatMap(handlerNotes)].join("\n\n");
 }
 
 export function statusText(handler: HandlerStatus): string {
   const { name, pattern, status, lagAgeMs, deadLetters, failingLogs, stoppedLogs, logs, lastError } = handler;
-  const facts = pairs({
+  const facts = formatPairs({
     handler: name,
     logs: pattern,
     status,
@@ -77,7 +83,8 @@ export function statusText(handler: HandlerStatus): string {
     ageText(log.lagAgeMs),
     errorSummary(log.lastError?.message ?? ""),
   ]);
-  const work = rows.length > 0 && table(["log", "status", "position", "lag", "lag age", "last error"], rows);
+  const work =
+    rows.length > 0 && formatTable(["log", "status", "position", "lag", "lag age", "last error"], rows);
   const cause = handler.slowLog && `${slowLogText(handler.slowLog)}.`;
   const call = handler.lastFailedCall && failedCallText(handler.lastFailedCall);
   return [facts, ...handlerNotes(handler), work, cause, lastError && stackText(lastError), call]
@@ -86,17 +93,17 @@ export function statusText(handler: HandlerStatus): string {
 }
 
 const failedCallText = ({ log, seq, at, message }: FailedCall): string =>
-  `The last failed call was record ${seq} of ${log}, at ${formatTime(at)}.\n${visibleLines(message)}`;
+  `The last failed call was record ${seq} of ${log}, at ${formatTime(at)}.\n${sanitizeLines(message)}`;
 
 function stackText({ log, seq, at, retryAt, message }: HandlerError): string {
   const next = retryAt === null ? "The log waits for `resume`" : `The retry is due ${relativeTime(retryAt)}`;
   return (
     `${log} is blocked at record ${seq}, after a failure at ${formatTime(at)}. ${next}.\n` +
-    `${visibleLines(message)}`
+    `${sanitizeLines(message)}`
   );
 }
 
-export const indentedJson = (value: unknown): string => visibleLines(JSON.stringify(value, null, 2));
+export const indentedJson = (value: unknown): string => sanitizeLines(JSON.stringify(value, null, 2));
 
 /** How to print a list: as a table, or as one line of JSON for each item. */
 export interface ListFormat<Item> {
@@ -110,7 +117,8 @@ export interface ListFormat<Item> {
 const ROWS_MAX = 1_000;
 
 export async function printList<Item>(all: AsyncIterable<Item>, listing: ListFormat<Item>): Promise<void> {
-  if (globalOptions.json) for await (const item of all) await writeOutput(`${visible(listing.json(item))}\n`);
+  if (globalOptions.json)
+    for await (const item of all) await writeOutput(`${sanitizeText(listing.json(item))}\n`);
   else await writeOutput(`${await tableOf(all, listing)}\n`);
 }
 
@@ -118,10 +126,10 @@ async function tableOf<Item>(all: AsyncIterable<Item>, { items, columns, row }: 
   const rows: ReturnType<typeof row>[] = [];
   for await (const item of all) {
     if (rows.length === ROWS_MAX)
-      return `${table(columns, rows)}\nThere are more ${items}. --json lists all.`;
+      return `${formatTable(columns, rows)}\nThere are more ${items}. --json lists all.`;
     rows.push(row(item));
   }
-  return rows.length === 0 ? `There are no ${items}.` : table(columns, rows);
+  return rows.length === 0 ? `There are no ${items}.` : formatTable(columns, rows);
 }
 
 export const letterListing: ListFormat<DeadLetter> = {

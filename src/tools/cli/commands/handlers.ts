@@ -1,9 +1,18 @@
 import type { DeadLetterOptions, Handler } from "../../../client/handler.ts";
 import { replaySize, SKIP_WARNING } from "../../../wording/handlers.ts";
-import { count, exactSpan } from "../../../wording/text.ts";
-import { argument, command, commandSet, duration, instant, option, whole, yes } from "../command.ts";
+import { formatCount, formatExactDuration } from "../../../wording/text.ts";
+import {
+  argument,
+  command,
+  commandSet,
+  option,
+  parseDurationArgument,
+  parseTimeArgument,
+  wholeNumberParser,
+  yesOption,
+} from "../command.ts";
 import { connect } from "../connect.ts";
-import { misuse } from "../failure.ts";
+import { usageError } from "../failure.ts";
 import { askToConfirm, printOutput } from "../output.ts";
 import { replaceState, state, states } from "./handler-states.ts";
 import {
@@ -21,7 +30,11 @@ const log = option("--log <LOG>", "limit the command to this log");
 /** The options that select dead letters. */
 const selection = {
   log,
-  seq: option("--seq <N>", "select only the dead letter for this record (requires --log)", whole()),
+  seq: option(
+    "--seq <N>",
+    "select only the dead letter for this record (requires --log)",
+    wholeNumberParser(),
+  ),
   all: option("--all", "select the dead letters of all logs"),
 };
 
@@ -55,7 +68,11 @@ export const handlers = commandSet("Show and control the functions that your Wor
       value: argument("<value>", "the record's JSON value"),
       id: option("--id <ID>", "an idempotency key: a repeat gets the first result (default: random)"),
       caller: option("--caller <ID>", "the user that the handler gets as `caller`; needs the admin token"),
-      timeout: option("--timeout <DURATION>", "how long to wait for the result (default: 1m)", duration),
+      timeout: option(
+        "--timeout <DURATION>",
+        "how long to wait for the result (default: 1m)",
+        parseDurationArgument,
+      ),
     },
     async run({ name, log, value, id, caller, timeout }) {
       const result = await connect()
@@ -106,10 +123,10 @@ export const handlers = commandSet("Show and control the functions that your Wor
         start,
       ),
       emit: option("--emit", "emit the outputs of the replayed records again"),
-      yes,
+      yes: yesOption,
     },
     async run({ name, log, from, emit, yes }) {
-      if (typeof from === "number" && log === undefined) throw misuse("A sequence number needs --log.");
+      if (typeof from === "number" && log === undefined) throw usageError("A sequence number needs --log.");
       const handler = connect().timberline.handler(name);
       if (log !== undefined && typeof from === "number" && (await handler.get()).hasState)
         return skip(handler, log, from, yes);
@@ -140,7 +157,8 @@ export const handlers = commandSet("Show and control the functions that your Wor
     async run({ name, ...given }) {
       const options = selected(given);
       const retried = await connect().timberline.handler(name).retryDeadLetters(options);
-      const text = `${name} will retry ${count(retried.count, "dead letter")}. Any that fail stay open.`;
+      const letters = formatCount(retried.count, "dead letter");
+      const text = `${name} will retry ${letters}. Any that fail stay open.`;
       await printOutput({ name, ...retried }, () => text);
     },
   }),
@@ -148,7 +166,7 @@ export const handlers = commandSet("Show and control the functions that your Wor
   dismiss: command({
     about: "Close dead letters without handling their records or appending their outputs.",
     example: "invoicing --log orders --seq 7",
-    takes: { name, ...selection, yes },
+    takes: { name, ...selection, yes: yesOption },
     async run({ name, yes, ...given }) {
       const { log, seq } = selected(given);
       const which = seq === undefined ? "all dead letters" : `the dead letter for record ${seq}`;
@@ -157,7 +175,7 @@ export const handlers = commandSet("Show and control the functions that your Wor
         yes,
       );
       const closed = await connect().timberline.handler(name).dismissDeadLetters({ log, seq });
-      await printOutput({ name, ...closed }, () => `Dismissed ${count(closed.count, "dead letter")}.`);
+      await printOutput({ name, ...closed }, () => `Dismissed ${formatCount(closed.count, "dead letter")}.`);
     },
   }),
 
@@ -175,15 +193,20 @@ export const handlers = commandSet("Show and control the functions that your Wor
       name,
       log,
       all: option("--all", "select the timers of all logs"),
-      within: option("--within <DURATION>", "select only the timers that are due within this time", duration),
-      yes,
+      within: option(
+        "--within <DURATION>",
+        "select only the timers that are due within this time",
+        parseDurationArgument,
+      ),
+      yes: yesOption,
     },
     async run({ name, within, yes, ...given }) {
       const { log } = selected(given);
-      const which = within === undefined ? "all timers" : `the timers of the next ${exactSpan(within)}`;
+      const which =
+        within === undefined ? "all timers" : `the timers of the next ${formatExactDuration(within)}`;
       await askToConfirm(`This fires ${which} that ${name} has set in ${log ?? "any log"}.`, yes);
       const fired = await connect().timberline.handler(name).fireTimers({ log, within });
-      await printOutput({ name, ...fired }, () => `Fired ${count(fired.count, "timer")}.`);
+      await printOutput({ name, ...fired }, () => `Fired ${formatCount(fired.count, "timer")}.`);
     },
   }),
 
@@ -196,15 +219,15 @@ export const handlers = commandSet("Show and control the functions that your Wor
         "--uncovered",
         "for a handler in the code: only in the logs that it no longer handles",
       ),
-      yes,
+      yes: yesOption,
     },
     async run({ name, uncovered, yes }) {
       const handler = connect().timberline.handler(name);
       if (uncovered) return deleteUncovered(handler, yes);
       const { timers, deadLetters } = await handler.get();
       await askToConfirm(
-        `This deletes the positions and state of ${name}, ${count(timers, "timer")}, ` +
-          `and ${count(deadLetters, "dead letter")}.`,
+        `This deletes the positions and state of ${name}, ${formatCount(timers, "timer")}, ` +
+          `and ${formatCount(deadLetters, "dead letter")}.`,
         yes,
       );
       await handler.delete();
@@ -215,7 +238,7 @@ export const handlers = commandSet("Show and control the functions that your Wor
 
 async function deleteUncovered(handler: Handler, yes: true | undefined): Promise<void> {
   const { name, pattern } = await handler.get();
-  if (pattern === null) throw misuse(`${name} is no longer in the code, so leave out --uncovered.`);
+  if (pattern === null) throw usageError(`${name} is no longer in the code, so leave out --uncovered.`);
   const where = `of ${name} in all logs outside ${pattern}`;
   await askToConfirm(`This deletes the positions, state, timers and dead letters ${where}.`, yes);
   await handler.delete({ uncovered: true });
@@ -240,7 +263,7 @@ function checkedJson(text: string): string {
     JSON.parse(text);
     return text;
   } catch {
-    throw misuse(`The value must be JSON, such as '{"amount":5}' or '"text"'.`);
+    throw usageError(`The value must be JSON, such as '{"amount":5}' or '"text"'.`);
   }
 }
 
@@ -249,12 +272,14 @@ function selected({
   seq,
   all,
 }: DeadLetterOptions & { readonly all?: true | undefined }): DeadLetterOptions {
-  if (seq !== undefined && log === undefined) throw misuse("--seq needs --log.");
-  if ((log === undefined) === (all === undefined)) throw misuse("Pass either --log or --all.");
+  if (seq !== undefined && log === undefined) throw usageError("--seq needs --log.");
+  if ((log === undefined) === (all === undefined)) throw usageError("Pass either --log or --all.");
   return { log, seq };
 }
 
 function start(text: string): "earliest" | Date | number {
   if (text === "earliest") return text;
-  return text.startsWith("time:") ? new Date(instant(text.slice("time:".length))) : whole()(text);
+  return text.startsWith("time:")
+    ? new Date(parseTimeArgument(text.slice("time:".length)))
+    : wholeNumberParser()(text);
 }

@@ -3,9 +3,9 @@
  * every required change can be made.
  */
 import { placementWarning } from "../../../wording/settings.ts";
-import { argument, basePathOption, command, option, regionList } from "../command.ts";
+import { argument, basePathOption, command, option, parseRegionList } from "../command.ts";
 import { CliError } from "../failure.ts";
-import { printOutput, quoted, say, styled } from "../output.ts";
+import { printOutput, say, shellQuote, styled } from "../output.ts";
 import { makeProject, packIfNeeded } from "../project.ts";
 import type { FileChange } from "../setup/draft.ts";
 import type { SetupFinding } from "../setup/inspect.ts";
@@ -22,19 +22,21 @@ export const init = command({
       "--regions <LIST>",
       "the regions of the nodes; a single region costs less, and you can add more later (default: " +
         "wnam,enam,weur)",
-      regionList,
+      parseRegionList,
     ),
     isDryRun: option("--dry-run", "show the changes without writing them"),
   },
   async run({ directory = ".", path, regions, isDryRun = false }) {
     say(placementWarning(regions ?? []));
     // Loaded on demand, so that other commands start without the parsers.
-    const { applicationAround, describeEntry, inspectProject } = await import("../setup/inspect.ts");
+    const { findEnclosingApplication, describeEntry, inspectProject } = await import("../setup/inspect.ts");
     const project = inspectProject(directory, path, regions?.join(","));
     if (project === null) {
-      const around = applicationAround(directory);
+      const around = findEnclosingApplication(directory);
       if (around !== undefined)
-        throw new CliError(`${directory} is part of an application. Run: timberline init ${quoted(around)}`);
+        throw new CliError(
+          `${directory} is part of an application. Run: timberline init ${shellQuote(around)}`,
+        );
       const files = makeProject(directory, { isDryRun, regions: regions?.join(",") });
       if (isDryRun) await printOutput({ files }, () => `Would create a project: ${files.join(", ")}`);
       else await printOutput({ directory }, () => newProjectText(directory) + regionsText(regions));
@@ -152,7 +154,7 @@ The deployed Worker needs a token of its own: ${setSecret}`;
 }
 
 function newProjectText(directory: string): string {
-  const enter = directory === "." ? "" : `  cd ${quoted(directory)}\n`;
+  const enter = directory === "." ? "" : `  cd ${shellQuote(directory)}\n`;
   return `Created a project in ${directory}. Start a cluster on this machine:
 
 ${enter}  npm install

@@ -4,27 +4,27 @@ import type { Retention } from "../../../log/settings.ts";
 import { fixedKeys, mapSettings, type Setting, settingsTable } from "../../../log/settings.ts";
 import { FORCED_TRIM_WARNING } from "../../../wording/handlers.ts";
 import { retentionText, settingRows, signedPermissions } from "../../../wording/settings.ts";
-import { formatTime, relativeTime, size } from "../../../wording/text.ts";
+import { formatBytes, formatTime, relativeTime } from "../../../wording/text.ts";
 import {
   argument,
   type CommandParameter,
   command,
   commandSet,
-  duration,
-  instant,
-  log,
+  logArgument,
   option,
-  whole,
-  yes,
+  parseDurationArgument,
+  parseTimeArgument,
+  wholeNumberParser,
+  yesOption,
 } from "../command.ts";
 import { connect } from "../connect.ts";
-import { CliError, exitCodes, misuse } from "../failure.ts";
-import { askToConfirm, pairs, printOutput, say } from "../output.ts";
+import { CliError, exitCodes, usageError } from "../failure.ts";
+import { askToConfirm, formatPairs, printOutput, say } from "../output.ts";
 
 const readers: Record<Setting["type"], ((text: string) => unknown) | undefined> = {
-  count: whole(1),
-  seconds: (text) => Math.ceil(duration(text) / 1_000),
-  time: instant,
+  count: wholeNumberParser(1),
+  seconds: (text) => Math.ceil(parseDurationArgument(text) / 1_000),
+  time: parseTimeArgument,
   mediaType: (text) => text.toLowerCase(),
   boolean: undefined,
   retention: undefined,
@@ -69,14 +69,22 @@ export const logs = commandSet("List, create, change and delete logs.", {
     about: "Create a log, or change the retention and visibility of an existing one.",
     example: "metrics --keep-for 7d",
     takes: {
-      name: log,
-      yes,
-      ageMs: option("--keep-for <TIME>", "trim older records, for example 7d", duration),
-      records: option("--keep-records <N>", "keep the newest N records", whole(1)),
-      bytes: option("--keep-bytes <N>", "keep at least the newest N bytes", whole(1)),
+      name: logArgument,
+      yes: yesOption,
+      ageMs: option("--keep-for <TIME>", "trim older records, for example 7d", parseDurationArgument),
+      records: option("--keep-records <N>", "keep the newest N records", wholeNumberParser(1)),
+      bytes: option("--keep-bytes <N>", "keep at least the newest N bytes", wholeNumberParser(1)),
       keepAll: option("--keep-all", "remove these limits"),
-      afterAgeMs: option("--archive-after <TIME>", "archive older records, for example 7d", duration),
-      afterBytes: option("--archive-bytes <N>", "archive the records before the newest N bytes", whole(1)),
+      afterAgeMs: option(
+        "--archive-after <TIME>",
+        "archive older records, for example 7d",
+        parseDurationArgument,
+      ),
+      afterBytes: option(
+        "--archive-bytes <N>",
+        "archive the records before the newest N bytes",
+        wholeNumberParser(1),
+      ),
       ...settingFlags,
       isPrivate: option("--private", "make a public log private again"),
     },
@@ -87,8 +95,8 @@ export const logs = commandSet("List, create, change and delete logs.", {
       );
       const retention = { ageMs, records, bytes };
       const archive = { afterAgeMs, afterBytes };
-      if (keepAll && hasBound(retention)) throw misuse("--keep-all can't be used with a limit.");
-      if (given.public && isPrivate) throw misuse("--public can't be used with --private.");
+      if (keepAll && hasBound(retention)) throw usageError("--keep-all can't be used with a limit.");
+      if (given.public && isPrivate) throw usageError("--public can't be used with --private.");
       const all = {
         ...given,
         ...(isPrivate && { public: false }),
@@ -117,7 +125,7 @@ export const logs = commandSet("List, create, change and delete logs.", {
   describe: command({
     about: "Show the state and the settings of a log.",
     example: "orders",
-    takes: { log },
+    takes: { log: logArgument },
     run: async ({ log }) => printOutput(await connect().timberline.log(log).describe(), logText),
   }),
 
@@ -128,7 +136,11 @@ export const logs = commandSet("List, create, change and delete logs.", {
     takes: {
       source: argument("<source>", "the log to fork"),
       name: argument("<fork>", "the new log"),
-      until: option("--until <SEQ>", "include only the records before this sequence number", whole()),
+      until: option(
+        "--until <SEQ>",
+        "include only the records before this sequence number",
+        wholeNumberParser(),
+      ),
     },
     run: async ({ source, name, ...options }) =>
       printOutput(await connect().timberline.log(source).fork(name, options), ({ created, tail }) =>
@@ -141,7 +153,7 @@ export const logs = commandSet("List, create, change and delete logs.", {
   rm: command({
     about: "Delete a log with all its records.",
     example: "orders-trial",
-    takes: { log, yes },
+    takes: { log: logArgument, yes: yesOption },
     async run({ log, yes }) {
       await askToConfirm(`This deletes the log ${log} with all its records, for good.`, yes);
       await connect().timberline.log(log).delete();
@@ -153,10 +165,10 @@ export const logs = commandSet("List, create, change and delete logs.", {
     about: "Drop the records before a sequence number. This can't be undone.",
     example: "orders 1000",
     takes: {
-      log,
-      before: argument("<seq>", "the first record to keep", whole()),
+      log: logArgument,
+      before: argument("<seq>", "the first record to keep", wholeNumberParser()),
       force: option("--force", "drop even records that a handler with state has not handled"),
-      yes,
+      yes: yesOption,
     },
     async run({ log, before, force, yes }) {
       const loss = force ? ` ${FORCED_TRIM_WARNING}` : "";
@@ -169,7 +181,7 @@ export const logs = commandSet("List, create, change and delete logs.", {
   close: command({
     about: "Close a log, so that it accepts no more records and readers see its end. This can't be undone.",
     example: "orders-2025",
-    takes: { log, yes },
+    takes: { log: logArgument, yes: yesOption },
     async run({ log, yes }) {
       await askToConfirm(`This permanently closes ${log}. It will never accept another record.`, yes);
       const changed = await connect().timberline.log(log).close();
@@ -181,7 +193,7 @@ export const logs = commandSet("List, create, change and delete logs.", {
     about: "Set the fencing token: appends with another token are refused from now on.",
     example: "orders writer-2 --expected writer-1",
     takes: {
-      log,
+      log: logArgument,
       token: argument("[token]", "the new token; omit it to clear the token"),
       expected: option("--expected <TOKEN>", "change it only if this is the current token"),
     },
@@ -204,7 +216,7 @@ async function sorted(logs: AsyncIterable<LogDescription>, by: "size" | "change"
 
 /** The value by which a log was sorted. */
 const reason = ({ bytes, timestamp }: LogDescription, by: "size" | "change"): string =>
-  (by === "size" ? size(bytes) : relativeTime(timestamp)).padStart(10);
+  (by === "size" ? formatBytes(bytes) : relativeTime(timestamp)).padStart(10);
 
 const hasBound = (rule: object): boolean => Object.values(rule).some((bound) => bound !== null);
 
@@ -230,9 +242,9 @@ function mayDrop({ earliest, tail, retention }: LogCreated, wanted: Retention): 
 function logText(log: LogDescription): string {
   const records = log.tail - log.earliest;
   const range = records === 0 ? "none" : `${records}, from ${log.earliest} to ${log.tail - 1}`;
-  return pairs({
+  return formatPairs({
     log: log.name,
-    records: `${range} (${size(log.bytes)})`,
+    records: `${range} (${formatBytes(log.bytes)})`,
     created: formatTime(log.createdAt),
     changed: formatTime(log.timestamp),
     restored:

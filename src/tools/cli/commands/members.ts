@@ -13,22 +13,22 @@ import type {
 } from "../../../client/cluster-status.ts";
 import { assertInJurisdiction } from "../../../protocol/platform/placement.ts";
 import { healthOf } from "../../../wording/health.ts";
-import { shardsIn, toleranceText } from "../../../wording/members.ts";
+import { reportedShards, toleranceText } from "../../../wording/members.ts";
 import { placementWarning } from "../../../wording/settings.ts";
 import { formatList } from "../../../wording/text.ts";
 import {
   argument,
   command,
   commandSet,
+  parseRegion,
+  parseRegionList,
   REGION_HELP,
-  region,
-  regionList,
   shardOption,
-  whole,
-  yes,
+  wholeNumberParser,
+  yesOption,
 } from "../command.ts";
 import { connect } from "../connect.ts";
-import { CliError, misuse, sentenceOf } from "../failure.ts";
+import { CliError, explainError, usageError } from "../failure.ts";
 import { askToConfirm, printOutput, say } from "../output.ts";
 
 /** How often a command polls the status while it waits for a change. */
@@ -39,14 +39,20 @@ export const members = commandSet("Add, remove and replace nodes without downtim
     about: "Add nodes. They start voting once they have caught up.",
     notes: REGION_HELP,
     example: "apac oc",
-    takes: { regions: argument("<regions...>", "the regions of the new nodes", region), shard: shardOption },
+    takes: {
+      regions: argument("<regions...>", "the regions of the new nodes", parseRegion),
+      shard: shardOption,
+    },
     run: ({ regions, shard }) => change(shard, () => ({ add: regions.map((region) => ({ region })) })),
   }),
 
   remove: command({
     about: "Remove nodes, even if they are unreachable.",
     example: "4 5",
-    takes: { remove: argument("<nodes...>", "the IDs of the nodes", whole(1)), shard: shardOption },
+    takes: {
+      remove: argument("<nodes...>", "the IDs of the nodes", wholeNumberParser(1)),
+      shard: shardOption,
+    },
     run: ({ remove, shard }) => change(shard, () => ({ remove })),
   }),
 
@@ -55,8 +61,8 @@ export const members = commandSet("Add, remove and replace nodes without downtim
     notes: REGION_HELP,
     example: "2 eeur",
     takes: {
-      node: argument("<node>", "the ID of the node", whole(1)),
-      region: argument("[region]", "the region of the new node (default: the same region)", region),
+      node: argument("<node>", "the ID of the node", wholeNumberParser(1)),
+      region: argument("[region]", "the region of the new node (default: the same region)", parseRegion),
       shard: shardOption,
     },
     run: ({ node, region, shard }) =>
@@ -68,8 +74,8 @@ export const members = commandSet("Add, remove and replace nodes without downtim
     notes: `This applies to every shard. If it fails, run it again.\n\n${REGION_HELP}`,
     example: "weur eeur",
     takes: {
-      from: argument("<from>", "the region to leave", region),
-      to: argument("<to>", "the region to move to", region),
+      from: argument("<from>", "the region to leave", parseRegion),
+      to: argument("<to>", "the region to move to", parseRegion),
     },
     run: ({ from, to }) => moveRegion(from, to),
   }),
@@ -80,8 +86,8 @@ export const members = commandSet("Add, remove and replace nodes without downtim
     notes: `All other nodes are removed. If it fails or is interrupted, run it again.\n\n${REGION_HELP}`,
     example: "weur,eeur,enam",
     takes: {
-      regions: argument("<regions>", "an odd number of regions, separated by commas", regionList),
-      yes,
+      regions: argument("<regions>", "an odd number of regions, separated by commas", parseRegionList),
+      yes: yesOption,
     },
     run: ({ regions, yes }) => setRegions(regions, yes),
   }),
@@ -103,7 +109,7 @@ export async function fetchClusterStatus(cluster: Cluster, shard?: string): Prom
  */
 function assertOneShard({ name, shards }: ClusterStatus): void {
   if (shards === undefined) return;
-  throw misuse(
+  throw usageError(
     `${name} has ${shards.length} shards, each with its own nodes. Choose one with --shard: ` +
       `${shards.map(({ id }) => id).join(", ")}.`,
   );
@@ -124,7 +130,7 @@ async function change(
 
 async function moveRegion(from: Region, to: Region): Promise<void> {
   if (from === to)
-    throw misuse("Name two different regions. `timberline members replace` keeps a node's region.");
+    throw usageError("Name two different regions. `timberline members replace` keeps a node's region.");
   await changeAllShards([to], `may have nodes in ${from}`, (members) => {
     const remove = members.filter(({ region }) => region === from).map(({ id }) => id);
     return { add: remove.map(() => ({ region: to })), remove };
@@ -138,7 +144,9 @@ async function moveRegion(from: Region, to: Region): Promise<void> {
  */
 async function setRegions(regions: readonly Region[], yes: true | undefined): Promise<void> {
   const status = await fetchClusterStatus(connect().timberline.cluster());
-  const before = Math.max(...shardsIn(status).map(({ configuration }) => configuration?.voters.length ?? 0));
+  const before = Math.max(
+    ...reportedShards(status).map(({ configuration }) => configuration?.voters.length ?? 0),
+  );
   if (regions.length < before)
     await askToConfirm(`This reduces the copies of each record from ${before} to ${regions.length}.`, yes);
   await changeAllShards(regions, "may have other regions", (members) => {
@@ -181,19 +189,19 @@ async function changeAllShards(regions: readonly Region[], unfinished: string, p
       const state = await afterEarlierChange(cluster, shard, summary);
       if (!isDone(state)) await applyChange(cluster, shard, state.configuration, plan(state.members));
     } catch (error) {
-      say(about(shard, sentenceOf(error)));
+      say(about(shard, explainError(error)));
       throw error;
     }
   };
-  const results = await Promise.allSettled(shardsIn(status).map(changeShard));
+  const results = await Promise.allSettled(reportedShards(status).map(changeShard));
   const again = `Some shards ${unfinished}. Run the same command again: it does only what is left.`;
   if (results.some((result) => result.status === "rejected")) throw new CliError(again);
-  const after = shardsIn(await fetchClusterStatus(cluster));
+  const after = reportedShards(await fetchClusterStatus(cluster));
   // Suppose that a split began just before this command. Its new shard uses the old regions, but is not
   // listed until the logs have moved, so the changes above missed it.
   const missed = after
     .flatMap(({ id, split }) => [id, split?.into ?? id])
-    .find((id) => !shardsIn(status).some((changed) => changed.id === id));
+    .find((id) => !reportedShards(status).some((changed) => changed.id === id));
   if (missed !== undefined)
     throw new CliError(
       `Shard ${missed} comes from a split, and ${unfinished}. Run the same command again when ` +
@@ -272,7 +280,7 @@ export const transfer = command({
   about: "Transfer leadership to another node. Appends pause briefly, and none are lost.",
   example: "2",
   takes: {
-    node: argument("<node>", "the ID of the node, as shown by `timberline status`", whole(1)),
+    node: argument("<node>", "the ID of the node, as shown by `timberline status`", wholeNumberParser(1)),
     shard: shardOption,
   },
   async run({ node, shard }) {

@@ -1,4 +1,4 @@
-import { count } from "../../../wording/text.ts";
+import { formatCount } from "../../../wording/text.ts";
 import { argument, command, option } from "../command.ts";
 import { connect } from "../connect.ts";
 import { confirmByName, printOutput, say } from "../output.ts";
@@ -20,8 +20,8 @@ export const purge = command({
     await printOutput(await cluster.purge(name), ({ shards, nodes, segments }) =>
       nodes + segments === 0
         ? `Nothing was erased: there is no cluster ${name}, or it was purged before.`
-        : `Erased ${name}: ${count(nodes, "node")} in ${count(shards.length, "shard")}, and ` +
-          `${count(segments, "segment")} of the archive.`,
+        : `Erased ${name}: ${formatCount(nodes, "node")} in ${formatCount(shards.length, "shard")}, and ` +
+          `${formatCount(segments, "segment")} of the archive.`,
     );
   },
 });

@@ -1,14 +1,21 @@
 import { Connection, logPath } from "../../../client/connection.ts";
 import { readLines } from "../../../client/read-pages.ts";
-import { type LinesPage, linesPage, positionAfter, type Start } from "../../../client/reading.ts";
-import { command, globalOptions, log, option, position, whole } from "../command.ts";
+import { fetchLinesPage, type LinesPage, positionAfter, type Start } from "../../../client/reading.ts";
+import {
+  command,
+  globalOptions,
+  logArgument,
+  option,
+  parsePositionArgument,
+  wholeNumberParser,
+} from "../command.ts";
 import { connect } from "../connect.ts";
-import { type OutputFormat, outputFormats, shown, writeOut } from "../files/write-out.ts";
-import { endWithReader, type ProgressReporter, say, withProgress, writeOutput } from "../output.ts";
+import { formatRecordLines, type OutputFormat, outputFormats, writeOut } from "../files/write-out.ts";
+import { exitOnBrokenPipe, type ProgressReporter, say, withProgress, writeOutput } from "../output.ts";
 
 const PAGE_RECORDS = 10_000;
 
-export const output = option("-o, --output <FILE>", "write to a file");
+export const outputOption = option("-o, --output <FILE>", "write to a file");
 
 const format = option(
   "--format <FORMAT>",
@@ -21,17 +28,17 @@ export const read = command({
   about: "Print a log's records up to its current end, exactly as they were appended.",
   example: "orders --from -100",
   takes: {
-    log,
+    log: logArgument,
     from: option(
       "--from <POSITION>",
       "a sequence number, earliest, snapshot, -N (the last N) or time:2026-01-31T08:00Z",
-      position,
+      parsePositionArgument,
       "earliest",
     ),
-    until: option("--until <SEQ>", "stop before this sequence number", whole()),
-    limit: option("-n, --limit <N>", "the maximum number of records", whole(1)),
+    until: option("--until <SEQ>", "stop before this sequence number", wholeNumberParser()),
+    limit: option("-n, --limit <N>", "the maximum number of records", wholeNumberParser(1)),
     format,
-    output,
+    output: outputOption,
   },
   run({ log, format, output, limit = Infinity, ...range }) {
     const options = { ...range, limit: Math.min(limit, PAGE_RECORDS) };
@@ -51,7 +58,7 @@ export function writePages(
   async function* chunks(progress: ProgressReporter): AsyncGenerator<Buffer> {
     let done = 0;
     for await (const { records, next, tail } of pages) {
-      yield shown(records.slice(0, limit - done), format, isOnTerminal);
+      yield formatRecordLines(records.slice(0, limit - done), format, isOnTerminal);
       done += records.length;
       if (done >= limit) return;
       // On a terminal, the records themselves show the progress.
@@ -65,14 +72,14 @@ export const tail = command({
   about: "Show the newest records of a log. With -f, follow it until it is closed.",
   example: "orders -f",
   takes: {
-    log,
-    lines: option("-n, --lines <N>", "the number of records to show", whole(), "10"),
+    log: logArgument,
+    lines: option("-n, --lines <N>", "the number of records to show", wholeNumberParser(), "10"),
     follow: option("-f, --follow", "keep printing new records"),
     allowMissing: option("--allow-missing", "treat a log that doesn't exist yet as empty"),
     start: option(
       "--from <POSITION>",
       "start here instead: a sequence number, earliest, tail, snapshot or time:2026-01-31T08:00Z",
-      position,
+      parsePositionArgument,
     ),
     format,
   },
@@ -80,13 +87,13 @@ export const tail = command({
     const { connection } = connect();
     const path = logPath(log, "records");
     const from = start ?? (lines === 0 ? "tail" : { last: lines });
-    if (follow) endWithReader();
+    if (follow) exitOnBrokenPipe();
     const chosen = globalOptions.json ? "json" : format;
     const pages = follow
       ? followLines(connection, path, from, allowMissing)
       : readLines(connection, path, { from, allowMissing });
     for await (const { records, closed } of pages) {
-      if (records.length > 0) await writeOutput(shown(records, chosen, process.stdout.isTTY));
+      if (records.length > 0) await writeOutput(formatRecordLines(records, chosen, process.stdout.isTTY));
       if (follow && closed) say("The log is closed: no more records will come.");
     }
   },
@@ -106,13 +113,13 @@ export async function* followLines(
   allowMissing = false,
 ): AsyncGenerator<LinesPage> {
   // The first read is linearizable, so it sees all earlier appends. Later pages need not ask the leader.
-  let page = await linesPage(connection, path, { from, allowMissing });
+  let page = await fetchLinesPage(connection, path, { from, allowMissing });
   const patient = new Connection({ ...connection.options, retryForMs: Number.POSITIVE_INFINITY });
   patient.saw(connection.index);
   while (!page.closed) {
     yield page;
     const consistency = page.isCrowded ? "cached" : "local";
-    page = await linesPage(patient, path, {
+    page = await fetchLinesPage(patient, path, {
       from: positionAfter(page),
       waitMs: WAIT_MS,
       consistency,

@@ -3,20 +3,20 @@ import type { Cluster } from "../../../client/cluster.ts";
 import type { ShardSummary } from "../../../client/cluster-status.ts";
 import { firstSlotOf, SLOTS } from "../../../log/slot.ts";
 import { healthOf } from "../../../wording/health.ts";
-import { shardsIn } from "../../../wording/members.ts";
-import { progressIn, SPLIT_EXPLANATION } from "../../../wording/splits.ts";
+import { reportedShards } from "../../../wording/members.ts";
+import { SPLIT_EXPLANATION, splitProgressLines } from "../../../wording/splits.ts";
 import { argument, command, commandSet, parseShardId } from "../command.ts";
 import { connect } from "../connect.ts";
-import { CliError, misuse } from "../failure.ts";
+import { CliError, usageError } from "../failure.ts";
 import { printOutput, say } from "../output.ts";
 import { fetchClusterStatus, STATUS_POLL_MS } from "./members.ts";
-import { shardsText, withSplits } from "./status.ts";
+import { shardsText, withSplitProgress } from "./status.ts";
 
 const ls = command({
   about: "List the shards (the default command).",
   async run() {
     const status = await connect().timberline.cluster().status();
-    await printOutput(shardsIn(status), (shards) => withSplits(shardsText(status), shards));
+    await printOutput(reportedShards(status), (shards) => withSplitProgress(shardsText(status), shards));
   },
 });
 
@@ -33,7 +33,7 @@ const split = command({
   },
   async run({ id }) {
     const cluster = connect().timberline.cluster();
-    const shard = id ?? widest(shardsIn(await fetchClusterStatus(cluster)));
+    const shard = id ?? widest(reportedShards(await fetchClusterStatus(cluster)));
     const { into } = await cluster.split({ shard });
     say(`The split of shard ${shard} has begun, and continues even if you interrupt this command.`);
     const shards = await untilOver(cluster, shard, into);
@@ -57,14 +57,14 @@ const cancel = command({
   async run({ id }) {
     const cluster = connect().timberline.cluster();
     const status = await fetchClusterStatus(cluster, id);
-    const open = shardsIn(status).flatMap(({ id: shard, split }) =>
+    const open = reportedShards(status).flatMap(({ id: shard, split }) =>
       split?.step === "copying" ? { shard, ...split } : [],
     );
     const [first] = open;
     if (first === undefined)
       throw new CliError("No split can be cancelled now. Once the logs have moved, a split has to finish.");
     if (open.length > 1)
-      throw misuse(`Several shards are splitting. Name one: ${open.map((one) => one.shard).join(", ")}.`);
+      throw usageError(`Several shards are splitting. Name one: ${open.map((one) => one.shard).join(", ")}.`);
     const { shard, into } = first;
     await cluster.cancelSplit(into, { shard });
     const text = `The split is cancelled, and shard ${shard} keeps all its logs.`;
@@ -89,12 +89,12 @@ function widest(shards: readonly ShardSummary[]): string {
 async function untilOver(cluster: Cluster, shard: string, into: string): Promise<readonly ShardSummary[]> {
   for (let lastReport = ""; ; await setTimeout(STATUS_POLL_MS)) {
     const status = await fetchClusterStatus(cluster);
-    const both = shardsIn(status).filter(({ id }) => id === shard || id === into);
+    const both = reportedShards(status).filter(({ id }) => id === shard || id === into);
     // Only a leader is certain to know the last step.
     const isOver = both.every(({ leader, split }) => leader !== null && split?.into !== into);
-    if (isOver && both[0]?.id === shard) return shardsIn(status);
+    if (isOver && both[0]?.id === shard) return reportedShards(status);
     const { level, text } = healthOf(status);
-    const report = [...progressIn(both), ...(level === "well" ? [] : [text])].join("\n");
+    const report = [...splitProgressLines(both), ...(level === "well" ? [] : [text])].join("\n");
     if (report !== lastReport) say(report);
     lastReport = report;
   }

@@ -2,7 +2,15 @@ import { isUtf8 } from "node:buffer";
 import { readFile } from "node:fs/promises";
 import { logPath } from "../../../client/connection.ts";
 import type { SnapshotSaved } from "../../../client/log.ts";
-import { argument, command, commandSet, log, option, whole, yes } from "../command.ts";
+import {
+  argument,
+  command,
+  commandSet,
+  logArgument,
+  option,
+  wholeNumberParser,
+  yesOption,
+} from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError } from "../failure.ts";
 import { assertFile } from "../files/inputs.ts";
@@ -15,8 +23,8 @@ export const snapshot = commandSet("Save or delete the snapshot of a log. `read 
     about: "Save your application's state as of a sequence number.",
     example: "cart 1000 cart.json --trim",
     takes: {
-      log,
-      before: argument("<seq>", "the first record that the state does not include", whole()),
+      log: logArgument,
+      before: argument("<seq>", "the first record that the state does not include", wholeNumberParser()),
       file: argument("<file>", "a file with the state, up to 1 MiB"),
       format: option(
         "--format <FORMAT>",
@@ -25,7 +33,7 @@ export const snapshot = commandSet("Save or delete the snapshot of a log. `read 
         "json",
       ),
       trim: option("--trim", "also drop the records that the snapshot covers"),
-      yes,
+      yes: yesOption,
     },
     async run({ log, before, file, format, trim, yes }) {
       await assertFile(file);
@@ -53,7 +61,7 @@ export const snapshot = commandSet("Save or delete the snapshot of a log. `read 
   rm: command({
     about: "Delete the snapshot of a log.",
     example: "cart",
-    takes: { log, yes },
+    takes: { log: logArgument, yes: yesOption },
     async run({ log, yes }) {
       await askToConfirm(
         `This deletes the snapshot of ${log}, for good. Trimmed records don't come back.`,

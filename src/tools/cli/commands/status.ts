@@ -3,38 +3,38 @@
 import { setTimeout } from "node:timers/promises";
 import type { ClusterMember, ClusterStatus, ShardSummary } from "../../../client/cluster-status.ts";
 import { isProblem } from "../../../client/errors.ts";
-import { unreachable, workerLimitIn } from "../../../client/failure.ts";
+import { unreachableError, workerLimitProblem } from "../../../client/failure.ts";
 import {
-  down,
+  downHealth,
   type Health,
   healthOf,
   replacementText,
   shardFacts,
-  warning,
+  warningHealth,
   warningsIn,
-  well,
+  wellHealth,
 } from "../../../wording/health.ts";
 import {
-  ailmentOf,
   hasOneNode,
+  reportedShards,
   type ShardWording,
-  shardsIn,
-  storageShare,
+  storageUsedFraction,
+  worstProblemOf,
 } from "../../../wording/members.ts";
 import {
-  elsewhere,
+  fallbackRegions,
   permissionsText,
   placementWarning,
   signedPermissions,
 } from "../../../wording/settings.ts";
-import { progressIn } from "../../../wording/splits.ts";
-import { percent, span } from "../../../wording/text.ts";
+import { splitProgressLines } from "../../../wording/splits.ts";
+import { formatDuration, formatPercent } from "../../../wording/text.ts";
 import { manifest } from "../../local/manifest.ts";
 import { projectFolder } from "../address.ts";
 import { basePathOption, command, globalOptions, option, shardOption } from "../command.ts";
 import { type Client, connect } from "../connect.ts";
-import { CliError, exitCodes, sentenceOf } from "../failure.ts";
-import { printOutput, say, styled, table } from "../output.ts";
+import { CliError, exitCodes, explainError } from "../failure.ts";
+import { formatTable, printOutput, say, styled } from "../output.ts";
 import { comparisonChecks } from "./compare.ts";
 import { handlerColumns, handlerNotes, handlerRow } from "./handler-text.ts";
 import { socketCheck } from "./socket-check.ts";
@@ -53,11 +53,11 @@ export const status = command({
     let before: { readonly index: number; readonly at: number } | null = null;
     for (;;) {
       const status = await cluster.status({ shard });
-      const index = shardsIn(status).reduce((sum, { commitIndex }) => sum + commitIndex, 0);
+      const index = reportedShards(status).reduce((sum, { commitIndex }) => sum + commitIndex, 0);
       const now = { index, at: performance.now() };
       const rate = before && Math.round(((now.index - before.index) * 1_000) / (now.at - before.at));
       if (watch && process.stdout.isTTY && !globalOptions.json) console.clear();
-      await printOutput(status, () => withSplits(statusText(status, rate), shardsIn(status)));
+      await printOutput(status, () => withSplitProgress(statusText(status, rate), reportedShards(status)));
       if (!watch) return;
       before = now;
       await setTimeout(EVERY_MS);
@@ -66,16 +66,16 @@ export const status = command({
 });
 
 /** A text, followed by the splits that are in progress in these shards. */
-export const withSplits = (text: string, shards: readonly ShardSummary[]): string =>
-  [text, ...progressIn(shards)].join("\n\n");
+export const withSplitProgress = (text: string, shards: readonly ShardSummary[]): string =>
+  [text, ...splitProgressLines(shards)].join("\n\n");
 
 /** A table of shards. */
 export function shardsText(status: ClusterStatus): string {
-  const rows = shardsIn(status).map((shard) => {
+  const rows = reportedShards(status).map((shard) => {
     const { level, leader, state, storage, silent } = shardFacts(shard, status);
     return [shard.id, leader, shard.term, styled(colours[level], state), storage, silent];
   });
-  return table(["shard", "leader", "term", "state", "storage", "nodes down"], rows);
+  return formatTable(["shard", "leader", "term", "state", "storage", "nodes down"], rows);
 }
 
 /** Formats a status. `rate` is the number of batches committed per second. */
@@ -105,7 +105,7 @@ function statusText(status: ClusterStatus, rate: number | null): string {
   const shard = status.shard === undefined ? "" : `shard ${status.shard}  `;
   return (
     headline(`${shard}term ${status.term}`) +
-    table(head, rows) +
+    formatTable(head, rows) +
     handlersText(status) +
     replacementsText(status)
   );
@@ -113,14 +113,14 @@ function statusText(status: ClusterStatus, rate: number | null): string {
 
 function handlersText({ handlers }: ClusterStatus): string {
   if (handlers === undefined) return "";
-  return ["", table(handlerColumns, handlers.map(handlerRow)), ...handlers.flatMap(handlerNotes)].join(
+  return ["", formatTable(handlerColumns, handlers.map(handlerRow)), ...handlers.flatMap(handlerNotes)].join(
     "\n\n",
   );
 }
 
 /** A paragraph for each shard whose leader has ever replaced a member. */
 function replacementsText(status: ClusterStatus): string {
-  const paragraphs = shardsIn(status).flatMap(({ id, configuration }) => {
+  const paragraphs = reportedShards(status).flatMap(({ id, configuration }) => {
     const last = configuration?.lastReplacement;
     const shard = status.shard === undefined ? "" : `Shard ${id}: `;
     return last ? `\n\n${shard}${replacementText(last)} (${new Date(last.at).toISOString()}).` : [];
@@ -129,15 +129,15 @@ function replacementsText(status: ClusterStatus): string {
 }
 
 function storageOf(member: ClusterMember): string {
-  const share = storageShare(member);
-  return share === null ? "" : percent(share);
+  const share = storageUsedFraction(member);
+  return share === null ? "" : formatPercent(share);
 }
 
 function roleOf(member: ClusterMember): string {
   const { state, role, suffrage } = member;
   if (state !== "started") return styled("red", state);
   const name = suffrage === "learner" ? suffrage : (role ?? state);
-  const ailment = ailmentOf(member);
+  const ailment = worstProblemOf(member);
   if (ailment !== null) return styled(colours[ailment.level], `${name}, ${ailment.text}`);
   return name === "leader" ? styled("green", name) : name;
 }
@@ -157,7 +157,7 @@ export const doctor = command({
   async run({ files = false, compare = false, path }) {
     const namesCluster = globalOptions.url || globalOptions.context || process.env.TIMBERLINE_URL;
     if (files || !namesCluster) await report(fileChecks(path, files));
-    if (!files) await report(checksOf(connect(), manifest().version));
+    if (!files) await report(runDoctorChecks(connect(), manifest().version));
     if (compare) await report(dataChecks(connect()));
   },
 });
@@ -185,10 +185,10 @@ async function* fileChecks(basePath: string, isAsked: boolean): AsyncGenerator<C
     );
   const what = "files";
   if (project.findings.length === 0)
-    yield { what, ...well(`${project.file} has everything Timberline needs.`) };
+    yield { what, ...wellHealth(`${project.file} has everything Timberline needs.`) };
   for (const { file, lines, isWarning, isFixed } of project.findings) {
     const text = `${file}: ${lines.join(" ")}${isFixed ? " (`timberline init` fixes this.)" : ""}`;
-    yield { what, ...(isWarning ? warning(text) : down(text)) };
+    yield { what, ...(isWarning ? warningHealth(text) : downHealth(text)) };
   }
 }
 
@@ -207,17 +207,17 @@ const CLOCK_MS_MAX = 5_000;
 const ANSWER_MS = 10_000;
 
 /** Checks a deployment from the outside. Stops after the first check if it is unreachable. */
-export async function* checksOf(client: Client, version: string): AsyncGenerator<Check> {
+export async function* runDoctorChecks(client: Client, version: string): AsyncGenerator<Check> {
   const { url } = client.target;
   const startedAt = performance.now();
   try {
     const service = await serviceAt(client);
     const ms = Math.round(performance.now() - startedAt);
-    yield { what: "address", ...well(`${url} answers in ${ms} ms.`) };
+    yield { what: "address", ...wellHealth(`${url} answers in ${ms} ms.`) };
     yield { what: "version", ...versionCheck(service.version, version) };
     if (service.date !== null) yield { what: "clock", ...clockCheck(Date.parse(service.date) - Date.now()) };
   } catch (error) {
-    yield { what: "address", ...down(sentenceOf(error)) };
+    yield { what: "address", ...downHealth(explainError(error)) };
     return;
   }
   yield* clusterChecks(client);
@@ -230,9 +230,9 @@ export async function* checksOf(client: Client, version: string): AsyncGenerator
 async function serviceAt({ target: { url } }: Client) {
   const health = `${url.replace(/\/+$/, "")}/healthz`;
   const response = await fetch(health, { signal: AbortSignal.timeout(ANSWER_MS) }).catch((error: unknown) => {
-    throw unreachable(url, error);
+    throw unreachableError(url, error);
   });
-  const limit = workerLimitIn({ status: response.status, text: await response.clone().text() });
+  const limit = workerLimitProblem({ status: response.status, text: await response.clone().text() });
   if (limit !== null) throw new CliError(limit.detail);
   const { name, version } = Object(await response.json().catch(() => null));
   if (name === "timberline") return { version: String(version), date: response.headers.get("Date") };
@@ -240,8 +240,8 @@ async function serviceAt({ target: { url } }: Client) {
 }
 
 function versionCheck(theirs: string, own: string): Health {
-  if (theirs === own) return well(`${own} on both the server and the CLI.`);
-  return warning(`The server runs ${theirs}, and the CLI is ${own}. Deploy or install the newer one.`);
+  if (theirs === own) return wellHealth(`${own} on both the server and the CLI.`);
+  return warningHealth(`The server runs ${theirs}, and the CLI is ${own}. Deploy or install the newer one.`);
 }
 
 /**
@@ -249,35 +249,35 @@ function versionCheck(theirs: string, own: string): Health {
  * header, so it is only accurate to a second.
  */
 function clockCheck(aheadMs: number): Health {
-  if (Math.abs(aheadMs) <= CLOCK_MS_MAX) return well("This machine's clock is right.");
+  if (Math.abs(aheadMs) <= CLOCK_MS_MAX) return wellHealth("This machine's clock is right.");
   const way = aheadMs > 0 ? "slow" : "fast";
   const text =
-    `This machine's clock is ${span(Math.abs(aheadMs))} ${way}. ` +
+    `This machine's clock is ${formatDuration(Math.abs(aheadMs))} ${way}. ` +
     "Correct it, or tokens created here may be refused.";
-  return warning(text);
+  return warningHealth(text);
 }
 
 /** Checks the leaders' clocks, which timestamp all records and decide when leases and logs expire. */
 function* leaderClockCheck(status: ClusterStatus, now: number): Generator<Check> {
   const clockOf = ({ leader, members }: ShardSummary) => members.find(({ id }) => id === leader)?.clock;
-  if (shardsIn(status).every((shard) => clockOf(shard) === undefined)) return;
+  if (reportedShards(status).every((shard) => clockOf(shard) === undefined)) return;
   const wrong = warningsIn(status, (shard, subject) => wrongClock((clockOf(shard) ?? now) - now, subject));
-  yield { what: "leader", ...(wrong ?? well("The leader's clock agrees with this machine's.")) };
+  yield { what: "leader", ...(wrong ?? wellHealth("The leader's clock agrees with this machine's.")) };
 }
 
 function wrongClock(aheadMs: number, { flag }: ShardWording): Health | null {
   if (Math.abs(aheadMs) <= CLOCK_MS_MAX) return null;
   const way = aheadMs > 0 ? "ahead of" : "behind";
   const text =
-    `The leader's clock is ${span(Math.abs(aheadMs))} ${way} this machine's. ` +
+    `The leader's clock is ${formatDuration(Math.abs(aheadMs))} ${way} this machine's. ` +
     "If the local clock is right, records get wrong timestamps, and leases and logs expire at the wrong " +
     `time. Transfer leadership to another node (\`timberline transfer${flag}\`).`;
-  return warning(text);
+  return warningHealth(text);
 }
 
 /** Checks the token and the cluster. It begins with the status, which needs no leader and is quick. */
 async function* clusterChecks({ target: { token }, timberline, connection }: Client): AsyncGenerator<Check> {
-  const accepted = { what: "token", ...well(tokenText(token)) };
+  const accepted = { what: "token", ...wellHealth(tokenText(token)) };
   try {
     const status = await timberline.cluster().status();
     yield accepted;
@@ -286,18 +286,18 @@ async function* clusterChecks({ target: { token }, timberline, connection }: Cli
     const health = healthOf(status);
     yield { what: "health", ...health };
     // In an outage, a socket that fails says nothing about what is in front of the API.
-    if (health.level !== "down" && shardsIn(status).every(({ leader }) => leader !== null))
+    if (health.level !== "down" && reportedShards(status).every(({ leader }) => leader !== null))
       yield { what: "socket", ...(await socketCheck(connection, ANSWER_MS)) };
   } catch (error) {
     if (isProblem(error, "forbidden")) {
       yield accepted;
       yield {
         what: "health",
-        ...warning("Skipped: this check needs a token that allows `read` on all logs."),
+        ...warningHealth("Skipped: this check needs a token that allows `read` on all logs."),
       };
     } else {
       const what = isProblem(error, "unauthorized") ? "token" : "health";
-      yield { what, ...down(sentenceOf(error)) };
+      yield { what, ...downHealth(explainError(error)) };
     }
   }
 }
@@ -313,15 +313,17 @@ function tokenText(token: string | undefined): string {
  * so there it only warns if all nodes of a shard are in the same one.
  */
 function regionCheck(status: ClusterStatus): Health {
-  const regions = new Set(shardsIn(status).flatMap(({ members }) => members.map(({ region }) => region)));
+  const regions = new Set(
+    reportedShards(status).flatMap(({ members }) => members.map(({ region }) => region)),
+  );
   const { jurisdiction, shards } = status;
   const wrong = warningsIn(status, (shard, subject) =>
     jurisdiction === undefined || hasOneRegion(shard) ? wrongRegions(shard, subject) : null,
   );
   const spread = shards === undefined ? "one node in each" : "no shard has two nodes in one of them";
-  const layout = shardsIn(status).every(hasOneNode) ? "no other region has a copy" : spread;
+  const layout = reportedShards(status).every(hasOneNode) ? "no other region has a copy" : spread;
   const how = jurisdiction === undefined ? layout : `in the jurisdiction ${jurisdiction}`;
-  return wrong ?? well(`${[...regions].join(", ")}: ${how}.`);
+  return wrong ?? wellHealth(`${[...regions].join(", ")}: ${how}.`);
 }
 
 const hasOneRegion = ({ members }: ShardSummary): boolean =>
@@ -330,13 +332,13 @@ const hasOneRegion = ({ members }: ShardSummary): boolean =>
 function wrongRegions({ members }: ShardSummary, { flag }: ShardWording): Health | null {
   const regions = members.map(({ region }) => region);
   const replace = ({ id }: ClusterMember) => `\`timberline members replace ${id} REGION${flag}\``;
-  const misplaced = members.find(({ region }) => region in elsewhere);
+  const misplaced = members.find(({ region }) => region in fallbackRegions);
   if (misplaced !== undefined)
-    return warning(
+    return warningHealth(
       `${placementWarning([misplaced.region])} Choose its region yourself: ${replace(misplaced)}.`,
     );
   const twice = regions.find((region, at) => regions.indexOf(region) !== at);
   const last = members.findLast(({ region }) => region === twice);
   if (last === undefined) return null;
-  return warning(`Several nodes are in ${twice}, and may fail together. Move one: ${replace(last)}.`);
+  return warningHealth(`Several nodes are in ${twice}, and may fail together. Move one: ${replace(last)}.`);
 }

@@ -3,7 +3,7 @@ import { SignJWT } from "jose/jwt/sign";
 import { type Limits, limitsJson, type Tenant } from "../../../client/cluster.ts";
 import { snakeCased } from "../../../client/errors.ts";
 import { CALLS_PER_SECOND_MIN, type CallRate, defaultCallRate } from "../../../log/call-rate.ts";
-import { everything } from "../../../protocol/auth/grant.ts";
+import { adminGrant } from "../../../protocol/auth/grant.ts";
 import {
   limitsText,
   permissionsText,
@@ -18,21 +18,21 @@ import {
   argument,
   command,
   commandSet,
-  duration,
   globalOptions,
-  name,
   option,
-  secretFrom,
-  whole,
+  parseDurationArgument,
+  parseNonEmpty,
+  readSecret,
+  wholeNumberParser,
 } from "../command.ts";
 import { connect } from "../connect.ts";
-import { CliError, misuse } from "../failure.ts";
-import { printOutput, say, table } from "../output.ts";
+import { CliError, usageError } from "../failure.ts";
+import { formatTable, printOutput, say } from "../output.ts";
 
-const prefix = argument("<prefix>", "the prefix of the tenant's tokens", name);
+const prefix = argument("<prefix>", "the prefix of the tenant's tokens", parseNonEmpty);
 
 /** Parses a limit. Commander can't store null, so `none` stays a string until `limitsOf` converts it. */
-const limitFrom = (min: number) => (text: string) => (text === "none" ? text : whole(min)(text));
+const limitFrom = (min: number) => (text: string) => (text === "none" ? text : wholeNumberParser(min)(text));
 
 const limitOptions = {
   appendsPerSecond: option(
@@ -83,7 +83,7 @@ export const tenants = commandSet(
       takes: { prefix, ...limitOptions },
       async run({ prefix, ...options }) {
         const changed = limitsOf(options);
-        if (changed === null) throw misuse("Name a limit, such as --max-logs 100.");
+        if (changed === null) throw usageError("Name a limit, such as --max-logs 100.");
         const cluster = connect().timberline.cluster();
         const limits = await cluster.limit(prefix, { ...(await cluster.tenant(prefix)).limits, ...changed });
         await printOutput(limits, () => `The limits of ${prefix} are now: ${limitsText(limits) || "none"}.`);
@@ -93,7 +93,7 @@ export const tenants = commandSet(
 );
 
 function tableOf(tenants: readonly Tenant[]): string {
-  const usage = table(
+  const usage = formatTable(
     ["tenant", ...tenantColumns.map(([title]) => title.toLowerCase())],
     tenants.map((tenant) => [tenantName(tenant), ...tenantColumns.map(([, text]) => text(tenant))]),
   );
@@ -104,14 +104,14 @@ function tableOf(tenants: readonly Tenant[]): string {
     formatTime(one.lastRefusedAt),
   ]);
   if (refused.length === 0) return usage;
-  return `${usage}\n\n${table(["refused user", "tenant", "refusals", "last refused"], refused)}`;
+  return `${usage}\n\n${formatTable(["refused user", "tenant", "refusals", "last refused"], refused)}`;
 }
 
 const rateOptions = {
   burstCalls: option(
     "--burst-calls <N>",
     `how many calls the subject may make at once, in place of ${defaultCallRate.burstCalls}`,
-    whole(1),
+    wholeNumberParser(1),
   ),
   callsPerSecond: option(
     "--calls-per-second <N>",
@@ -121,12 +121,12 @@ const rateOptions = {
   burstBytes: option(
     "--burst-bytes <N>",
     `how many bytes the subject's calls may store at once, in place of ${defaultCallRate.burstBytes}`,
-    whole(1),
+    wholeNumberParser(1),
   ),
   bytesPerSecond: option(
     "--bytes-per-second <N>",
     `how fast that burst refills, in place of ${defaultCallRate.bytesPerSecond}`,
-    whole(1),
+    wholeNumberParser(1),
   ),
 };
 
@@ -150,7 +150,7 @@ export const token = commandSet("Create and inspect signed tokens.", {
     about: "Create a token, signed with the deployment's TIMBERLINE_JWT_SECRET.",
     example: "read append --prefix orders/ --expires 30d",
     takes: {
-      actions: argument("<actions...>", "the actions to allow", everything.actions),
+      actions: argument("<actions...>", "the actions to allow", adminGrant.actions),
       prefix: option("--prefix <PREFIX>", "restrict the token to logs with this prefix"),
       subject: option("--subject <ID>", "the user's id, which handlers get as the `caller` of a call"),
       expires: option(
@@ -168,7 +168,7 @@ export const token = commandSet("Create and inspect signed tokens.", {
     async run({ actions, prefix = "", subject, expires, issuer, audience, stdin, ...options }) {
       const callRate = callRateOf(options);
       if (callRate && (subject === undefined || actions.includes("append")))
-        throw misuse("A rate of calls only applies to a token with --subject, and without `append`.");
+        throw usageError("A rate of calls only applies to a token with --subject, and without `append`.");
       const key = await keyFrom(stdin);
       const expiresAt = Number.isFinite(expires) ? Date.now() + expires : null;
       const limits = limitsOf(options);
@@ -203,7 +203,7 @@ export const token = commandSet("Create and inspect signed tokens.", {
     example: "--token-stdin < token.txt",
     takes: { stdin: option("--token-stdin", "read the token from standard input") },
     async run({ stdin }) {
-      const token = await secretFrom(clusterAddressOf(globalOptions).token, stdin);
+      const token = await readSecret(clusterAddressOf(globalOptions).token, stdin);
       if (token === undefined)
         throw new CliError("There is no token: set TIMBERLINE_TOKEN, or use --token-stdin.");
       const permissions = signedPermissions(token);
@@ -217,7 +217,7 @@ export const token = commandSet("Create and inspect signed tokens.", {
 });
 
 async function keyFrom(secretStdin: true | undefined): Promise<Uint8Array> {
-  const secret = await secretFrom(process.env.TIMBERLINE_JWT_SECRET, secretStdin);
+  const secret = await readSecret(process.env.TIMBERLINE_JWT_SECRET, secretStdin);
   if (secret === undefined)
     throw new CliError(
       "The secret is missing: set TIMBERLINE_JWT_SECRET to the same value as in the deployment, " +
@@ -232,5 +232,5 @@ async function keyFrom(secretStdin: true | undefined): Promise<Uint8Array> {
 }
 
 function expiry(text: string): number {
-  return text === "never" ? Number.POSITIVE_INFINITY : duration(text);
+  return text === "never" ? Number.POSITIVE_INFINITY : parseDurationArgument(text);
 }

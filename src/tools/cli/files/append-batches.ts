@@ -6,13 +6,13 @@
 import { type AppendTerms, appendBatch, type BatchNumber } from "../../../client/appending.ts";
 import { type Connection, logPath } from "../../../client/connection.ts";
 import { isProblem } from "../../../client/errors.ts";
-import { isUnfit } from "../../../client/failure.ts";
+import { isBadRecordsError } from "../../../client/failure.ts";
 import type { LogDescription } from "../../../client/log-description.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX } from "../../../log/limits.ts";
 import { CliError } from "../failure.ts";
 import { say } from "../output.ts";
 import { InvalidInputError } from "./inputs.ts";
-import type { Outgoing } from "./records.ts";
+import type { OutgoingRecord } from "./records.ts";
 
 /**
  * Where batches go, and with which options. `expectedSeq` is the position of the first record, and no other
@@ -31,7 +31,7 @@ export interface AppendTarget extends AppendTerms {
 }
 
 /** What was appended so far. */
-export interface Total {
+export interface AppendTotals {
   readonly records: number;
   /** Records that an earlier run had appended. */
   readonly duplicates: number;
@@ -45,7 +45,7 @@ export interface Total {
   readonly closed: boolean;
 }
 
-export const emptyTotal: Total = { records: 0, duplicates: 0, start: null, end: null, closed: false };
+export const emptyTotal: AppendTotals = { records: 0, duplicates: 0, start: null, end: null, closed: false };
 
 interface Batch {
   readonly records: readonly string[];
@@ -62,11 +62,11 @@ export async function* appendBatches(
   batches: AsyncIterable<Batch>,
   target: AppendTarget,
   isLive = false,
-): AsyncGenerator<Total> {
+): AsyncGenerator<AppendTotals> {
   let total = emptyTotal;
   let batch = { id: target.id, epoch: 0, seq: 0 };
   let storedAt: number | undefined;
-  const store = async ({ records, isLast }: Batch): Promise<Total> => {
+  const store = async ({ records, isLast }: Batch): Promise<AppendTotals> => {
     const expectedSeq = target.expectedSeq === undefined ? undefined : (total.end ?? target.expectedSeq);
     const terms = { expectedSeq, close: isLast ? target.close : undefined };
     const send = () => appendOnce({ records, isLast }, batch, { ...target, ...terms });
@@ -101,12 +101,12 @@ export async function* appendBatches(
  */
 async function* storeUntilInvalid(
   { records, isLast }: Batch,
-  store: (batch: Batch) => Promise<Total>,
-): AsyncGenerator<Total> {
+  store: (batch: Batch) => Promise<AppendTotals>,
+): AsyncGenerator<AppendTotals> {
   try {
     yield await store({ records, isLast });
   } catch (error) {
-    if (!isUnfit(error) || records.length === 1) throw error;
+    if (!isBadRecordsError(error) || records.length === 1) throw error;
     const half = Math.floor(records.length / 2);
     yield* storeUntilInvalid({ records: records.slice(0, half), isLast: false }, store);
     yield* storeUntilInvalid({ records: records.slice(half), isLast }, store);
@@ -121,7 +121,7 @@ async function assertSameLog({ connection, log }: AppendTarget, storedAt: number
 }
 
 /** Where a batch is, and whether an earlier run had appended it. */
-type BatchPosition = Pick<Total, "start" | "end" | "closed"> & {
+type BatchPosition = Pick<AppendTotals, "start" | "end" | "closed"> & {
   readonly duplicate: boolean;
   readonly timestamp?: number;
 };
@@ -168,8 +168,8 @@ function otherInput(id: string, where: string): CliError {
 export type BatchPolicy = "at-once" | "when-full" | "repeatable";
 
 /** Gathers records into batches. */
-export async function* batchesOf(
-  chunks: AsyncIterable<readonly Outgoing[]>,
+export async function* gatherBatches(
+  chunks: AsyncIterable<readonly OutgoingRecord[]>,
   policy: BatchPolicy,
 ): AsyncGenerator<Batch> {
   let records: string[] = [];

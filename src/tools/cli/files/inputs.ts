@@ -4,7 +4,7 @@ import { stat } from "node:fs/promises";
 import { PassThrough } from "node:stream";
 import { BATCH_BYTES_MAX } from "../../../log/limits.ts";
 import { CliError } from "../failure.ts";
-import { type InputFormat, inputRecords, type Outgoing } from "./records.ts";
+import { type InputFormat, inputRecords, type OutgoingRecord } from "./records.ts";
 
 /** Something to append: a file, or a stream that can be read only once. */
 export interface Input {
@@ -15,7 +15,7 @@ export interface Input {
 const standardInput: Input = { name: "the input", isFile: false };
 
 /** The inputs at these paths. `-`, or no path at all, is the standard input. */
-export async function inputsOf(paths: readonly string[]): Promise<readonly Input[]> {
+export async function openInputs(paths: readonly string[]): Promise<readonly Input[]> {
   const inputOf = async (name: string) =>
     name === "-" ? standardInput : { name, isFile: (await assertFile(name)).isFile() };
   return paths.length === 0 ? [standardInput] : Promise.all(paths.map(inputOf));
@@ -41,11 +41,11 @@ export async function assertRegularFile(path: string): Promise<void> {
 export class InvalidInputError extends CliError {}
 
 /** The records of all inputs, in order. Throws `InvalidInputError`, or the signal's reason. */
-export async function* recordsIn(
+export async function* readAllInputs(
   inputs: readonly Input[],
   format: InputFormat,
   signal?: AbortSignal,
-): AsyncGenerator<readonly Outgoing[]> {
+): AsyncGenerator<readonly OutgoingRecord[]> {
   for (const input of inputs) {
     try {
       yield* inputRecords(chunksOf(input, signal), format);
@@ -59,7 +59,7 @@ export async function* recordsIn(
 /** Counts the records of files. That also checks all of them before the first is sent. */
 export async function countRecords(files: readonly Input[], format: InputFormat): Promise<number> {
   let count = 0;
-  for await (const records of recordsIn(files, format)) count += records.length;
+  for await (const records of readAllInputs(files, format)) count += records.length;
   return count;
 }
 

@@ -5,13 +5,13 @@
 import { isUtf8 } from "node:buffer";
 import { RECORD_BYTES_MAX } from "../../../log/limits.ts";
 import {
-  blanksEnd,
   JSON_DEPTH_MAX,
-  NONE,
+  SCAN_FAILED,
   type ScannedObject,
   scanRecord,
   UNSCANNABLE,
   valueEnd,
+  whitespaceEnd,
 } from "../../../protocol/http/json-scanner.ts";
 import { CliError } from "../failure.ts";
 
@@ -30,7 +30,7 @@ export const importFormats = ["records", "kafka"] as const;
 export type ImportFormat = (typeof importFormats)[number];
 
 /** A record to send. */
-export interface Outgoing {
+export interface OutgoingRecord {
   /** Its JSON, in the form of the API. */
   readonly text: string;
   /** Its size as the limits count it, with its headers. */
@@ -67,14 +67,14 @@ export const WRITTEN_BYTES_MAX = 8 * RECORD_BYTES_MAX;
 export async function* inputRecords(
   chunks: AsyncIterable<Buffer>,
   format: InputFormat,
-): AsyncGenerator<readonly Outgoing[]> {
+): AsyncGenerator<readonly OutgoingRecord[]> {
   if (format === "file") {
     yield [bytesRecord({ bytes: await wholeOf(chunks), isTerminated: false })];
     return;
   }
   const encode = { lines: bytesRecord, json: jsonRecord, records: sameRecord }[format];
-  for await (const lines of linesOf(chunks, format === "records" ? WRITTEN_BYTES_MAX : RECORD_BYTES_MAX))
-    yield* collected<Outgoing>((records) => {
+  for await (const lines of splitLines(chunks, format === "records" ? WRITTEN_BYTES_MAX : RECORD_BYTES_MAX))
+    yield* collected<OutgoingRecord>((records) => {
       for (const line of format === "lines" ? lines : jsonLines(lines)) records.push(encode(line));
     });
 }
@@ -90,7 +90,7 @@ function* collected<T>(fill: (items: T[]) => void): Generator<readonly T[]> {
 }
 
 /** The original bytes of records, each with its newline if it had one. `lines` are in the form of the API. */
-export function bytesIn(lines: readonly string[]): Buffer {
+export function originalBytesOf(lines: readonly string[]): Buffer {
   const parts: Buffer[] = [];
   // A buffer for each record would take most of a read's time.
   let text = "";
@@ -121,7 +121,7 @@ function jsonAsText(line: string): Partial<RecordLine> | null {
 }
 
 /** A record of text if the bytes are valid UTF-8, or else of base64. */
-function bytesRecord({ bytes, isTerminated }: Omit<Line, "number">): Outgoing {
+function bytesRecord({ bytes, isTerminated }: Omit<Line, "number">): OutgoingRecord {
   const content = isUtf8(bytes) ? { data: bytes.toString("utf8") } : { base64: bytes.toString("base64") };
   const size = bytes.length + LINE_END_BYTES;
   if (!isTerminated && size <= RECORD_BYTES_MAX)
@@ -130,14 +130,16 @@ function bytesRecord({ bytes, isTerminated }: Omit<Line, "number">): Outgoing {
 }
 
 /** A record of a JSON value, which keeps its text. */
-function jsonRecord(line: Line): Outgoing {
+function jsonRecord(line: Line): OutgoingRecord {
   parsed(line, AS_LINES);
   return { text: `{"json":${line.bytes}}`, bytes: line.bytes.length };
 }
 
 /** A copy of a record that `read --json` wrote. It gets a new position and a new time. */
-function sameRecord(line: Line): Outgoing {
-  const { data, base64, headers } = Object(parsedRecord(line, AS_LINES)) as Readonly<Record<string, unknown>>;
+function sameRecord(line: Line): OutgoingRecord {
+  const { data, base64, headers } = Object(parseRecordLine(line, AS_LINES)) as Readonly<
+    Record<string, unknown>
+  >;
   const json = memberText(line, "json");
   if (Number(json !== null) + Number(data !== undefined) + Number(base64 !== undefined) !== 1)
     throw new CliError(
@@ -161,7 +163,7 @@ function parsed({ bytes, number }: Line, advice: string): unknown {
     throw new CliError(`Line ${number} is not JSON: ${(error as Error).message}.${advice}`);
   }
   // A record adds one level of nesting around its value.
-  if (valueEnd(bytes, blanksEnd(bytes, 0), JSON_DEPTH_MAX + 1) === NONE)
+  if (valueEnd(bytes, whitespaceEnd(bytes, 0), JSON_DEPTH_MAX + 1) === SCAN_FAILED)
     throw new CliError(`Line ${number} ${UNSCANNABLE}.${advice}`);
   return value;
 }
@@ -170,7 +172,7 @@ function parsed({ bytes, number }: Line, advice: string): unknown {
  * Parses a line that holds a record. Throws `CliError` if it is invalid or has a duplicate key, which would
  * silently lose one of the values.
  */
-export function parsedRecord(line: Line, advice = ""): unknown {
+export function parseRecordLine(line: Line, advice = ""): unknown {
   const value = parsed(line, advice);
   scanned(line);
   return value;
@@ -207,7 +209,7 @@ export function jsonLines(lines: readonly Line[]): readonly Line[] {
     byteOrderMark.equals(line.bytes.subarray(0, length))
       ? { ...line, bytes: line.bytes.subarray(length) }
       : line;
-  return lines.map(unmarked).filter(({ bytes }) => blanksEnd(bytes, 0) < bytes.length);
+  return lines.map(unmarked).filter(({ bytes }) => whitespaceEnd(bytes, 0) < bytes.length);
 }
 
 async function wholeOf(chunks: AsyncIterable<Buffer>): Promise<Buffer> {
@@ -242,7 +244,7 @@ export interface Line {
  * and the longest line. Throws `CliError` for a line of more than `bytesMax` bytes, before all of it has been
  * read.
  */
-export async function* linesOf(
+export async function* splitLines(
   chunks: AsyncIterable<Buffer>,
   bytesMax: number,
 ): AsyncGenerator<readonly Line[]> {

@@ -5,10 +5,10 @@ import { realpath, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { visible, visibleLines } from "../../../wording/text.ts";
+import { sanitizeLines, sanitizeText } from "../../../wording/text.ts";
 import { CliError } from "../failure.ts";
 import { styled } from "../output.ts";
-import { bytesIn, type RecordLine } from "./records.ts";
+import { originalBytesOf, type RecordLine } from "./records.ts";
 
 /**
  * Writes to a file, or to the standard output. A file is created or replaced only when all chunks are
@@ -51,18 +51,25 @@ export type OutputFormat = (typeof outputFormats)[number];
  * The output for records that come as lines of NDJSON. Control characters are made visible only on a
  * terminal.
  */
-export function shown(lines: readonly string[], format: OutputFormat, isOnTerminal: boolean): Buffer {
+export function formatRecordLines(
+  lines: readonly string[],
+  format: OutputFormat,
+  isOnTerminal: boolean,
+): Buffer {
   if (format === "full") return Buffer.concat(lines.flatMap((line) => withPosition(line, isOnTerminal)));
-  const bytes = format === "json" ? Buffer.from([...lines, ""].join("\n")) : bytesIn(lines);
-  return isOnTerminal ? Buffer.from(visibleLines(String(bytes))) : bytes;
+  const bytes = format === "json" ? Buffer.from([...lines, ""].join("\n")) : originalBytesOf(lines);
+  return isOnTerminal ? Buffer.from(sanitizeLines(String(bytes))) : bytes;
 }
 
 function withPosition(line: string, isOnTerminal: boolean): readonly Buffer[] {
   const record: RecordLine = JSON.parse(line);
   const { seq = `snapshot before ${record.before}`, timestamp, headers = {} } = record;
   const named = Object.entries(headers).map(([name, value]) => ` ${name}=${value}`);
-  const position = styled("dim", visible(`${seq} ${new Date(timestamp).toISOString()}${named.join("")}`));
-  const bytes = shown([line], "text", isOnTerminal);
+  const position = styled(
+    "dim",
+    sanitizeText(`${seq} ${new Date(timestamp).toISOString()}${named.join("")}`),
+  );
+  const bytes = formatRecordLines([line], "text", isOnTerminal);
   const end = bytes.at(-1) === 0x0a ? "" : "\n";
   return [Buffer.from(`${position}  `), bytes, Buffer.from(end)];
 }

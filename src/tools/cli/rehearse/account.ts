@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { pause } from "../../../client/pause.ts";
-import { span } from "../../../wording/text.ts";
+import { formatDuration } from "../../../wording/text.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";
-import type { Work } from "../cost.ts";
+import type { BilledWork } from "../cost.ts";
 import type { ProcessorUse } from "./trial.ts";
 
 /** The codes by which Cloudflare's API says that a Worker or a subdomain does not exist. */
@@ -76,15 +76,15 @@ export class CloudflareApi {
    * The billed work of a Worker's nodes in the last 24 hours. Waits until the analytics show at least
    * `requests`.
    */
-  async billed(worker: string, requests: number, signal: AbortSignal): Promise<Work> {
+  async billed(worker: string, requests: number, signal: AbortSignal): Promise<BilledWork> {
     const namespace = await this.#nodesOf(worker);
-    let before: Work | null = null;
+    let before: BilledWork | null = null;
     for (let waitedMs = 0; ; waitedMs += STABLE_MS) {
       const work = await this.#counted(worker, namespace);
       // Each of these requests has written a row.
       if (Math.min(work.requests, work.rows) >= requests && isDeepStrictEqual(work, before)) return work;
       if (waitedMs >= ANALYTICS_TIMEOUT_MS)
-        throw new Error(`The analytics were not complete after ${span(waitedMs)}.`);
+        throw new Error(`The analytics were not complete after ${formatDuration(waitedMs)}.`);
       before = work;
       await pause(STABLE_MS, signal);
     }
@@ -124,7 +124,7 @@ export class CloudflareApi {
     }
   }
 
-  async #counted(worker: string, namespace: string): Promise<Work> {
+  async #counted(worker: string, namespace: string): Promise<BilledWork> {
     const since = sinceYesterday();
     const { invocations = [], periodic = [] } = await this.#analytics(`
       invocations: durableObjectsInvocationsAdaptiveGroups(

@@ -1,6 +1,6 @@
 import { pause } from "../../../client/pause.ts";
-import { span } from "../../../wording/text.ts";
-import { checked, type Finding, type Trial } from "./trial.ts";
+import { formatDuration } from "../../../wording/text.ts";
+import { checkedFinding, type Finding, type Trial } from "./trial.ts";
 
 /** Slightly more than the two seconds by which a cached read may be stale. */
 const STALE_MS = 2_500;
@@ -11,7 +11,7 @@ const ATTEMPTS_MAX = 5;
  * Checks that the cache keeps a page, and not for too long. A read that lacks an acknowledged record came
  * from the cache.
  */
-export async function cache({ client, signal }: Trial): Promise<readonly Finding[]> {
+export async function checkCache({ client, signal }: Trial): Promise<readonly Finding[]> {
   const log = client.log("cache");
   await log.create({}, { signal });
   const cachedTail = async () => (await log.page({ consistency: "cached", signal })).tail;
@@ -21,8 +21,9 @@ export async function cache({ client, signal }: Trial): Promise<readonly Finding
     if ((await cachedTail()) === tail) continue;
     await pause(STALE_MS, signal);
     const isFresh = (await cachedTail()) === tail;
-    const result = `kept a page, and ${isFresh ? "no longer" : "still"} served it ${span(STALE_MS)} later`;
-    return [checked("cache", isFresh, result)];
+    const delay = formatDuration(STALE_MS);
+    const result = `kept a page, and ${isFresh ? "no longer" : "still"} served it ${delay} later`;
+    return [checkedFinding("cache", isFresh, result)];
   }
-  return [checked("cache", false, `kept none of ${ATTEMPTS_MAX} pages`)];
+  return [checkedFinding("cache", false, `kept none of ${ATTEMPTS_MAX} pages`)];
 }

@@ -1,9 +1,9 @@
 /** The rehearsal step that shows whether Cloudflare's storage holds appends up during a checkpoint. */
 import { randomBytes } from "node:crypto";
 import { defaultStoreOptions } from "../../../base/store-options.ts";
-import { rounded } from "../../../wording/text.ts";
-import { timed } from "../../rehearsal/protocol.ts";
-import { type Finding, measured, type Trial } from "./trial.ts";
+import { formatRounded } from "../../../wording/text.ts";
+import { measureMs } from "../../rehearsal/protocol.ts";
+import { type Finding, measuredFinding, type Trial } from "./trial.ts";
 
 const { blobBytesMin, replayMax } = defaultStoreOptions;
 
@@ -18,7 +18,7 @@ export const CHECKPOINT_APPENDS = Math.ceil((1.25 * replayMax.bytes) / RECORD_BY
  * No client can see when a checkpoint runs. But appends are in flight all the time, so the slowest one bounds
  * its pause, and the median is the time without one.
  */
-export async function checkpointPause({ client, signal }: Trial): Promise<readonly Finding[]> {
+export async function measureCheckpointPause({ client, signal }: Trial): Promise<readonly Finding[]> {
   const logs = Array.from({ length: WRITERS }, (_, at) => client.log(`checkpoint-${at}`));
   await Promise.all(logs.map((log) => log.create({}, { signal })));
   const tookMs: number[] = [];
@@ -28,7 +28,7 @@ export async function checkpointPause({ client, signal }: Trial): Promise<readon
       while (left-- > 0) {
         // Storage can't compress random data away.
         const data = randomBytes(0.75 * RECORD_BYTES).toString("base64");
-        tookMs.push(await timed(() => log.append({ data }, { signal })));
+        tookMs.push(await measureMs(() => log.append({ data }, { signal })));
       }
     }),
   );
@@ -36,9 +36,9 @@ export async function checkpointPause({ client, signal }: Trial): Promise<readon
   await Promise.all(logs.map((log) => log.delete({ signal })));
 
   tookMs.sort((a, b) => a - b);
-  const below = (share: number) => `${rounded(tookMs[Math.ceil(share * tookMs.length) - 1] ?? 0)} ms`;
+  const below = (share: number) => `${formatRounded(tookMs[Math.ceil(share * tookMs.length) - 1] ?? 0)} ms`;
   const result =
-    `the slowest of ${rounded(tookMs.length)} appends from here ${below(1)}, ` +
+    `the slowest of ${formatRounded(tookMs.length)} appends from here ${below(1)}, ` +
     `p99 ${below(0.99)}, median ${below(0.5)}`;
-  return [measured("pause: a large checkpoint", result)];
+  return [measuredFinding("pause: a large checkpoint", result)];
 }

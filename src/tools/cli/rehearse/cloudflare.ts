@@ -9,9 +9,9 @@ import { promisify } from "node:util";
 import { randomId } from "../../../client/appending.ts";
 import { backoffMs, pause, unlessAborted } from "../../../client/pause.ts";
 import { COMPATIBILITY_DATE, howToInstall, manifest } from "../../local/manifest.ts";
-import { bearer } from "../../local/requests.ts";
+import { bearerHeaders } from "../../local/requests.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";
-import type { Work } from "../cost.ts";
+import type { BilledWork } from "../cost.ts";
 import { CliError, describeError } from "../failure.ts";
 import { say } from "../output.ts";
 import { CloudflareApi } from "./account.ts";
@@ -96,7 +96,7 @@ export class CloudflareDeployment implements Deployment {
     await this.#wrangler("deploy", "--name", this.name, "--secrets-file", "secrets.json");
   }
 
-  async billed(requests: number, signal: AbortSignal): Promise<Work> {
+  async billed(requests: number, signal: AbortSignal): Promise<BilledWork> {
     return unlessAborted((await this.#account()).billed(this.name, requests, signal), signal);
   }
 
@@ -129,7 +129,7 @@ export class CloudflareDeployment implements Deployment {
     const printed = await this.#wrangler("auth", "token", "--json");
     const { token, key, email } = credentialsIn(printed);
     const secret = this.#secrets.keep(token ?? key);
-    const headers = token ? bearer(secret) : { "X-Auth-Key": secret, "X-Auth-Email": email };
+    const headers = token ? bearerHeaders(secret) : { "X-Auth-Key": secret, "X-Auth-Email": email };
     return new CloudflareApi(this.#accountId, headers);
   }
 

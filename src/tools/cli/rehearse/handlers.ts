@@ -1,6 +1,6 @@
 /** Rehearsal steps for what only Cloudflare can show about handlers. */
 import { pause } from "../../../client/pause.ts";
-import { count, rounded, span } from "../../../wording/text.ts";
+import { formatCount, formatDuration, formatRounded } from "../../../wording/text.ts";
 import {
   type HandledOrder,
   longHandler,
@@ -9,7 +9,7 @@ import {
   trialPaths,
 } from "../../rehearsal/protocol.ts";
 import { askTrial, leaderOf, medianMs, POLL_MS, probe } from "./timings.ts";
-import { checked, type Deployment, type Finding, type Trial } from "./trial.ts";
+import { checkedFinding, type Deployment, type Finding, type Trial } from "./trial.ts";
 
 /** How long to wait for the handler's runs to start, and to finish once they are released. */
 const HANDLER_TIMEOUT_MS = 30_000;
@@ -19,7 +19,7 @@ const HANDLER_TIMEOUT_MS = 30_000;
  * pool shared connections with each other or with the leader, the seventh would not begin, or the appends
  * would wait for the handler.
  */
-export async function slowHandlers(trial: Trial): Promise<readonly Finding[]> {
+export async function measureSlowHandlers(trial: Trial): Promise<readonly Finding[]> {
   const { client, url, signal } = trial;
   const { runs, prefix, begun, release, outputs } = slowHandler;
   for (const log of [begun, release, outputs]) await client.log(log).create({}, { signal });
@@ -37,9 +37,9 @@ export async function slowHandlers(trial: Trial): Promise<readonly Finding[]> {
 
   const result = [
     `${open} of ${runs} runs open, ${failingLogs} failed, ${emitted} outputs`,
-    `append from ${region} ${rounded(duringMs)} ms, before them ${rounded(beforeMs)} ms`,
+    `append from ${region} ${formatRounded(duringMs)} ms, before them ${formatRounded(beforeMs)} ms`,
   ].join("; ");
-  return [checked("slow handlers", open === runs && failingLogs === 0 && emitted === runs, result)];
+  return [checkedFinding("slow handlers", open === runs && failingLogs === 0 && emitted === runs, result)];
 }
 
 /** Cloudflare evicts an object after at most 140 seconds without an event. */
@@ -55,8 +55,8 @@ export async function longRun(trial: Trial): Promise<readonly Finding[]> {
   await pause(ms, signal);
   const emitted = await recordsIn(trial, outputs, 1);
   const runs = await recordsIn(trial, begun, 1);
-  const result = `${count(runs, "run")} of ${span(ms)}, ${count(emitted, "output")}`;
-  return [checked("a long run", runs === 1 && emitted === 1, result)];
+  const result = `${formatCount(runs, "run")} of ${formatDuration(ms)}, ${formatCount(emitted, "output")}`;
+  return [checkedFinding("a long run", runs === 1 && emitted === 1, result)];
 }
 
 /** The load outlasts the 30 seconds for which the trial's objects may keep their old code. */
@@ -96,11 +96,11 @@ export function deploymentFinding(placed: number, handled: readonly HandledOrder
   const stale = handled.filter(({ writer, handler }) => handler < writer).length;
   const isExact = handled.length === placed && handled.every(({ seq }, at) => seq === at);
   const result = [
-    `${count(placed, "record")} from ${count(versions, "version")}`,
+    `${formatCount(placed, "record")} from ${formatCount(versions, "version")}`,
     `${isExact ? "each" : "not each"} handled once and in order, ${stale} by older code`,
-    `the longest wait ${rounded(Math.max(0, ...handled.map(({ waitMs }) => waitMs)))} ms`,
+    `the longest wait ${formatRounded(Math.max(0, ...handled.map(({ waitMs }) => waitMs)))} ms`,
   ].join("; ");
-  return checked("a deployment under load", versions > 1 && stale === 0 && isExact, result);
+  return checkedFinding("a deployment under load", versions > 1 && stale === 0 && isExact, result);
 }
 
 /** Waits a while until the log has `wanted` records. Returns how many it has. */

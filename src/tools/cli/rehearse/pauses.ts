@@ -2,12 +2,19 @@
 import type { Log } from "../../../client/log.ts";
 import { pause } from "../../../client/pause.ts";
 import type { Producer } from "../../../client/producer.ts";
-import { count, rounded } from "../../../wording/text.ts";
-import { type Outage, timed } from "../../rehearsal/protocol.ts";
-import { sentenceOf } from "../failure.ts";
-import { collect, differenceOf, type WrittenRecord } from "./steady-load.ts";
-import { fallsAsleep, leaderOf, POLL_MS, probe, trialStatus } from "./timings.ts";
-import { againstGoal, checked, type Finding, measured, notRun, type Trial } from "./trial.ts";
+import { formatCount, formatRounded } from "../../../wording/text.ts";
+import { measureMs, type Outage } from "../../rehearsal/protocol.ts";
+import { explainError } from "../failure.ts";
+import { collectRecords, firstDifference, type WrittenRecord } from "./steady-load.ts";
+import { leaderOf, POLL_MS, probe, trialStatus, waitUntilAsleep } from "./timings.ts";
+import {
+  checkedFinding,
+  type Finding,
+  judgeAgainstGoal,
+  measuredFinding,
+  notRunFinding,
+  type Trial,
+} from "./trial.ts";
 
 /**
  * How long a simulated outage lasts. The node only keeps it in memory, so it has to end before the object is
@@ -34,23 +41,28 @@ export const OUTAGE_APPENDS = (outages.length * (OUTAGE_MS + 2 * MARGIN_MS)) / R
  * Simulates each outage in turn, while a producer on this machine keeps appending, and a probe in the
  * affected region times requests.
  */
-export async function pauses(trial: Trial): Promise<readonly Finding[]> {
+export async function measureOutagePauses(trial: Trial): Promise<readonly Finding[]> {
   const forMs = Math.min(OUTAGE_MS, trial.time);
   const findings: Finding[] = [];
   for (const { what, hitsLeader, fault, isAwake, goalMs } of outages) {
-    if (!isAwake && !(await fallsAsleep(trial))) throw new Error("The cluster does not fall asleep.");
+    if (!isAwake && !(await waitUntilAsleep(trial))) throw new Error("The cluster does not fall asleep.");
     const leader = await leaderOf(trial);
     const { members } = await trialStatus(trial);
     const { id: node, region } = members.find(({ id }) => !hitsLeader && id !== leader.id) ?? leader;
     const { tookMs, load } = await underLoad(trial, region, { node, fault, forMs, isAwake });
-    const took = tookMs < forMs ? `${rounded(tookMs)} ms` : `the whole outage of ${rounded(forMs)} ms`;
-    const finding = checked(`pause: ${what}`, load.isExact, `${took}, from ${region}; ${load.summary}`);
+    const took =
+      tookMs < forMs ? `${formatRounded(tookMs)} ms` : `the whole outage of ${formatRounded(forMs)} ms`;
+    const finding = checkedFinding(
+      `pause: ${what}`,
+      load.isExact,
+      `${took}, from ${region}; ${load.summary}`,
+    );
     // A request that waited for the end of a short outage has not shown that the cluster gets around one.
-    findings.push(againstGoal(finding, tookMs < forMs ? tookMs : Infinity, goalMs));
+    findings.push(judgeAgainstGoal(finding, tookMs < forMs ? tookMs : Infinity, goalMs));
   }
   return [
     ...findings,
-    notRun(
+    notRunFinding(
       "pause: a whole region",
       "no account can cause that. Nor are these measured: " +
         "open sockets and long polls, plain appends, consumers, backups, sixteen shards, a new isolate",
@@ -100,20 +112,23 @@ class ProducerLoad {
   /** Every record must be acknowledged, and stored once. */
   async check() {
     const compare = async () =>
-      differenceOf(this.#acknowledged, await collect(this.#log.read({ signal: this.#signal })));
-    const fault = await this.#producer.close().then(compare, sentenceOf);
+      firstDifference(this.#acknowledged, await collectRecords(this.#log.read({ signal: this.#signal })));
+    const fault = await this.#producer.close().then(compare, explainError);
     this.#signal.throwIfAborted();
-    const outcome = fault ?? `each stored once, within ${rounded(this.#longestMs)} ms`;
-    return { isExact: fault === null, summary: `a producer's ${count(this.#sent, "record")}: ${outcome}` };
+    const outcome = fault ?? `each stored once, within ${formatRounded(this.#longestMs)} ms`;
+    return {
+      isExact: fault === null,
+      summary: `a producer's ${formatCount(this.#sent, "record")}: ${outcome}`,
+    };
   }
 }
 
 const SPLIT_GOAL_MS = 1_500;
 
 /** Splits the shard while this machine appends to a log in each half of the slots. */
-export async function splitPause(trial: Trial): Promise<readonly Finding[]> {
+export async function measureSplitPause(trial: Trial): Promise<readonly Finding[]> {
   const { client, signal } = trial;
-  const append = (log: string) => timed(() => client.log(log).append({ data: "x" }, { signal }));
+  const append = (log: string) => measureMs(() => client.log(log).append({ data: "x" }, { signal }));
   await Promise.all([append("moved"), append("kept")]);
   const usualMs = await append("kept");
   let isSplit = false;
@@ -131,7 +146,9 @@ export async function splitPause(trial: Trial): Promise<readonly Finding[]> {
   };
   const [movedMs, keptMs] = await Promise.all([longest("moved"), longest("kept"), split()]);
   const result =
-    `a log that moves ${rounded(movedMs)} ms, another ${rounded(keptMs)} ms; before it ` +
-    `${rounded(usualMs)} ms`;
-  return [againstGoal(measured("pause: a split", result), Math.max(movedMs, keptMs), SPLIT_GOAL_MS)];
+    `a log that moves ${formatRounded(movedMs)} ms, another ${formatRounded(keptMs)} ms; before it ` +
+    `${formatRounded(usualMs)} ms`;
+  return [
+    judgeAgainstGoal(measuredFinding("pause: a split", result), Math.max(movedMs, keptMs), SPLIT_GOAL_MS),
+  ];
 }

@@ -2,7 +2,7 @@
 import { type Assumption, assumptions } from "../../rehearsal/assumptions.ts";
 import { type ProbeRequest, trialPaths } from "../../rehearsal/protocol.ts";
 import { askTrial } from "./timings.ts";
-import { checked, type Finding, measured, notRun, type Trial } from "./trial.ts";
+import { checkedFinding, type Finding, measuredFinding, notRunFinding, type Trial } from "./trial.ts";
 
 /** Runs small programs on the platform, and compares their results with those of the strict runtime. */
 export async function checkAssumptions(trial: Trial): Promise<readonly Finding[]> {
@@ -15,12 +15,12 @@ export async function checkAssumptions(trial: Trial): Promise<readonly Finding[]
 export function assumptionFinding(what: Assumption, observed: unknown): Finding {
   const textOf = (result: unknown): string => [result].flat().join(", ");
   const [found, assumed] = [textOf(observed), textOf(assumptions[what])];
-  if (found === assumed) return checked(what, true, found);
+  if (found === assumed) return checkedFinding(what, true, found);
   return { what, verdict: "differs", result: `${found}; in the strict runtime: ${assumed}` };
 }
 
 /** A location hint is only a hint. This shows where each region's hint has put its probe. */
-export async function dataCentres(trial: Trial): Promise<readonly Finding[]> {
+export async function checkDataCentres(trial: Trial): Promise<readonly Finding[]> {
   const traces = new Map<string, string>();
   for (const region of new Set(trial.regions)) {
     const request: ProbeRequest = { region, op: { trace: trial.url } };
@@ -34,9 +34,9 @@ export function dataCentreFindings(traces: ReadonlyMap<string, string>): readonl
   const places = [...traces].map(([region, trace]) => ({ region, code: /^colo=(\w+)$/m.exec(trace)?.[1] }));
   return places.map(({ region, code }) => {
     const what = `data centre of ${region}`;
-    if (code === undefined) return notRun(what, "the platform did not name one");
+    if (code === undefined) return notRunFinding(what, "the platform did not name one");
     const neighbor = places.find((other) => other.region !== region && other.code === code);
-    if (neighbor === undefined) return measured(what, code);
+    if (neighbor === undefined) return measuredFinding(what, code);
     return { what, verdict: "differs", result: `${code}, which ${neighbor.region} has too` };
   });
 }

@@ -1,7 +1,14 @@
 /** The rehearsal step that asks Cloudflare how much processor time the Worker's requests took. */
-import { count, rounded } from "../../../wording/text.ts";
-import { sentenceOf } from "../failure.ts";
-import { againstGoal, checked, type Deployment, type Finding, measured, notRun } from "./trial.ts";
+import { formatCount, formatRounded } from "../../../wording/text.ts";
+import { explainError } from "../failure.ts";
+import {
+  checkedFinding,
+  type Deployment,
+  type Finding,
+  judgeAgainstGoal,
+  measuredFinding,
+  notRunFinding,
+} from "./trial.ts";
 
 /** The free plan's limit for one request. */
 const FREE_PLAN_MS = 10;
@@ -9,19 +16,20 @@ const FREE_PLAN_MS = 10;
 const inMs = (ms: number): string => `${ms.toFixed(1)} ms`;
 
 /** A paid account stops no such request, so the times say what the free plan would risk. */
-export async function processorTime(
+export async function measureProcessorTime(
   deployment: Pick<Deployment, "processorUse">,
 ): Promise<readonly Finding[]> {
   try {
     const { requests, exceeded, medianMs, p99Ms, p999Ms } = await deployment.processorUse();
-    const stopped = `${rounded(exceeded)} of ${count(requests, "request")} exceeded a limit of the Worker`;
+    const total = formatCount(requests, "request");
+    const stopped = `${formatRounded(exceeded)} of ${total} exceeded a limit of the Worker`;
     const times = `median ${inMs(medianMs)}, p99 ${inMs(p99Ms)}, p99.9 ${inMs(p999Ms)}`;
     return [
-      checked("processor limit", exceeded === 0, stopped),
-      againstGoal(measured("processor time for the free plan", times), p999Ms, FREE_PLAN_MS),
+      checkedFinding("processor limit", exceeded === 0, stopped),
+      judgeAgainstGoal(measuredFinding("processor time for the free plan", times), p999Ms, FREE_PLAN_MS),
     ];
   } catch (error) {
     // The cluster is not at fault if a login isn't allowed to read the analytics.
-    return [notRun("processor limit", sentenceOf(error))];
+    return [notRunFinding("processor limit", explainError(error))];
   }
 }

@@ -6,25 +6,32 @@
 import { randomBytes } from "node:crypto";
 import { pause } from "../../../client/pause.ts";
 import { Timberline } from "../../../client/timberline.ts";
-import { span } from "../../../wording/text.ts";
+import { formatDuration } from "../../../wording/text.ts";
 import { trialScript } from "../../local/worker-script.ts";
 import { PROBED_LOG } from "../../rehearsal/protocol.ts";
-import { sentenceOf } from "../failure.ts";
+import { explainError } from "../failure.ts";
 import { say } from "../output.ts";
-import { cache } from "./cache.ts";
-import { checkpointPause } from "./checkpoint.ts";
-import { deploymentUnderLoad, longRun, slowHandlers } from "./handlers.ts";
-import { pauses, splitPause } from "./pauses.ts";
-import { checkAssumptions, dataCentres } from "./platform.ts";
-import { processorTime } from "./processor.ts";
+import { checkCache } from "./cache.ts";
+import { measureCheckpointPause } from "./checkpoint.ts";
+import { deploymentUnderLoad, longRun, measureSlowHandlers } from "./handlers.ts";
+import { measureOutagePauses, measureSplitPause } from "./pauses.ts";
+import { checkAssumptions, checkDataCentres } from "./platform.ts";
+import { measureProcessorTime } from "./processor.ts";
 import { billFindings, steadyAppends, steadyLoad, steadyWork } from "./steady-load.ts";
-import { publicSuite } from "./suite.ts";
-import { failover, latencies, measureWake, roundTrips, throughput, trialStatus } from "./timings.ts";
+import { runConformanceSuite } from "./suite.ts";
 import {
-  checked,
+  measureFailover,
+  measureLatencies,
+  measureRoundTrips,
+  measureThroughput,
+  measureWake,
+  trialStatus,
+} from "./timings.ts";
+import {
+  checkedFinding,
   type Deployment,
   type Finding,
-  notRun,
+  notRunFinding,
   type RehearsalPlan,
   type Secrets,
   type Trial,
@@ -57,7 +64,11 @@ export async function runTrial(plan: RehearsalPlan, context: Context): Promise<r
     const beganAt = performance.now();
     const trial = await start(plan, context);
     findings.push(
-      checked("start", true, `${plan.regions.join(", ")} served after ${span(performance.now() - beganAt)}`),
+      checkedFinding(
+        "start",
+        true,
+        `${plan.regions.join(", ")} served after ${formatDuration(performance.now() - beganAt)}`,
+      ),
     );
     for (const [what, step] of Object.entries(stepsOf(context)))
       findings.push(...(await runStep(what, step, trial)));
@@ -67,9 +78,9 @@ export async function runTrial(plan: RehearsalPlan, context: Context): Promise<r
   try {
     say("Removing the trial cluster.");
     await deployment.close();
-    findings.push(checked("removal", true, "nothing is left"));
+    findings.push(checkedFinding("removal", true, "nothing is left"));
   } catch (error) {
-    findings.push(checked("removal", false, sentenceOf(error)));
+    findings.push(checkedFinding("removal", false, explainError(error)));
   }
   return findings.map((one) => ({ ...one, result: secrets.hide(one.result).replaceAll(/\s+/g, " ") }));
 }
@@ -83,23 +94,23 @@ function stepsOf({ deployment, directory }: Context): Readonly<Record<string, St
     "writers and live readers": steadyLoad,
     billed: (trial) => bill(trial, deployment),
     "clocks, alarms and connections": checkAssumptions,
-    "data centres": dataCentres,
-    "round trips": roundTrips,
-    latency: latencies,
-    cache,
+    "data centres": checkDataCentres,
+    "round trips": measureRoundTrips,
+    latency: measureLatencies,
+    cache: checkCache,
     "wake from sleep": (trial) => measureWake(trial, "wake from sleep"),
     "wake from a long sleep": (trial) => measureWake(trial, "wake from a long sleep"),
     // A sleep leaves little to replay, so the next checkpoint is one of the full size.
-    "pause: a large checkpoint": checkpointPause,
-    "new leader after a reset": failover,
-    "slow handlers": slowHandlers,
+    "pause: a large checkpoint": measureCheckpointPause,
+    "new leader after a reset": measureFailover,
+    "slow handlers": measureSlowHandlers,
     "a long run": longRun,
-    pauses,
-    "pause: a split": splitPause,
-    "public suite": (trial) => publicSuite(trial, directory),
+    pauses: measureOutagePauses,
+    "pause: a split": measureSplitPause,
+    "public suite": (trial) => runConformanceSuite(trial, directory),
     "a deployment under load": (trial) => deploymentUnderLoad(trial, deployment),
-    "processor limit": () => processorTime(deployment),
-    "appends a second": throughput,
+    "processor limit": () => measureProcessorTime(deployment),
+    "appends a second": measureThroughput,
   };
 }
 
@@ -125,7 +136,10 @@ async function start(plan: RehearsalPlan, { deployment, secrets, signal }: Conte
 async function runStep(what: string, step: Step, trial: Trial): Promise<readonly Finding[]> {
   const over = new AbortController();
   const limitMs = trial.time + STEP_TIMEOUT_MS;
-  const timer = setTimeout(() => over.abort(new Error(`Timed out after ${span(limitMs)}.`)), limitMs);
+  const timer = setTimeout(
+    () => over.abort(new Error(`Timed out after ${formatDuration(limitMs)}.`)),
+    limitMs,
+  );
   const signal = AbortSignal.any([trial.signal, over.signal]);
   try {
     signal.throwIfAborted();
@@ -140,7 +154,9 @@ async function runStep(what: string, step: Step, trial: Trial): Promise<readonly
 }
 
 function ended(what: string, error: unknown, interrupt: AbortSignal): Finding {
-  return interrupt.aborted ? notRun(what, "interrupted") : checked(what, false, sentenceOf(error));
+  return interrupt.aborted
+    ? notRunFinding(what, "interrupted")
+    : checkedFinding(what, false, explainError(error));
 }
 
 async function bill(trial: Trial, deployment: Deployment): Promise<readonly Finding[]> {
@@ -151,6 +167,6 @@ async function bill(trial: Trial, deployment: Deployment): Promise<readonly Find
   } catch (error) {
     trial.signal.throwIfAborted();
     // The cluster is not at fault if a login isn't allowed to read the analytics.
-    return [notRun("billed", sentenceOf(error))];
+    return [notRunFinding("billed", explainError(error))];
   }
 }

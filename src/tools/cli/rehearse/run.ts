@@ -3,14 +3,14 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { rounded, span } from "../../../wording/text.ts";
+import { formatDuration, formatRounded } from "../../../wording/text.ts";
 import { Platform } from "../../local/requests.ts";
 import { type Runtime, startRuntime } from "../../local/runtime.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";
-import { freeDay } from "../../strict/rules.ts";
-import { fullPriceOf, prices, type Work } from "../cost.ts";
+import { freeDailyLimits } from "../../strict/rules.ts";
+import { type BilledWork, fullPriceOf, prices } from "../cost.ts";
 import { exitCodes } from "../failure.ts";
-import { askToContinue, printOutput, say, table } from "../output.ts";
+import { askToContinue, formatTable, printOutput, say } from "../output.ts";
 import { CHECKPOINT_APPENDS } from "./checkpoint.ts";
 import { CloudflareDeployment } from "./cloudflare.ts";
 import { OUTAGE_APPENDS } from "./pauses.ts";
@@ -79,7 +79,7 @@ async function agreed(deployment: CloudflareDeployment, options: RehearseOptions
 }
 
 const tableOf = (findings: readonly Finding[]): string =>
-  table(
+  formatTable(
     ["WHAT", "VERDICT", "RESULT"],
     findings.map(({ what, verdict, result }) => [what, verdict, result]),
   );
@@ -120,7 +120,7 @@ export class LocalDeployment implements Deployment {
     await this.#platform?.update(RESETS_APART_MS);
   }
 
-  async billed(): Promise<Work> {
+  async billed(): Promise<BilledWork> {
     if (this.#platform === null) throw new Error("The trial cluster has not started.");
     const { requests, rowsWritten, activeS } = await this.#platform.usage();
     return { requests, rows: rowsWritten, activeS };
@@ -142,7 +142,7 @@ const restOfNode = { requests: 8_000, rows: 13_000 };
 const REST_MS = 1_500_000;
 
 /** The work of a whole rehearsal, if no appends share a message and all nodes are always active. */
-function estimatedWork(plan: RehearsalPlan): Work {
+function estimatedWork(plan: RehearsalPlan): BilledWork {
   const nodes = plan.regions.length;
   const steady = steadyWork(plan, 0);
   const appends = throughputAppends(plan) + CHECKPOINT_APPENDS + OUTAGE_APPENDS;
@@ -157,10 +157,12 @@ function estimatedWork(plan: RehearsalPlan): Work {
 export function estimateText(plan: RehearsalPlan): string {
   const work = estimatedWork(plan);
   const price = fullPriceOf(work) + work.requests * prices.workerRequests.each;
-  const share = Math.ceil(100 * Math.max(work.requests / freeDay.requests, work.rows / freeDay.rowsWritten));
-  const about = (amount: number): string => rounded(Math.ceil(amount / 1_000) * 1_000);
+  const share = Math.ceil(
+    100 * Math.max(work.requests / freeDailyLimits.requests, work.rows / freeDailyLimits.rowsWritten),
+  );
+  const about = (amount: number): string => formatRounded(Math.ceil(amount / 1_000) * 1_000);
   return [
-    `It takes about ${span(plan.time + REST_MS)}, ${about(work.requests)} requests and ` +
+    `It takes about ${formatDuration(plan.time + REST_MS)}, ${about(work.requests)} requests and ` +
       `${about(work.rows)} rows written.`,
     `On the paid plan that costs about $${(Math.ceil(price * 100) / 100).toFixed(2)}, or nothing if it ` +
       "fits into your monthly allowance.",

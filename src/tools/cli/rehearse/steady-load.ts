@@ -5,12 +5,12 @@
 import { defaultStoreOptions } from "../../../base/store-options.ts";
 import type { LogRecord } from "../../../client/codec.ts";
 import { pause } from "../../../client/pause.ts";
-import { count, rounded, span } from "../../../wording/text.ts";
+import { formatCount, formatDuration, formatRounded } from "../../../wording/text.ts";
 import { TRIAL_RECORD_BYTES } from "../../rehearsal/protocol.ts";
-import { fullPriceOf, type Work, workOf } from "../cost.ts";
-import { sentenceOf } from "../failure.ts";
-import { steadily } from "../measure.ts";
-import { checked, type Finding, measured, type RehearsalPlan, type Trial } from "./trial.ts";
+import { type BilledWork, billedWorkOf, fullPriceOf } from "../cost.ts";
+import { explainError } from "../failure.ts";
+import { runAtFixedRate } from "../measure.ts";
+import { checkedFinding, type Finding, measuredFinding, type RehearsalPlan, type Trial } from "./trial.ts";
 
 const APPENDS_PER_S = 4;
 
@@ -33,14 +33,14 @@ export async function steadyLoad({ client, time, signal }: Trial): Promise<reado
   const log = client.log("steady-load");
   await log.create({}, { signal });
   const faults: string[] = [];
-  const note = (error: unknown): void => void faults.push(sentenceOf(error));
+  const note = (error: unknown): void => void faults.push(explainError(error));
   const readers = transports.map((via) => {
     const seen: WrittenRecord[] = [];
-    return { via, seen, ended: collect(log.tail({ from: 0, via, signal }), seen).catch(note) };
+    return { via, seen, ended: collectRecords(log.tail({ from: 0, via, signal }), seen).catch(note) };
   });
   const acknowledged: WrittenRecord[] = [];
   let sent = 0;
-  await steadily({ rate: APPENDS_PER_S, seconds: time / 1_000, signal }, () => {
+  await runAtFixedRate({ rate: APPENDS_PER_S, seconds: time / 1_000, signal }, () => {
     const data = String(sent++).padStart(TRIAL_RECORD_BYTES, "0");
     return log
       .append({ data }, { signal })
@@ -49,20 +49,22 @@ export async function steadyLoad({ client, time, signal }: Trial): Promise<reado
   await log.close({ signal });
   const late = pause(READERS_TIMEOUT_MS, signal).then(() => note("A live reader did not end with its log."));
   await Promise.race([Promise.all(readers.map(({ ended }) => ended)), late]);
-  const stored = { via: "a read", seen: await collect(log.read({ signal })) };
+  const stored = { via: "a read", seen: await collectRecords(log.read({ signal })) };
   for (const { via, seen } of [stored, ...readers]) {
-    const fault = differenceOf(acknowledged, seen);
+    const fault = firstDifference(acknowledged, seen);
     if (fault !== null) faults.push(`By ${via}: ${fault}`);
   }
-  const summary = `${rounded(acknowledged.length)} of ${count(sent, "record")} acknowledged in ${span(time)}`;
+  const summary =
+    `${formatRounded(acknowledged.length)} of ${formatCount(sent, "record")} ` +
+    `acknowledged in ${formatDuration(time)}`;
   const rest =
     faults.length === 0
       ? `a read and ${readers.length} live readers have each once, in order`
-      : `${count(faults.length, "fault")}: ${[...new Set(faults)].slice(0, 5).join(" ")}`;
-  return [checked("writers and live readers", faults.length === 0, `${summary}; ${rest}`)];
+      : `${formatCount(faults.length, "fault")}: ${[...new Set(faults)].slice(0, 5).join(" ")}`;
+  return [checkedFinding("writers and live readers", faults.length === 0, `${summary}; ${rest}`)];
 }
 
-export async function collect(
+export async function collectRecords(
   records: AsyncIterable<WrittenRecord>,
   seen: WrittenRecord[] = [],
 ): Promise<readonly WrittenRecord[]> {
@@ -74,7 +76,7 @@ export async function collect(
  * The first difference between all acknowledged appends of a log and what a reader saw; null if there is
  * none.
  */
-export function differenceOf(
+export function firstDifference(
   acknowledged: readonly WrittenRecord[],
   seen: readonly WrittenRecord[],
 ): string | null {
@@ -83,13 +85,13 @@ export function differenceOf(
   const lost = acknowledged.find(({ seq, data }) => seen[seq]?.data !== data);
   if (lost !== undefined) return `record ${lost.seq} was acknowledged, and is missing or has other data.`;
   const extra = seen.length - acknowledged.length;
-  return extra === 0 ? null : `${count(extra, "record")} more than acknowledged.`;
+  return extra === 0 ? null : `${formatCount(extra, "record")} more than acknowledged.`;
 }
 
 /** The work of the steady load, by the model of `npm run cost`. */
-export function steadyWork({ time, regions }: RehearsalPlan, roundTripMs: number): Work {
+export function steadyWork({ time, regions }: RehearsalPlan, roundTripMs: number): BilledWork {
   // The live readers come from one place, so they share a node.
-  const { requests, rows, activeS } = workOf({
+  const { requests, rows, activeS } = billedWorkOf({
     appendsPerS: APPENDS_PER_S,
     readers: 1,
     nodes: regions.length,
@@ -102,16 +104,19 @@ export function steadyWork({ time, regions }: RehearsalPlan, roundTripMs: number
 }
 
 /** Compares what the platform counted with the model. */
-export function billFindings(billed: Work, model: Work): readonly Finding[] {
-  const both = (part: keyof Work): string =>
-    `${rounded(billed[part])}; the model says ${rounded(model[part])}`;
+export function billFindings(billed: BilledWork, model: BilledWork): readonly Finding[] {
+  const both = (part: keyof BilledWork): string =>
+    `${formatRounded(billed[part])}; the model says ${formatRounded(model[part])}`;
   const price = fullPriceOf(billed);
   const expected = fullPriceOf(model);
   const off = ((expected / price - 1) * 100).toFixed(0);
   return [
-    measured("billed: requests", both("requests")),
-    measured("billed: rows written", both("rows")),
-    measured("billed: active seconds", both("activeS")),
-    measured("billed: price", `$${price.toFixed(4)}; the model says $${expected.toFixed(4)}, ${off} % off`),
+    measuredFinding("billed: requests", both("requests")),
+    measuredFinding("billed: rows written", both("rows")),
+    measuredFinding("billed: active seconds", both("activeS")),
+    measuredFinding(
+      "billed: price",
+      `$${price.toFixed(4)}; the model says $${expected.toFixed(4)}, ${off} % off`,
+    ),
   ];
 }

@@ -4,7 +4,7 @@ import { createRequire } from "node:module";
 import { extname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { howToInstall } from "../../local/manifest.ts";
-import { checked, type Finding, findTool, notRun, runExecutable, type Trial } from "./trial.ts";
+import { checkedFinding, type Finding, findTool, notRunFinding, runExecutable, type Trial } from "./trial.ts";
 
 const SUITE_NAME = "@durable-streams/server-conformance-tests";
 const WHAT = "public suite";
@@ -22,12 +22,12 @@ export const suiteAdvice = (): string => `The public suite is not installed: ${h
 export const findSuite = (): string | null => findTool(SUITE_NAME);
 
 /** Runs the public suite of Durable Streams with its own Vitest, in a new folder of `directory`. */
-export async function publicSuite(
+export async function runConformanceSuite(
   { url, token, suite = "", signal }: Trial,
   directory: string,
 ): Promise<readonly Finding[]> {
   const tool = findSuite();
-  if (tool === null) return [notRun(WHAT, suiteAdvice())];
+  if (tool === null) return [notRunFinding(WHAT, suiteAdvice())];
   const cwd = join(directory, "suite");
   await mkdir(cwd);
   await writeFile(join(cwd, "suite.test.mjs"), await testFile(tool));
@@ -69,5 +69,5 @@ export function suiteFinding({ testResults }: Results, isOk: boolean): Finding {
   const counts =
     `${passed} passed, ${failed.length} failed, ` + `${tests.length - passed - failed.length} left out`;
   const reasons = [...testResults.map(({ message }) => message), ...failed].filter(Boolean).slice(0, 10);
-  return checked(WHAT, isOk && passed > 0, [counts, ...reasons].join("; "));
+  return checkedFinding(WHAT, isOk && passed > 0, [counts, ...reasons].join("; "));
 }

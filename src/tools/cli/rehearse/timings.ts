@@ -4,20 +4,27 @@
  */
 import type { ClusterMember } from "../../../client/cluster-status.ts";
 import { pause } from "../../../client/pause.ts";
-import { count, rounded, span } from "../../../wording/text.ts";
+import { formatCount, formatDuration, formatRounded } from "../../../wording/text.ts";
 import { askOnce } from "../../local/requests.ts";
 import { BURST_APPENDS } from "../../rehearsal/burst.ts";
 import {
+  measureMs,
   PROBED_LOG,
   type ProbeRequest,
-  perform,
+  performOperation,
   type TimedOperation,
-  timed,
   trialPaths,
 } from "../../rehearsal/protocol.ts";
-import { type Measured, measure } from "../measure.ts";
-import { collect, differenceOf, type WrittenRecord } from "./steady-load.ts";
-import { againstGoal, checked, type Finding, measured, type RehearsalPlan, type Trial } from "./trial.ts";
+import { type LoadMeasurement, measure } from "../measure.ts";
+import { collectRecords, firstDifference, type WrittenRecord } from "./steady-load.ts";
+import {
+  checkedFinding,
+  type Finding,
+  judgeAgainstGoal,
+  measuredFinding,
+  type RehearsalPlan,
+  type Trial,
+} from "./trial.ts";
 
 /** Each latency is the median of this many requests. */
 const SAMPLES = 9;
@@ -47,38 +54,38 @@ const operationNames: Readonly<Record<TimedOperation, string>> = {
 };
 
 /** Measures the round trips from a probe in each region to each node. */
-export async function roundTrips(trial: Trial): Promise<readonly Finding[]> {
+export async function measureRoundTrips(trial: Trial): Promise<readonly Finding[]> {
   const { members } = await trialStatus(trial);
   const findings: Finding[] = [];
   for (const region of new Set(trial.regions)) {
     const parts: string[] = [];
     for (const to of members)
       parts.push(`${to.region} ${await medianOf(() => probe(trial, { region, op: to.id }))}`);
-    findings.push(measured(`round trip from ${region}`, parts.join(", ")));
+    findings.push(measuredFinding(`round trip from ${region}`, parts.join(", ")));
   }
   return findings;
 }
 
 /** Measures appends and reads, from this machine and from each region. */
-export async function latencies(trial: Trial): Promise<readonly Finding[]> {
+export async function measureLatencies(trial: Trial): Promise<readonly Finding[]> {
   const findings: Finding[] = [];
   for (const region of [null, ...new Set(trial.regions)]) {
     const parts: string[] = [];
     for (const [op, name] of Object.entries(operationNames) as [TimedOperation, string][]) {
       const sample = () =>
         region === null
-          ? timed(() => perform(trial.client, PROBED_LOG, op, trial.signal))
+          ? measureMs(() => performOperation(trial.client, PROBED_LOG, op, trial.signal))
           : probe(trial, { region, op });
       parts.push(`${name} ${await medianOf(sample)}`);
     }
     const leader = await leaderOf(trial);
     if (region !== null) {
       const burstMs = await probe(trial, { region, op: "burst" });
-      parts.push(`slowest of ${BURST_APPENDS} in a session ${rounded(burstMs)} ms`);
-      parts.push(`shortest path ${rounded(await shortestPathMs(trial, region, leader))} ms`);
+      parts.push(`slowest of ${BURST_APPENDS} in a session ${formatRounded(burstMs)} ms`);
+      parts.push(`shortest path ${formatRounded(await shortestPathMs(trial, region, leader))} ms`);
     }
     findings.push(
-      measured(`latency from ${region ?? "here"}`, `${parts.join(", ")}; leader in ${leader.region}`),
+      measuredFinding(`latency from ${region ?? "here"}`, `${parts.join(", ")}; leader in ${leader.region}`),
     );
   }
   return findings;
@@ -97,7 +104,7 @@ async function shortestPathMs(trial: Trial, region: string, leader: ClusterMembe
 }
 
 /** Waits until the cluster is asleep. Returns false on a timeout. */
-export async function fallsAsleep(trial: Trial): Promise<boolean> {
+export async function waitUntilAsleep(trial: Trial): Promise<boolean> {
   const deadline = performance.now() + SLEEP_TIMEOUT_MS;
   while (!(await trialStatus(trial)).asleep) {
     if (performance.now() > deadline) return false;
@@ -112,16 +119,22 @@ export async function fallsAsleep(trial: Trial): Promise<boolean> {
  */
 export async function measureWake(trial: Trial, what: keyof typeof sleepsMs): Promise<readonly Finding[]> {
   const { region } = await leaderOf(trial);
-  if (!(await fallsAsleep(trial)))
-    return [checked(what, false, `still awake after ${span(SLEEP_TIMEOUT_MS)}`)];
+  if (!(await waitUntilAsleep(trial)))
+    return [checkedFinding(what, false, `still awake after ${formatDuration(SLEEP_TIMEOUT_MS)}`)];
   const sleptMs = Math.min(sleepsMs[what], trial.time);
   await pause(sleptMs, trial.signal);
   const tookMs = await probe(trial, { region, op: "append" });
-  return [checked(what, true, `append from ${region} ${rounded(tookMs)} ms, after ${span(sleptMs)} asleep`)];
+  return [
+    checkedFinding(
+      what,
+      true,
+      `append from ${region} ${formatRounded(tookMs)} ms, after ${formatDuration(sleptMs)} asleep`,
+    ),
+  ];
 }
 
 /** Resets the leader's object while a writer appends. No record may be lost. */
-export async function failover(trial: Trial): Promise<readonly Finding[]> {
+export async function measureFailover(trial: Trial): Promise<readonly Finding[]> {
   const what = "new leader after a reset";
   const { signal } = trial;
   const log = trial.client.log("failover");
@@ -136,18 +149,22 @@ export async function failover(trial: Trial): Promise<readonly Finding[]> {
     const old = await leaderOf(trial);
     await append();
     await append();
-    const tookMs = await timed(async () => {
+    const tookMs = await measureMs(async () => {
       await Promise.all([askTrial(trial, trialPaths.reset, old.id), append()]);
       await append();
     });
     const next = await leaderOf(trial);
     if (next.term === old.term) continue;
-    const fault = differenceOf(acknowledged, await collect(log.read({ signal })));
-    const summary = `${rounded(tookMs)} ms until the next append, ${old.region} to ${next.region}`;
-    const finding = checked(what, fault === null, `${summary}; ${fault ?? "no record lost or doubled"}`);
-    return [againstGoal(finding, tookMs, FAILOVER_GOAL_MS)];
+    const fault = firstDifference(acknowledged, await collectRecords(log.read({ signal })));
+    const summary = `${formatRounded(tookMs)} ms until the next append, ${old.region} to ${next.region}`;
+    const finding = checkedFinding(
+      what,
+      fault === null,
+      `${summary}; ${fault ?? "no record lost or doubled"}`,
+    );
+    return [judgeAgainstGoal(finding, tookMs, FAILOVER_GOAL_MS)];
   }
-  return [checked(what, false, `no election after ${count(RESETS_MAX, "reset")}`)];
+  return [checkedFinding(what, false, `no election after ${formatCount(RESETS_MAX, "reset")}`)];
 }
 
 /** The numbers of writers: each is twice the one before. */
@@ -158,20 +175,26 @@ export const throughputAppends = ({ writers }: RehearsalPlan): number =>
   levelsUpTo(writers).reduce((sum, level) => sum + level * APPENDS_OF_WRITER, 0);
 
 /** Measures single appends, with more and more writers. */
-export async function throughput({ client, writers: most, signal }: Trial): Promise<readonly Finding[]> {
+export async function measureThroughput({
+  client,
+  writers: most,
+  signal,
+}: Trial): Promise<readonly Finding[]> {
   const log = client.log("throughput");
   await log.create({}, { signal });
   const levels: Level[] = [];
   for (const writers of levelsUpTo(most)) {
     let left = writers * APPENDS_OF_WRITER;
     const shouldContinue = (): boolean => left-- > 0;
-    const result = await measure(writers, shouldContinue, () => perform(client, log.name, "append", signal));
+    const result = await measure(writers, shouldContinue, () =>
+      performOperation(client, log.name, "append", signal),
+    );
     levels.push({ ...result, writers });
   }
-  return [measured("appends a second", throughputText(levels))];
+  return [measuredFinding("appends a second", throughputText(levels))];
 }
 
-interface Level extends Pick<Measured, "perSecond" | "medianMs"> {
+interface Level extends Pick<LoadMeasurement, "perSecond" | "medianMs"> {
   readonly writers: number;
 }
 
@@ -180,7 +203,8 @@ export function throughputText(levels: readonly Level[]): string {
   const best = levels.reduce((a, b) => (b.perSecond > a.perSecond ? b : a));
   const isFull = levels.slice(0, -1).some(({ perSecond }) => perSecond * GROWTH_MIN > best.perSecond);
   const end = isFull ? "the leader or this machine is saturated" : "not saturated yet: raise --writers";
-  return `${rounded(best.perSecond)} by ${best.writers} writers, ${rounded(best.medianMs)} ms each; ${end}`;
+  const rate = formatRounded(best.perSecond);
+  return `${rate} by ${best.writers} writers, ${formatRounded(best.medianMs)} ms each; ${end}`;
 }
 
 export const trialStatus = ({ client, signal }: Trial) => client.cluster().status({ signal });
@@ -209,4 +233,4 @@ export async function medianMs(sample: () => Promise<number>): Promise<number> {
 }
 
 const medianOf = async (sample: () => Promise<number>): Promise<string> =>
-  `${rounded(await medianMs(sample))} ms`;
+  `${formatRounded(await medianMs(sample))} ms`;

@@ -6,10 +6,10 @@ import { text } from "node:stream/consumers";
 import { stripVTControlCharacters } from "node:util";
 import type { Region } from "../../../client/cluster-status.ts";
 import type { Timberline } from "../../../client/timberline.ts";
-import { rounded, visible } from "../../../wording/text.ts";
+import { formatRounded, sanitizeText } from "../../../wording/text.ts";
 import { manifest } from "../../local/manifest.ts";
 import { resolveFrom } from "../../local/miniflare.ts";
-import type { Work } from "../cost.ts";
+import type { BilledWork } from "../cost.ts";
 
 /** What a rehearsal will do. */
 export interface RehearsalPlan {
@@ -42,7 +42,7 @@ export interface Deployment {
    * What the platform has counted for the nodes so far. The nodes are known to have served at least
    * `requests`.
    */
-  billed(requests: number, signal: AbortSignal): Promise<Work>;
+  billed(requests: number, signal: AbortSignal): Promise<BilledWork>;
   /** What the platform has recorded about the Worker's requests so far. Throws if it has nothing. */
   processorUse(): Promise<ProcessorUse>;
   /** Removes everything that `open` created, even if `open` failed. Throws if something may be left. */
@@ -78,23 +78,35 @@ export interface Finding {
   readonly result: string;
 }
 
-export const measured = (what: string, result: string): Finding => ({ what, verdict: "measured", result });
+export const measuredFinding = (what: string, result: string): Finding => ({
+  what,
+  verdict: "measured",
+  result,
+});
 
-export const checked = (what: string, holds: boolean, result: string): Finding => ({
+export const checkedFinding = (what: string, holds: boolean, result: string): Finding => ({
   what,
   verdict: holds ? "passed" : "failed",
   result,
 });
 
-export const notRun = (what: string, result: string): Finding => ({ what, verdict: "not run", result });
+export const notRunFinding = (what: string, result: string): Finding => ({
+  what,
+  verdict: "not run",
+  result,
+});
 
 /** Judges a finding's time too. A failed check stays failed, however fast it was. */
-export function againstGoal({ what, verdict, result }: Finding, tookMs: number, goalMs: number): Finding {
+export function judgeAgainstGoal(
+  { what, verdict, result }: Finding,
+  tookMs: number,
+  goalMs: number,
+): Finding {
   const speed = tookMs <= goalMs ? "passed" : "missed";
   return {
     what,
     verdict: verdict === "failed" ? verdict : speed,
-    result: `${result}; the goal is ${rounded(goalMs)} ms`,
+    result: `${result}; the goal is ${formatRounded(goalMs)} ms`,
   };
 }
 
@@ -127,7 +139,7 @@ export class Secrets {
 
 /** The report as Markdown. */
 export function reportText(title: string, findings: readonly Finding[]): string {
-  const cell = (text: string): string => visible(text).replaceAll(/[|<]/g, "\\$&");
+  const cell = (text: string): string => sanitizeText(text).replaceAll(/[|<]/g, "\\$&");
   return [
     `# A rehearsal of Timberline ${manifest().version}`,
     "",

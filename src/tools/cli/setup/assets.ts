@@ -1,6 +1,6 @@
-import { type Draft, lacking, type SetupIssue } from "./draft.ts";
+import { missingValueIssue, type ProjectDraft, type SetupIssue } from "./draft.ts";
 import type { Environment } from "./environment.ts";
-import { matches } from "./patterns.ts";
+import { matchesWildcard } from "./patterns.ts";
 import { servesOnlyApi } from "./routes.ts";
 
 /**
@@ -11,7 +11,7 @@ import { servesOnlyApi } from "./routes.ts";
  */
 export function* assetIssues(
   environment: Environment,
-  draft: Draft,
+  draft: ProjectDraft,
   basePath: string,
 ): Generator<SetupIssue> {
   const { file, own, settings } = environment;
@@ -35,14 +35,17 @@ export function* assetIssues(
   const path = [...environment.path, "assets", "run_worker_first"];
   const needed = [basePath, `${basePath}/*`];
   const beyond = (list: readonly string[]) =>
-    needed.filter((one) => !list.some((rule) => matches(rule, one)));
+    needed.filter((one) => !list.some((rule) => matchesWildcard(rule, one)));
   const what = `At ${basePath}, a browser gets your fallback page and not Timberline.`;
 
   if (rules !== false) {
     for (const value of beyond(rules))
-      yield { ...lacking(file, what, { path, value, isItem: true }), isWarning: true };
+      yield { ...missingValueIssue(file, what, { path, value, isItem: true }), isWarning: true };
   } else if (settings.main !== undefined && servesOnlyApi(draft, settings.main)) {
-    yield { ...lacking(file, what, { path, value: ["/api/*", ...beyond(["/api/*"])] }), isWarning: true };
+    yield {
+      ...missingValueIssue(file, what, { path, value: ["/api/*", ...beyond(["/api/*"])] }),
+      isWarning: true,
+    };
   } else {
     const text = `${what} The API works, but the dashboard doesn't open.
 Set assets.run_worker_first to ${JSON.stringify(needed)}, and add all routes of your own Worker:
@@ -56,5 +59,5 @@ function divertsApi(rule: string, basePath: string): boolean {
   if (!rule.startsWith("!")) return false;
   const base = basePath === "/" ? "/v1" : basePath;
   const samples = [base, `${base}/`, `${base}/v1/logs/name/records`];
-  return rule.startsWith(`!${base}/`) || samples.some((path) => matches(rule.slice(1), path));
+  return rule.startsWith(`!${base}/`) || samples.some((path) => matchesWildcard(rule.slice(1), path));
 }

@@ -1,5 +1,5 @@
 import { CF_CONFIG } from "./cf/source.ts";
-import { lacking, type SetupIssue } from "./draft.ts";
+import { missingValueIssue, type SetupIssue } from "./draft.ts";
 import type { Environment } from "./environment.ts";
 
 /** The oldest compatibility date that Timberline has been tested with. */
@@ -42,9 +42,12 @@ export function* compatibilityIssues({ file, path, own, settings }: Environment)
   const list = [...path, "compatibility_flags"];
   if (own.compatibility_flags !== undefined) {
     for (const value of missing)
-      yield lacking(file, "A compatibility flag is missing.", { path: list, value, isItem: true });
+      yield missingValueIssue(file, "A compatibility flag is missing.", { path: list, value, isItem: true });
   } else if (missing.length > 0) {
     // An environment's list replaces the inherited one.
-    yield lacking(file, "A compatibility flag is missing.", { path: list, value: [...present, ...missing] });
+    yield missingValueIssue(file, "A compatibility flag is missing.", {
+      path: list,
+      value: [...present, ...missing],
+    });
   }
 }

@@ -8,7 +8,7 @@ import * as jsonc from "jsonc-parser";
 import * as toml from "smol-toml";
 
 /** A value to add to a JSON or TOML document. Missing parents are created. */
-export interface Addition {
+export interface ConfigAddition {
   readonly path: readonly string[];
   readonly value: unknown;
   /** Whether `path` leads to a list, and the value becomes its last item. */
@@ -20,7 +20,7 @@ type Table = Record<string, unknown>;
 export const lineEndOf = (text: string): string => (text.includes("\r\n") ? "\r\n" : "\n");
 
 /** Appends lines to a text, using its line endings. */
-export function withLines(text: string, lines: string): string {
+export function appendLines(text: string, lines: string): string {
   const start = text === "" || text.endsWith("\n") ? "" : "\n";
   return text + `${start}${lines}\n`.replaceAll("\n", lineEndOf(text));
 }
@@ -42,7 +42,7 @@ export function parseDocument(file: string, text: string): Table {
  * Instructions for making an addition by hand. They name the parent keys instead of including them in the
  * snippet, because pasting those could create duplicate keys.
  */
-export function adviceOn(file: string, addition: Addition): string {
+export function editInstructions(file: string, addition: ConfigAddition): string {
   const { path, value, isItem } = addition;
   const snippet = snippetOf(file, addition);
   if (file.endsWith(".toml") && typeof value === "object" && !Array.isArray(value)) return `Add:\n${snippet}`;
@@ -52,19 +52,19 @@ export function adviceOn(file: string, addition: Addition): string {
 }
 
 /** An addition as a document of its own. */
-function snippetOf(file: string, addition: Addition): string {
+function snippetOf(file: string, addition: ConfigAddition): string {
   const document = added({}, addition);
   return file.endsWith(".toml") ? toml.stringify(document).trim() : JSON.stringify(document).slice(1, -1);
 }
 
 /** Returns the text with the addition, or null if no safe edit was found. */
-export function withAddition(file: string, text: string, addition: Addition): string | null {
+export function addToConfig(file: string, text: string, addition: ConfigAddition): string | null {
   const wanted = added(parseDocument(file, text), addition);
   const snippet = snippetOf(file, addition);
   const [header = "", ...keys] = snippet.split("\n");
   const tomlEdits = [
     // `patch` would put a new table or key between the next table and its comment, so it comes last.
-    () => withLines(text, `\n${snippet}`),
+    () => appendLines(text, `\n${snippet}`),
     () => below(text, "compatibility_date", snippet),
     () => below(text, header, keys.join("\n")),
     // Older versions of Wrangler refuse a trailing comma in an inline table.
@@ -88,7 +88,7 @@ function below(text: string, start: string, inserted: string): string {
   return lines.toSpliced(at + 1, 0, ...inserted.split("\n")).join(lineEndOf(text));
 }
 
-function added(table: Table, { path: [key = "", ...path], ...addition }: Addition): Table {
+function added(table: Table, { path: [key = "", ...path], ...addition }: ConfigAddition): Table {
   const old = table[key];
   if (path.length > 0) return { ...table, [key]: added(Object(old), { ...addition, path }) };
   return { ...table, [key]: addition.isItem ? [old ?? [], addition.value].flat() : addition.value };
@@ -97,7 +97,7 @@ function added(table: Table, { path: [key = "", ...path], ...addition }: Additio
 /**
  * Inserts a value. `jsonc.modify` alone would reformat the previous line and separate it from its comment.
  */
-function editJson(text: string, { path, value, isItem }: Addition): string {
+function editJson(text: string, { path, value, isItem }: ConfigAddition): string {
   const eol = lineEndOf(text);
   const [, unit = "  "] = /^([ \t]+)"/m.exec(text) ?? [];
   const formattingOptions = { eol, insertSpaces: !unit.startsWith("\t"), tabSize: unit.length };

@@ -15,10 +15,10 @@ import {
   writeFileSync,
 } from "node:fs";
 import { resolve } from "node:path";
-import { cfAdviceOn, withCfAddition } from "./cf/edit.ts";
+import { addToCfConfig, cfEditInstructions } from "./cf/edit.ts";
 import { CF_CONFIG } from "./cf/source.ts";
-import { type Addition, adviceOn, withAddition } from "./documents.ts";
-import { excludes } from "./patterns.ts";
+import { addToConfig, type ConfigAddition, editInstructions } from "./documents.ts";
+import { ignoresFile } from "./patterns.ts";
 
 /** Something that is wrong in a project's file. `doctor` reports it, and `init` fixes it if it can. */
 export interface SetupIssue {
@@ -32,11 +32,15 @@ export interface SetupIssue {
 }
 
 /** The issue for a file that is missing a value. For `cf`, the addition is translated. */
-export function lacking(file: string, what: string, addition: Addition): SetupIssue {
+export function missingValueIssue(file: string, what: string, addition: ConfigAddition): SetupIssue {
   if (file === CF_CONFIG)
-    return { file, text: `${what} ${cfAdviceOn(addition)}`, fix: (text) => withCfAddition(text, addition) };
-  const advice = adviceOn(file, addition);
-  return { file, text: `${what} ${advice}`, fix: (text) => withAddition(file, text, addition) };
+    return {
+      file,
+      text: `${what} ${cfEditInstructions(addition)}`,
+      fix: (text) => addToCfConfig(text, addition),
+    };
+  const advice = editInstructions(file, addition);
+  return { file, text: `${what} ${advice}`, fix: (text) => addToConfig(file, text, addition) };
 }
 
 export interface FileChange {
@@ -60,7 +64,7 @@ function diffOf(before: string, after: string): readonly string[] {
 }
 
 /** A project's files, with changes that stay in memory until `save`. Names are relative to `directory`. */
-export class Draft {
+export class ProjectDraft {
   readonly directory: string;
   readonly #changed = new Map<string, string>();
 
@@ -98,7 +102,7 @@ export class Draft {
 
   /** How the draft differs from the files on disk. */
   changes(): readonly FileChange[] {
-    const onDisk = new Draft(this.directory);
+    const onDisk = new ProjectDraft(this.directory);
     return [...this.#changed].map(([file, text]) => ({ file, diff: diffOf(onDisk.read(file), text) }));
   }
 
@@ -124,7 +128,7 @@ export class Draft {
     if (status === 0) return true;
     if (status === 1 && !this.#changed.has(".gitignore")) return false;
     // Git does not know the draft, or the project has no repository yet.
-    return excludes(this.read(".gitignore"), file);
+    return ignoresFile(this.read(".gitignore"), file);
   }
 
   /** False if git ignores the file, or if the project has a repository and the file is outside it. */

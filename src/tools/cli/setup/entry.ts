@@ -1,8 +1,8 @@
 /** Checks that the Worker's entry point exports Timberline's Durable Object classes. */
 import { dirname, join, normalize } from "node:path";
 import { CF_CONFIG } from "./cf/source.ts";
-import { withLines } from "./documents.ts";
-import type { Draft, SetupIssue } from "./draft.ts";
+import { appendLines } from "./documents.ts";
+import type { ProjectDraft, SetupIssue } from "./draft.ts";
 import type { Environment } from "./environment.ts";
 import { classNames } from "./objects.ts";
 
@@ -10,11 +10,11 @@ import { classNames } from "./objects.ts";
  * A module's source without its comments. Only comments at the start of a line are removed, because a later
  * `/*` is often part of a route, such as "/api/*".
  */
-export const codeOf = (draft: Draft, file: string): string =>
+export const codeWithoutComments = (draft: ProjectDraft, file: string): string =>
   draft.read(file).replaceAll(/^\s*(\/\/.*|\/\*[\s\S]*?\*\/)/gm, "");
 
 /** The file that a relative import leads to. */
-export function resolveImport(draft: Draft, importer: string, specifier: string): string | undefined {
+export function resolveImport(draft: ProjectDraft, importer: string, specifier: string): string | undefined {
   if (!specifier.startsWith(".")) return undefined;
   const base = join(dirname(importer), specifier).replace(/\.js$/, "");
   const endings = ["", ".ts", ".tsx", ".js", ".jsx", "/index.ts", "/index.js"];
@@ -22,10 +22,10 @@ export function resolveImport(draft: Draft, importer: string, specifier: string)
 }
 
 /** The names that a module exports. Regular expressions spare us a parser for TypeScript and JSX. */
-function exportsOf(draft: Draft, file: string, seen = new Set<string>()): readonly string[] {
+function exportsOf(draft: ProjectDraft, file: string, seen = new Set<string>()): readonly string[] {
   if (seen.has(file)) return [];
   seen.add(file);
-  const code = codeOf(draft, file);
+  const code = codeWithoutComments(draft, file);
   const all = (pattern: RegExp) => Array.from(code.matchAll(pattern), ([, found = ""]) => found);
   const declared = all(/(?:^|[;}])\s*export\s+(?:(?:class|const|let|var)\s+)?(\w+)/gm);
   const listed = all(/(?:^|[;}])\s*export\s*(?:(?:const|let|var)\s*)?\{([^}]*)(?=\})/gm)
@@ -40,7 +40,7 @@ function exportsOf(draft: Draft, file: string, seen = new Set<string>()): readon
 }
 
 /** Whether a build or an installation would overwrite a change of this file. */
-function isGenerated(draft: Draft, file: string): boolean {
+function isGenerated(draft: ProjectDraft, file: string): boolean {
   const folders = dirname(file).split(/[\\/]/);
   const isOutput = folders.some((folder) => /^(\.\w.*|node_modules|dist|build|out)$/.test(folder));
   return !draft.has(file) || isOutput || draft.isIgnored(file);
@@ -49,7 +49,7 @@ function isGenerated(draft: Draft, file: string): boolean {
 /** The Worker's entry must export `TimberlineNode` and `TimberlineRunner`. */
 export function* entryIssues(
   { file, name, own: { main }, computedPart }: Environment,
-  draft: Draft,
+  draft: ProjectDraft,
 ): Generator<SetupIssue> {
   if (main === undefined) {
     // A named environment inherits `main` from the top level, which is checked separately.
@@ -70,15 +70,15 @@ export function* entryIssues(
   } else if (!exported.includes("default")) {
     yield { file: entry, text: `It must be an ES module with a default export, and this line:\n${line}` };
   } else {
-    const fix = (text: string) => withLines(text, `\n${line}`);
+    const fix = (text: string) => appendLines(text, `\n${line}`);
     yield { file: entry, text: `It does not export ${missing.join(" and ")}. Add:\n${line}`, fix };
   }
 }
 
 /** The classes must come from a module that exists. Only a warning, because a bundler may have an alias. */
-function* sourceIssues(draft: Draft, file: string): Generator<SetupIssue> {
+function* sourceIssues(draft: ProjectDraft, file: string): Generator<SetupIssue> {
   const statements = /\{[^{}]*\bTimberline(?:Node|Runner)\b[^{}]*\}\s*from\s*["'](.+?)["']/g;
-  for (const [, specifier = ""] of codeOf(draft, file).matchAll(statements)) {
+  for (const [, specifier = ""] of codeWithoutComments(draft, file).matchAll(statements)) {
     const isPackage = specifier === "timberline" || draft.read("package.json").includes(`"${specifier}":`);
     const isAlias = /^(@\/|[~#$])/.test(specifier);
     if (isPackage || isAlias || resolveImport(draft, file, specifier) !== undefined) continue;

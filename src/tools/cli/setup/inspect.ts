@@ -6,8 +6,8 @@ import { cfCodeOf, computedIssues, inCfTerms, leftoverIssues } from "./cf/rules.
 import { CF_CONFIG } from "./cf/source.ts";
 import { compatibilityIssues } from "./compatibility.ts";
 import { configFileOf, environmentsOf } from "./config.ts";
-import { Draft, type SetupIssue } from "./draft.ts";
-import { codeOf, entryIssues } from "./entry.ts";
+import { ProjectDraft, type SetupIssue } from "./draft.ts";
+import { codeWithoutComments, entryIssues } from "./entry.ts";
 import type { Environment } from "./environment.ts";
 import { bindingIssues, classIssues } from "./objects.ts";
 import { observabilityIssues } from "./observability.ts";
@@ -15,7 +15,7 @@ import { devCommandOf, packageIssues } from "./package.ts";
 import { secretIssues } from "./secret.ts";
 import { regionIssues, variableIssues } from "./variables.ts";
 
-type Rule = (environment: Environment, draft: Draft, basePath: string) => Iterable<SetupIssue>;
+type Rule = (environment: Environment, draft: ProjectDraft, basePath: string) => Iterable<SetupIssue>;
 
 const rules: readonly Rule[] = [
   compatibilityIssues,
@@ -47,7 +47,7 @@ export interface Inspection {
   readonly hasTimberline: boolean;
   readonly findings: readonly SetupFinding[];
   /** The project with the fixes. */
-  readonly draft: Draft;
+  readonly draft: ProjectDraft;
 }
 
 /**
@@ -56,7 +56,7 @@ export interface Inspection {
  * again to the environments that inherit it. `regions` is the value of `--regions`, if any.
  */
 export function inspectProject(directory: string, basePath: string, regions?: string): Inspection | null {
-  const draft = new Draft(directory);
+  const draft = new ProjectDraft(directory);
   const file = configFileOf(draft);
   if (file === undefined) return null;
   const hasTimberline = /timberline_?(node|runner)/i.test(
@@ -85,10 +85,10 @@ export function inspectProject(directory: string, basePath: string, regions?: st
 }
 
 /** Searches the parent folders for an application whose entry point is inside `directory`. */
-export function applicationAround(directory: string): string | undefined {
+export function findEnclosingApplication(directory: string): string | undefined {
   const inner = resolve(directory);
   for (let folder = dirname(inner); folder !== dirname(folder); folder = dirname(folder)) {
-    const draft = new Draft(folder);
+    const draft = new ProjectDraft(folder);
     const file = configFileOf(draft);
     if (file === undefined) continue;
     try {
@@ -104,7 +104,7 @@ export function applicationAround(directory: string): string | undefined {
 /** The facts about the entry point that `init` needs to explain how to mount the API and start it. */
 export function describeEntry({ draft, file }: Inspection) {
   const entry = environmentsOf(draft, file)[0]?.settings.main ?? "the Worker's entry";
-  const code = codeOf(draft, entry);
+  const code = codeWithoutComments(draft, entry);
   return {
     entry,
     usesHono: /\bnew \w*Hono\b/.test(code),
@@ -114,7 +114,7 @@ export function describeEntry({ draft, file }: Inspection) {
   };
 }
 
-function* issuesOf(chosen: Rule, draft: Draft, file: string, basePath: string): Generator<SetupIssue> {
+function* issuesOf(chosen: Rule, draft: ProjectDraft, file: string, basePath: string): Generator<SetupIssue> {
   let environments: readonly Environment[];
   try {
     environments = environmentsOf(draft, file);

@@ -1,11 +1,11 @@
 /** Checks Timberline's bindings, and the class declarations of its two Durable Objects. */
-import { classOf } from "../../../protocol/transport/classes.ts";
+import { classByBinding } from "../../../protocol/transport/classes.ts";
 import { CF_CONFIG } from "./cf/source.ts";
 import { environmentsOf } from "./config.ts";
-import { type Draft, lacking, type SetupIssue } from "./draft.ts";
+import { missingValueIssue, type ProjectDraft, type SetupIssue } from "./draft.ts";
 import type { Environment, WranglerSettings } from "./environment.ts";
 
-export const classNames: readonly string[] = Object.values(classOf);
+export const classNames: readonly string[] = Object.values(classByBinding);
 
 /** Previews inherit no bindings, so they need their own. */
 export function* bindingIssues({ file, path, own }: Environment): Generator<SetupIssue> {
@@ -20,10 +20,10 @@ function* bindingIssuesIn(
   path: readonly string[],
   settings: WranglerSettings,
 ): Generator<SetupIssue> {
-  for (const [name, className] of Object.entries(classOf)) {
+  for (const [name, className] of Object.entries(classByBinding)) {
     const binding = settings.durable_objects?.bindings?.find((one) => one.name === name);
     if (binding === undefined) {
-      yield lacking(file, `The binding ${name} is missing.`, {
+      yield missingValueIssue(file, `The binding ${name} is missing.`, {
         path: [...path, "durable_objects", "bindings"],
         value: { name, class_name: className },
         isItem: true,
@@ -36,15 +36,19 @@ function* bindingIssuesIn(
     }
   }
   if (settings.version_metadata === undefined) {
-    yield lacking(file, "Without version_metadata, old handlers get new records during a deployment.", {
-      path: [...path, "version_metadata"],
-      value: { binding: "CF_VERSION_METADATA" },
-    });
+    yield missingValueIssue(
+      file,
+      "Without version_metadata, old handlers get new records during a deployment.",
+      {
+        path: [...path, "version_metadata"],
+        value: { binding: "CF_VERSION_METADATA" },
+      },
+    );
   }
 }
 
 /** Both classes must be declared with SQLite storage, in `migrations` or in `exports`. */
-export function* classIssues(environment: Environment, draft: Draft): Generator<SetupIssue> {
+export function* classIssues(environment: Environment, draft: ProjectDraft): Generator<SetupIssue> {
   const { file, path, settings } = environment;
   if (usesExports(settings) && usesMigrations(settings)) {
     yield { file, text: "Durable Objects are declared in both `exports` and `migrations`. Use only one." };
@@ -65,9 +69,12 @@ export function* classIssues(environment: Environment, draft: Draft): Generator<
   if (hasExports && !usesMigrations(settings)) {
     const value = { type: "durable-object", storage: "sqlite" };
     for (const name of missing)
-      yield lacking(file, `The class ${name} is not declared.`, { path: [...path, "exports", name], value });
+      yield missingValueIssue(file, `The class ${name} is not declared.`, {
+        path: [...path, "exports", name],
+        value,
+      });
   } else {
-    yield lacking(file, `No migration creates ${missing.join(" and ")}.`, {
+    yield missingValueIssue(file, `No migration creates ${missing.join(" and ")}.`, {
       path: [...path, "migrations"],
       value: { tag: unusedTag(settings), new_sqlite_classes: missing },
       isItem: true,

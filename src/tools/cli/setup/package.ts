@@ -4,8 +4,8 @@ import { join, posix, resolve } from "node:path";
 import * as z from "zod";
 import { ownDependency } from "../project.ts";
 import { CF_CONFIG } from "./cf/source.ts";
-import { parseDocument, withLines } from "./documents.ts";
-import { type Draft, lacking, type SetupIssue } from "./draft.ts";
+import { appendLines, parseDocument } from "./documents.ts";
+import { missingValueIssue, type ProjectDraft, type SetupIssue } from "./draft.ts";
 
 const FILE = "package.json";
 const VITE_PLUGIN = "@cloudflare/vite-plugin";
@@ -20,15 +20,15 @@ const manifest = z.object({
   devDependencies: strings,
 });
 
-const jsonOf = (draft: Draft, name: string) => parseDocument(name, draft.read(name) || "{}");
+const jsonOf = (draft: ProjectDraft, name: string) => parseDocument(name, draft.read(name) || "{}");
 
-function manifestOf(draft: Draft) {
+function manifestOf(draft: ProjectDraft) {
   const { dependencies, devDependencies, ...rest } = manifest.parse(jsonOf(draft, FILE));
   return { ...rest, ranges: { ...dependencies, ...devDependencies } };
 }
 
 /** Throws if package.json is not understood. */
-export function* packageIssues(draft: Draft): Generator<SetupIssue> {
+export function* packageIssues(draft: ProjectDraft): Generator<SetupIssue> {
   const { name, ranges, sideEffects, overrides } = manifestOf(draft);
   yield* runtimeIssues(draft, ranges);
   // In a workspace, a folder further up may have the dependencies.
@@ -37,7 +37,7 @@ export function* packageIssues(draft: Draft): Generator<SetupIssue> {
   if (sideEffects !== true) yield droppedHandlers(sideEffects);
   if ("@remix-run/dev" in ranges && "wrangler" in ranges && !("wrangler" in overrides)) {
     const what = "Remix asks for Wrangler 3 as a peer, so npm refuses to install it with a newer one.";
-    yield lacking(FILE, what, { path: ["overrides", "wrangler"], value: "$wrangler" });
+    yield missingValueIssue(FILE, what, { path: ["overrides", "wrangler"], value: "$wrangler" });
   }
 }
 
@@ -47,7 +47,10 @@ export function* packageIssues(draft: Draft): Generator<SetupIssue> {
  */
 const oldestVersions = { wrangler: "4.60.0", [VITE_PLUGIN]: "1.21.2" };
 
-function* runtimeIssues(draft: Draft, ranges: Readonly<Record<string, string>>): Generator<SetupIssue> {
+function* runtimeIssues(
+  draft: ProjectDraft,
+  ranges: Readonly<Record<string, string>>,
+): Generator<SetupIssue> {
   for (const [tool, oldest] of Object.entries(oldestVersions)) {
     const version = resolvedVersion(draft, tool) ?? ranges[tool] ?? "";
     if (!isBelow(version, oldest)) continue;
@@ -58,7 +61,7 @@ npm install --save-dev ${tool}@latest`;
 }
 
 /** The version of a package that is installed, or else the one in npm's lock file. */
-function resolvedVersion(draft: Draft, name: string): string | undefined {
+function resolvedVersion(draft: ProjectDraft, name: string): string | undefined {
   const folders = createRequire(resolve(draft.directory, FILE)).resolve.paths(name) ?? [];
   const installed = folders.map((folder) => join(folder, name, FILE)).find((one) => draft.has(one));
   if (installed !== undefined) return String(jsonOf(draft, installed).version);
@@ -73,10 +76,13 @@ function isBelow(range: string, oldest: string): boolean {
   return fixed.localeCompare(bound, "en", { numeric: true }) < 0;
 }
 
-function* dependencyIssues(draft: Draft, declared: string | undefined): Generator<SetupIssue> {
+function* dependencyIssues(draft: ProjectDraft, declared: string | undefined): Generator<SetupIssue> {
   const value = declared ?? ownDependency();
   if (declared === undefined)
-    yield lacking(FILE, "Timberline is not a dependency.", { path: ["dependencies", "timberline"], value });
+    yield missingValueIssue(FILE, "Timberline is not a dependency.", {
+      path: ["dependencies", "timberline"],
+      value,
+    });
   const [, path] = /^file:(.+\.tgz)$/.exec(value) ?? [];
   if (path === undefined) return;
   const tarball = posix.normalize(path);
@@ -88,7 +94,7 @@ function* dependencyIssues(draft: Draft, declared: string | undefined): Generato
     const rule = `!/${tarball}`;
     yield tarball.includes("/")
       ? { file: FILE, isWarning: true, text: `${what} ${repack}` }
-      : { file: ".gitignore", text: `${what} Add:\n${rule}`, fix: (old) => withLines(old, rule) };
+      : { file: ".gitignore", text: `${what} Add:\n${rule}`, fix: (old) => appendLines(old, rule) };
   }
 }
 
@@ -97,14 +103,17 @@ function droppedHandlers(sideEffects: unknown): SetupIssue {
   const what = '"sideEffects" lets the bundler drop a file that only declares handlers.';
   if (sideEffects !== false)
     return { file: FILE, isWarning: true, text: `${what} List those files, or remove it.` };
-  return { ...lacking(FILE, what, { path: ["sideEffects"], value: true }), text: `${what} Set it to true.` };
+  return {
+    ...missingValueIssue(FILE, what, { path: ["sideEffects"], value: true }),
+    text: `${what} Set it to true.`,
+  };
 }
 
 /**
  * The command that runs the Worker in a local workerd. That is not always `npm run dev`: the dev servers of
  * Astro, Next.js and Remix run in Node, and never load the Worker's entry.
  */
-export function devCommandOf(draft: Draft, configFile: string): string {
+export function devCommandOf(draft: ProjectDraft, configFile: string): string {
   const { scripts, ranges } = manifestOf(draft);
   if (configFile === CF_CONFIG) return scripts.dev?.includes("cf dev") ? "npm run dev" : "npx cf dev";
   if (VITE_PLUGIN in ranges) return "dev" in scripts ? "npm run dev" : "npx vite";

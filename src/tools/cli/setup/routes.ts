@@ -2,8 +2,8 @@
  * Works out from its source whether a Worker only serves paths under /api/. A wrong yes would make `init` cut
  * off the application's other routes (see assets.ts), so anything unfamiliar counts as a no.
  */
-import type { Draft } from "./draft.ts";
-import { codeOf, resolveImport } from "./entry.ts";
+import type { ProjectDraft } from "./draft.ts";
+import { codeWithoutComments, resolveImport } from "./entry.ts";
 
 /** Packages that bring no routes of their own. */
 const withoutRoutes = /^(cloudflare:|node:|(hono|@hono\/\w+-validator|zod|drizzle-orm|timberline)($|\/))/;
@@ -37,11 +37,11 @@ const mayRoute = [
 ];
 
 /** Whether the Worker clearly serves only paths under /api/, as Cloudflare's templates do. */
-export function servesOnlyApi(draft: Draft, main: string): boolean {
+export function servesOnlyApi(draft: ProjectDraft, main: string): boolean {
   const files = new Set([main]);
   let hasRoute = false;
   for (const file of files) {
-    const code = codeOf(draft, file);
+    const code = codeWithoutComments(draft, file);
     const has = (form: RegExp) => code.search(form) >= 0;
     const rest = allowed.reduce((text, form) => text.replaceAll(form, " "), code);
     if (mayRoute.some((form) => form.test(rest)) || (has(handlerStart) && !has(handlerEnd))) return false;

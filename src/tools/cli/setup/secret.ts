@@ -5,18 +5,18 @@ import { randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { parseEnv } from "node:util";
-import { asksForToken } from "../../../protocol/auth/asks-for-token.ts";
+import { requiresToken } from "../../../protocol/auth/asks-for-token.ts";
 import { CF_CONFIG } from "./cf/source.ts";
 import { environmentsOf } from "./config.ts";
-import { withLines } from "./documents.ts";
-import { type Draft, lacking, type SetupIssue } from "./draft.ts";
+import { appendLines } from "./documents.ts";
+import { missingValueIssue, type ProjectDraft, type SetupIssue } from "./draft.ts";
 import type { Environment } from "./environment.ts";
-import { excludes } from "./patterns.ts";
+import { ignoresFile } from "./patterns.ts";
 
 const SECRET_NAME = "TIMBERLINE_ADMIN_TOKEN";
 
 /** The files that local secrets are loaded from: one `.dev.vars` file, or else all `.env` files. */
-export function secretFilesOf(environment: Environment, draft: Draft): readonly string[] {
+export function secretFilesOf(environment: Environment, draft: ProjectDraft): readonly string[] {
   const name = environment.file === CF_CONFIG ? "development" : environment.name;
   const suffixes = name === null ? [""] : ["", `.${name}`];
   const devVars = suffixes.map((suffix) => `.dev.vars${suffix}`).findLast((file) => draft.has(file));
@@ -30,13 +30,13 @@ export function isUndeclared({ file, settings }: Environment, name: string): boo
 }
 
 /** Where a new secret goes. A new `.dev.vars` would hide the `.env` files of all environments. */
-function fileForSecret(environment: Environment, draft: Draft): string {
+function fileForSecret(environment: Environment, draft: ProjectDraft): string {
   const last = secretFilesOf(environment, draft).at(-1);
   if (last !== undefined && (last.startsWith(".dev.vars") || draft.isIgnored(last))) return last;
   return usesEnvFiles(environment.file, draft) ? ".env.local" : ".dev.vars";
 }
 
-function usesEnvFiles(config: string, draft: Draft): boolean {
+function usesEnvFiles(config: string, draft: ProjectDraft): boolean {
   // Any word can be a mode of `cf`, and its configuration need not name it.
   const files =
     config === CF_CONFIG
@@ -45,7 +45,7 @@ function usesEnvFiles(config: string, draft: Draft): boolean {
   return files.some((file) => file === ".env" || file.startsWith(".env."));
 }
 
-export function* secretIssues(environment: Environment, draft: Draft): Generator<SetupIssue> {
+export function* secretIssues(environment: Environment, draft: ProjectDraft): Generator<SetupIssue> {
   const { path, settings } = environment;
   const loaded = secretFilesOf(environment, draft)
     .flatMap((file) => Object.entries(parseEnv(draft.read(file))))
@@ -53,14 +53,14 @@ export function* secretIssues(environment: Environment, draft: Draft): Generator
   const vars = Object.assign({}, settings.vars, Object.fromEntries(loaded));
   // A cluster in local mode needs no token, and adding one would turn authorization on.
   if (vars.TIMBERLINE_LOCAL === "on" || draft.read("package.json").includes("TIMBERLINE_LOCAL:on")) return;
-  if (!asksForToken(vars)) yield missingSecret(fileForSecret(environment, draft), draft);
+  if (!requiresToken(vars)) yield missingSecret(fileForSecret(environment, draft), draft);
 
   const holders = secretFilesOf(environment, draft).filter((one) => SECRET_NAME in parseEnv(draft.read(one)));
   for (const file of holders.filter((one) => !draft.isIgnored(one))) {
     const text = `It does not keep the secret in ${file} out of git. Add:\n${file}`;
     yield draft.isTracked(file)
       ? trackedSecrets(file)
-      : { file: ".gitignore", isWarning: true, text, fix: (old) => withLines(old, file) };
+      : { file: ".gitignore", isWarning: true, text, fix: (old) => appendLines(old, file) };
   }
   for (const file of holders) {
     if (draft.linksIntoGit(file))
@@ -73,7 +73,7 @@ export function* secretIssues(environment: Environment, draft: Draft): Generator
   }
   if (holders.length > 0 && settings.secrets && !settings.secrets.required?.includes(SECRET_NAME)) {
     const addition = { path: [...path, "secrets", "required"], value: SECRET_NAME, isItem: true } as const;
-    yield lacking(environment.file, "Wrangler loads only the secrets that are listed.", addition);
+    yield missingValueIssue(environment.file, "Wrangler loads only the secrets that are listed.", addition);
   }
 }
 
@@ -81,19 +81,19 @@ export function* secretIssues(environment: Environment, draft: Draft): Generator
 function* publishedSecret(
   holder: string,
   environments: readonly Environment[],
-  draft: Draft,
+  draft: ProjectDraft,
 ): Generator<SetupIssue> {
   for (const directory of environments.flatMap(({ own }) => own.assets?.directory ?? [])) {
     const asset = relative(resolve(draft.directory, directory), resolve(draft.directory, holder));
     const rule = asset.replaceAll("\\", "/");
     const file = join(directory, ".assetsignore");
-    if (rule.startsWith("../") || excludes(draft.read(file), rule)) continue;
+    if (rule.startsWith("../") || ignoresFile(draft.read(file), rule)) continue;
     const text = `The secret in ${holder} would be published with your assets. Add:\n${rule}`;
-    yield { file, text, fix: (old) => withLines(old, rule) };
+    yield { file, text, fix: (old) => appendLines(old, rule) };
   }
 }
 
-function missingSecret(file: string, draft: Draft): SetupIssue {
+function missingSecret(file: string, draft: ProjectDraft): SetupIssue {
   if (draft.isLink(file)) {
     const text = `It is a symbolic link. If its target is private, add a random ${SECRET_NAME} there.`;
     return { file, isWarning: true, text };
@@ -103,7 +103,7 @@ function missingSecret(file: string, draft: Draft): SetupIssue {
     file,
     isWarning: true,
     text: `It has no ${SECRET_NAME}, which the dashboard and the command line need on this machine.`,
-    fix: (text) => withLines(text, `${SECRET_NAME}=${randomBytes(32).toString("hex")}`),
+    fix: (text) => appendLines(text, `${SECRET_NAME}=${randomBytes(32).toString("hex")}`),
   };
 }
 

@@ -1,18 +1,18 @@
 /** Checks a project's `TIMBERLINE_*` variables with the same functions that the Worker uses to read them. */
 import { parseEnv } from "node:util";
 import { clusterNameFrom } from "../../../protocol/http/cluster-name.ts";
-import { originsOf } from "../../../protocol/http/origins.ts";
-import { configuredShards, jurisdictionOf, regionsOf } from "../../../protocol/platform/placement.ts";
-import { checkVariables, keysUrlOf, loggedShare } from "../../../protocol/platform/variables.ts";
+import { allowedOrigins } from "../../../protocol/http/origins.ts";
+import { configuredRegions, configuredShards, jurisdictionOf } from "../../../protocol/platform/placement.ts";
+import { checkVariables, keysUrlOf, requestLogSampleRate } from "../../../protocol/platform/variables.ts";
 import type { Vars } from "../../../protocol/platform/vars.ts";
 import { isLocalVariable } from "../../local/variables.ts";
 import { describeError } from "../failure.ts";
-import { type Draft, lacking, type SetupIssue } from "./draft.ts";
+import { missingValueIssue, type ProjectDraft, type SetupIssue } from "./draft.ts";
 import type { Environment } from "./environment.ts";
 import { isUndeclared, secretFilesOf } from "./secret.ts";
 
 /** The variables must be known, and have values that the Worker accepts. */
-export function* variableIssues(environment: Environment, draft: Draft): Generator<SetupIssue> {
+export function* variableIssues(environment: Environment, draft: ProjectDraft): Generator<SetupIssue> {
   const { file, settings } = environment;
   const vars: Record<string, string> = {};
   for (const [name, value] of Object.entries(settings.vars ?? {})) {
@@ -33,7 +33,7 @@ export function* variableIssues(environment: Environment, draft: Draft): Generat
   for (const text of wrong) yield { file, text };
   if (wrong.length > 0) return;
   // These are only warnings, because the regions can also be set in code, and the audience in a secret.
-  for (const text of refusals(vars, [regionsOf, keysUrlOf])) yield { file, text, isWarning: true };
+  for (const text of refusals(vars, [configuredRegions, keysUrlOf])) yield { file, text, isWarning: true };
   yield* localIssues(environment, draft, vars);
 }
 
@@ -50,7 +50,7 @@ export function* regionIssues(
   if (present === regions) return;
   if (present === undefined && !hasTimberline) {
     const addition = { path: [...path, "vars", "TIMBERLINE_REGIONS"], value: regions };
-    yield lacking(file, "The regions are not set.", addition);
+    yield missingValueIssue(file, "The regions are not set.", addition);
     return;
   }
   const text = `If the cluster does not exist yet, set TIMBERLINE_REGIONS to "${regions}".
@@ -75,7 +75,11 @@ const undeclaredVariable = (file: string, name: string): SetupIssue => ({
 const forCommandLine = ["TIMBERLINE_URL", "TIMBERLINE_TOKEN"];
 
 /** Checks `.dev.vars` or the `.env` files. Each overrides the configuration and the files before it. */
-function* localIssues(environment: Environment, draft: Draft, configured: Vars): Generator<SetupIssue> {
+function* localIssues(
+  environment: Environment,
+  draft: ProjectDraft,
+  configured: Vars,
+): Generator<SetupIssue> {
   const vars = { ...configured };
   const origins = new Map<string, string>();
   for (const file of secretFilesOf(environment, draft)) {
@@ -99,9 +103,9 @@ const checks: readonly Check[] = [
   checkVariables,
   clusterNameFrom,
   configuredShards,
-  loggedShare,
-  originsOf,
-  (vars) => (vars.TIMBERLINE_REGIONS === undefined ? jurisdictionOf(vars) : regionsOf(vars)),
+  requestLogSampleRate,
+  allowedOrigins,
+  (vars) => (vars.TIMBERLINE_REGIONS === undefined ? jurisdictionOf(vars) : configuredRegions(vars)),
 ];
 
 function* refusals(vars: Vars, all: readonly Check[]): Generator<string> {

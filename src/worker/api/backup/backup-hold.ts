@@ -8,13 +8,13 @@ import { createCommand } from "../../../log/state.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { inEachShard } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
-import { json, route } from "../../http/api-route.ts";
+import { jsonResponseDoc, route } from "../../http/api-route.ts";
 
 const holdInput = z
   .strictObject({
     hold_ms: z.int().min(1).max(HOLD_MS_MAX).describe("When the hold expires, in ms from now."),
   })
-  .meta({ ...z.named("HoldInput"), example: { hold_ms: 15_000 } });
+  .meta({ ...z.openApiName("HoldInput"), example: { hold_ms: 15_000 } });
 
 const heldShard = z.strictObject({
   slot: z.int().min(0).lt(SLOTS).describe("The shard's first slot."),
@@ -25,11 +25,11 @@ const hold = z
   .strictObject({
     shards: z.array(heldShard).max(SHARDS_MAX).describe("The shards, in the order of their slots."),
   })
-  .meta({ ...z.named("Hold"), example: { shards: [{ slot: 0, version: 812 }] } });
+  .meta({ ...z.openApiName("Hold"), example: { shards: [{ slot: 0, version: 812 }] } });
 
 const released = z
   .object({ intact: z.boolean().describe("Whether the hold lasted until now in every shard.") })
-  .meta({ ...z.named("Released"), example: { intact: true } });
+  .meta({ ...z.openApiName("Released"), example: { intact: true } });
 
 /** `POST /v1/cluster/backup/hold`. */
 export const holdOutputs = route({
@@ -41,7 +41,7 @@ export const holdOutputs = route({
   allows: "admin",
   problems: ["overtaken"],
   body: holdInput,
-  responses: { 200: json("Every shard is held. Send this body to release the hold.", hold) },
+  responses: { 200: jsonResponseDoc("Every shard is held. Send this body to release the hold.", hold) },
   async handle({ c, body, context }) {
     const shards = await inEachShard(await context(), async ({ api, scope, shard }) => {
       await api.router.command(scope, shard, createCommand(BACKUPS_LOG));
@@ -62,7 +62,7 @@ export const releaseOutputs = route({
   allows: "admin",
   problems: [],
   body: hold,
-  responses: { 200: json("The hold is over.", released) },
+  responses: { 200: jsonResponseDoc("The hold is over.", released) },
   async handle({ c, body, context }) {
     const lasted = await inEachShard(await context(), async ({ api, scope, shard }) => {
       // A shard that has split off since has a copy of the entry, with the same version.

@@ -1,17 +1,17 @@
 import { type CopyPosition, isCopyStart } from "../../../backup/changes.ts";
-import { encodeSection, type Head, type Section } from "../../../backup/sections.ts";
-import { isWhole, SLOTS, type Slots } from "../../../log/slot.ts";
+import { encodeSection, type HeadSection, type Section } from "../../../backup/sections.ts";
+import { coversAllSlots, SLOTS, type Slots } from "../../../log/slot.ts";
 import type { LogId, Segment } from "../../../log/types.ts";
 import type { BackupQuery, BackupResult } from "../../../protocol/transport/backup.ts";
 import type { QueryAnswer } from "../../../protocol/transport/requests.ts";
 import type { NodeId } from "../../../raft/types.ts";
 import {
-  askShard,
   type Freshness,
-  newest,
+  linearizableRead,
   notOlderThan,
+  queryShard,
   type RequestContext,
-  requestOf,
+  toQueryRequest,
 } from "../../../routing/context.ts";
 
 /** About the size of one section. */
@@ -50,13 +50,13 @@ export class BackupSource {
 
   /** This read is linearizable, so the backup has every write acknowledged before it. */
   firstPart(from: CopyPosition): Promise<ServedPart> {
-    return this.part(from, newest);
+    return this.part(from, linearizableRead);
   }
 
   protected async part(from: CopyPosition, consistency: Freshness): Promise<ServedPart> {
     this.queries += 1;
     const query = { kind: "backup", from, bytesMax: SECTION_BYTES, withMoved: this.withMoved } as const;
-    const part = await askShard(this.context(), query, consistency);
+    const part = await queryShard(this.context(), query, consistency);
     this.endMin = Math.max(this.endMin, part.index);
     return continues(part) || isCopyStart(from) ? part : ((await this.#fromOthers(query, part.node)) ?? part);
   }
@@ -64,7 +64,7 @@ export class BackupSource {
   /** Only the node of the last part has a pin. One answer by another node must not cost the whole scan. */
   async #fromOthers(query: BackupQuery, asked: NodeId): Promise<ServedPart | undefined> {
     const { api, scope, shard } = this.context();
-    const request = requestOf(query, notOlderThan(query.from.index));
+    const request = toQueryRequest(query, notOlderThan(query.from.index));
     const others = api.membership.present(shard).members.filter(({ id }) => id !== asked);
     this.queries += others.length;
     const answers = await Promise.allSettled(
@@ -79,7 +79,7 @@ export class BackupSource {
    */
   async *sections(
     first: ServedPart,
-    head: Pick<Head, "since" | "salvagedFrom">,
+    head: Pick<HeadSection, "since" | "salvagedFrom">,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const { api, shard } = this.context();
     const beganAt = api.world.now();
@@ -101,7 +101,7 @@ export class BackupSource {
   }
 
   protected turnMs(slots: Slots): number {
-    return isWhole(slots) ? Number.POSITIVE_INFINITY : (ROUND_MS * (slots.until - slots.from)) / SLOTS;
+    return coversAllSlots(slots) ? Number.POSITIVE_INFINITY : (ROUND_MS * (slots.until - slots.from)) / SLOTS;
   }
 
   /** The changes come last, because an interrupted download resumes after them. */
@@ -127,7 +127,7 @@ export class BackupSource {
     for (let next = from; next < until; ) {
       this.queries += 1;
       const query = { kind: "archived", log, from: next, until, bytesMax: SECTION_BYTES } as const;
-      const answer = await askShard(this.context(), query, notOlderThan(index));
+      const answer = await queryShard(this.context(), query, notOlderThan(index));
       const { batches } = answer.result;
       if (batches[0]?.start !== next) this.endMin = Math.max(this.endMin, answer.index);
       if (batches.length > 0) yield { kind: "archived", log, batches };

@@ -1,5 +1,5 @@
 import { copyStart } from "../../../backup/changes.ts";
-import { streamOf } from "../../../client/stream-of.ts";
+import { toReadableStream } from "../../../client/stream-of.ts";
 import { BACKUPS_LOG } from "../../../log/limits.ts";
 import { isRefused } from "../../../log/outcome.ts";
 import { createCommand } from "../../../log/state.ts";
@@ -10,16 +10,16 @@ import { invalidParameter } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { toIndex } from "../../../raft/types.ts";
 import type { RequestContext } from "../../../routing/context.ts";
-import { binary, queryWith, route } from "../../http/api-route.ts";
+import { binaryBodyDoc, queryWithTimeout, route } from "../../http/api-route.ts";
 import { scopeOf } from "../../http/request-context.ts";
-import { reachShard } from "../cluster/cluster-status.ts";
+import { contextForShard } from "../cluster/cluster-status.ts";
 import { BackupSource } from "./backup-source.ts";
 import { SalvageSource } from "./salvage-source.ts";
-import { shardWith } from "./survivors.ts";
+import { findShardById } from "./survivors.ts";
 
 const BACKUP_TYPE = "application/vnd.timberline.backup";
 
-const backupQuery = queryWith({
+const backupQuery = queryWithTimeout({
   after: naturalParameter().optional().meta({
     description: "Continues a backup. Pass the index at which its last section of changes ends.",
   }),
@@ -54,7 +54,7 @@ export const backupCluster = route({
     200: {
       description:
         "The backup, or the rest of it. `timberline backup` and `timberline restore` use this format.",
-      content: { [BACKUP_TYPE]: binary() },
+      content: { [BACKUP_TYPE]: binaryBodyDoc() },
     },
   },
   async handle({ c, api, query, grant, context }) {
@@ -63,7 +63,9 @@ export const backupCluster = route({
       query.after === undefined ? copyStart : { index: toIndex(query.after), key: query.key ?? null };
     const isSalvage = query.salvage === "true";
     const ctx = await context();
-    const shard = isSalvage ? await shardWith(ctx, query.shard) : (await reachShard(ctx, query.shard)).shard;
+    const shard = isSalvage
+      ? await findShardById(ctx, query.shard)
+      : (await contextForShard(ctx, query.shard)).shard;
     const inShard = (): RequestContext => ({ api, shard, scope: scopeOf(c, api.world, query.timeout_ms) });
     const source = isSalvage ? new SalvageSource(inShard) : new BackupSource(inShard);
     const first = await source.firstPart(from);
@@ -73,7 +75,7 @@ export const backupCluster = route({
       source instanceof SalvageSource
         ? { since: 0, salvagedFrom: source.from }
         : { since: await firstBackupAt(inShard()) };
-    return c.body(streamOf(source.sections(first, head), 1), 200, {
+    return c.body(toReadableStream(source.sections(first, head), 1), 200, {
       "Content-Type": BACKUP_TYPE,
       "Cache-Control": "no-store",
       "Timberline-Size": String(first.result.storedBytes),

@@ -8,7 +8,7 @@ import type { RestoreCommand } from "../../../log/types.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import { failureRules } from "../../../protocol/transport/failures.ts";
 import { failureProblem } from "../../../routing/attempts.ts";
-import { execute, inEachShard, leftMs, type RequestContext } from "../../../routing/context.ts";
+import { executeCommand, inEachShard, type RequestContext, remainingMs } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
 
 /** Limits on the rounds of a request and the calls of a round, because a Worker may make only 1,000 calls. */
@@ -19,7 +19,10 @@ const RPCS_MAX = 16;
  * Carries out the steps of a restore. Returns how many are done, counted from the start. That is at least
  * one. Some later steps may be done too. Throws the problems of `Router.toLeader`, and those of refusals.
  */
-export async function takeSteps(ctx: RequestContext, steps: readonly RestoreCommand[]): Promise<number> {
+export async function runRestoreSteps(
+  ctx: RequestContext,
+  steps: readonly RestoreCommand[],
+): Promise<number> {
   const hasSeveralShards = (): boolean => (ctx.api.membership.shards(ctx.shard)?.length ?? 1) > 1;
   if (steps.length === 0) return 0;
   if (hasSeveralShards()) return inRounds(ctx, steps);
@@ -40,7 +43,7 @@ export async function takeSteps(ctx: RequestContext, steps: readonly RestoreComm
  * round begins in the second half of the time, unless no step is done.
  */
 async function inRounds(ctx: RequestContext, steps: readonly RestoreCommand[]): Promise<number> {
-  const halfMs = leftMs(ctx) / 2;
+  const halfMs = remainingMs(ctx) / 2;
   let left = steps;
   let tried: RestoreCommand | undefined;
   for (let round = 1; left[0] !== undefined; round += 1) {
@@ -49,7 +52,7 @@ async function inRounds(ctx: RequestContext, steps: readonly RestoreCommand[]): 
     // alias.
     if (alone === 0 || left[0] === tried) {
       try {
-        await execute(ctx, left[0]);
+        await executeCommand(ctx, left[0]);
       } catch (error) {
         const isBusy = error instanceof ProblemError && error.kind === "too-many-requests";
         if (isBusy && left[0] !== steps[0]) break;
@@ -62,7 +65,7 @@ async function inRounds(ctx: RequestContext, steps: readonly RestoreCommand[]): 
       left = [...(await sendToHolders(ctx, left.slice(0, end))), ...left.slice(end)];
     }
     const hasProgressed = left[0] !== steps[0];
-    if (hasProgressed && (round >= ROUNDS_MAX || leftMs(ctx) < halfMs)) break;
+    if (hasProgressed && (round >= ROUNDS_MAX || remainingMs(ctx) < halfMs)) break;
   }
   return left[0] === undefined ? steps.length : steps.indexOf(left[0]);
 }
@@ -128,7 +131,7 @@ async function sendToShard(
 const PAGES_PER_RPC = 8;
 
 /** Restores forgotten names, each in its shard. Throws the problems of `Router.toLeader`. */
-export async function restoreForgotten(ctx: RequestContext, command: RestoreCommand): Promise<void> {
+export async function restoreForgottenNames(ctx: RequestContext, command: RestoreCommand): Promise<void> {
   const commands = [createCommand(FORGOTTEN_LOG), ...Array.from({ length: PAGES_PER_RPC }, () => command)];
   await inEachShard(ctx, async ({ api, scope, shard }) => {
     for (;;) {

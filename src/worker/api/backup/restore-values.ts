@@ -10,9 +10,9 @@ import { decodeText, isUtf8, parseJson } from "../../../protocol/http/parse-json
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 
-export const natural = z.int().min(0);
-export const seq = natural.max(RESTORED_SEQ_MAX).transform(toSeq);
-export const timeSchema = natural.max(EXPIRES_AT_MAX);
+export const naturalSchema = z.int().min(0);
+export const seqSchema = naturalSchema.max(RESTORED_SEQ_MAX).transform(toSeq);
+export const timeSchema = naturalSchema.max(EXPIRES_AT_MAX);
 
 /** Whether bytes are a stored batch of `count` records. */
 export function isBatch(records: Uint8Array, count: number): boolean {
@@ -29,7 +29,7 @@ export function isBatch(records: Uint8Array, count: number): boolean {
 
 /** Whether bytes are a page of forgotten names. Throws the problem `invalid-body` unless they are packed. */
 export function isNamePage(value: Uint8Array): boolean {
-  unpacked(value);
+  unpackBody(value);
   try {
     const names = decodeNames(value);
     return names.length <= BIN_NAMES && names.every(({ end }) => end <= RESTORED_SEQ_MAX);
@@ -65,8 +65,9 @@ function isJson(value: Uint8Array): boolean {
 const MEMBERS_MAX = 100 * RESTORE_STEPS_MAX;
 
 /** Decodes MessagePack. Throws the problem `invalid-body`. */
-export function unpacked(body: Uint8Array): readonly unknown[] {
-  if (membersIn(body) > MEMBERS_MAX) throw new ProblemError("invalid-body", "The body has too many values.");
+export function unpackBody(body: Uint8Array): readonly unknown[] {
+  if (countPackedMembers(body) > MEMBERS_MAX)
+    throw new ProblemError("invalid-body", "The body has too many values.");
   try {
     return unpack(body);
   } catch (cause) {
@@ -99,7 +100,7 @@ const fixedBytes = byFirstByte({
 });
 
 /** How many members all arrays and maps in MessagePack claim to have. Counting them needs no memory. */
-export function membersIn(bytes: Uint8Array): number {
+export function countPackedMembers(bytes: Uint8Array): number {
   let members = 0;
   for (let at = 0; at < bytes.length; ) {
     const first = bytes[at++] ?? 0;

@@ -22,16 +22,16 @@ import { prepare } from "../../../protocol/http/prepare.ts";
 import { isStoredProducerId } from "../../../protocol/http/producer-id.ts";
 import { invalidBody } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import { binary, json, route } from "../../http/api-route.ts";
+import { binaryBodyDoc, jsonResponseDoc, route } from "../../http/api-route.ts";
 import { readBody } from "../../http/body.ts";
 import type { LayerRestore } from "../layer-api.ts";
 import { settingInputs } from "../logs/schemas.ts";
-import { restoreForgotten, takeSteps } from "./restore-steps.ts";
-import { isBatch, isNamePage, natural, seq, timeSchema, unpacked } from "./restore-values.ts";
+import { restoreForgottenNames, runRestoreSteps } from "./restore-steps.ts";
+import { isBatch, isNamePage, naturalSchema, seqSchema, timeSchema, unpackBody } from "./restore-values.ts";
 
 const partlyDone = z
   .object({ done: z.int().describe("How many steps are done, counted from the start. At least 1.") })
-  .meta({ ...z.named("RestoreProgress"), example: { done: 120 } });
+  .meta({ ...z.openApiName("RestoreProgress"), example: { done: 120 } });
 
 /** `POST /v1/cluster/restore`. */
 export const restoreLogs = (layer: LayerRestore) =>
@@ -55,22 +55,22 @@ export const restoreLogs = (layer: LayerRestore) =>
       "trimmed",
       "too-large",
     ],
-    content: { required: true, content: { "application/vnd.timberline.restore": binary() } },
+    content: { required: true, content: { "application/vnd.timberline.restore": binaryBodyDoc() } },
     responses: {
-      200: json(
+      200: jsonResponseDoc(
         "Only some steps are done, so send the rest again. The cluster is busy, or has several shards.",
         partlyDone,
       ),
       204: { description: "All steps are done." },
     },
     async handle({ c, grant, context }) {
-      const given = restoreCommands(await readBody(c.req.raw, RESTORE_BODY_BYTES_MAX));
+      const given = parseRestoreCommands(await readBody(c.req.raw, RESTORE_BODY_BYTES_MAX));
       if (given[0]?.kind === "layer") {
         await layer.restoreShared(await context(), given[0].value);
         return c.body(null, 204);
       }
       if (given[0]?.step.kind === "forgotten") {
-        await restoreForgotten(await context(), given[0]);
+        await restoreForgottenNames(await context(), given[0]);
         return c.body(null, 204);
       }
       const commands: readonly RestoreCommand[] = given.filter((one) => one.kind === "restore");
@@ -78,7 +78,7 @@ export const restoreLogs = (layer: LayerRestore) =>
         if (step.kind === "layer") layer.checkStep(step.value);
         if (step.kind === "finish" && step.state.public) assertAllowed(grant, "read", name);
       }
-      const done = await takeSteps(await context(), commands);
+      const done = await runRestoreSteps(await context(), commands);
       return done === commands.length ? c.body(null, 204) : c.json({ done });
     },
   });
@@ -86,7 +86,7 @@ export const restoreLogs = (layer: LayerRestore) =>
 /** The largest body. It has room for the largest batch. */
 export const RESTORE_BODY_BYTES_MAX = 2 * ENTRY_BYTES_MAX;
 
-const bound = natural.nullable();
+const bound = naturalSchema.nullable();
 const text = z.string().refine((value) => value.isWellFormed(), "must be well-formed Unicode");
 /** An origin names a file, a moment, and maybe a log. */
 const origin = text.min(1).max(LOG_NAME_LENGTH_MAX + TOKEN_LENGTH_MAX);
@@ -94,10 +94,10 @@ const producerId = z.string().refine(isStoredProducerId, "must be the id of a pr
 const producer = z
   .strictObject({
     id: producerId,
-    epoch: natural,
-    seq: natural,
+    epoch: naturalSchema,
+    seq: naturalSchema,
     fingerprint: z.string().regex(FINGERPRINT_PATTERN, "must be the fingerprint of a batch").optional(),
-    nonce: natural.optional(),
+    nonce: naturalSchema.optional(),
   })
   .nullable();
 
@@ -105,29 +105,29 @@ const archive = z.strictObject({ afterBytes: bound, afterAgeMs: bound });
 const retention = z.strictObject({ ageMs: bound, bytes: bound, records: bound });
 
 const settings = mapSettings<object>(({ type, default: unset }) => {
-  const schema = { ...settingInputs, retention, archive, seconds: natural.max(TTL_SECONDS_MAX) }[type];
+  const schema = { ...settingInputs, retention, archive, seconds: naturalSchema.max(TTL_SECONDS_MAX) }[type];
   return (unset === null ? schema.nullable() : schema).exactOptional();
 });
 
 const begin = z.strictObject({
   kind: z.literal("begin"),
-  start: seq,
-  beyond: seq,
+  start: seqSchema,
+  beyond: seqSchema,
   createdAt: timeSchema,
   contentType: z.string().refine(isMediaType, "must be a media type").nullable(),
-  fork: z.strictObject({ sourceName: logName, anchor: seq, subOffset: natural }).nullable(),
+  fork: z.strictObject({ sourceName: logName, anchor: seqSchema, subOffset: naturalSchema }).nullable(),
   archive: archive.optional(),
   epochs: z
-    .array(z.strictObject({ id: timeSchema, start: seq }))
+    .array(z.strictObject({ id: timeSchema, start: seqSchema }))
     .min(1)
     .optional(),
-  trimmedTo: seq.optional(),
+  trimmedTo: seqSchema.optional(),
 });
 
 const batch = z
   .strictObject({
     kind: z.literal("batch"),
-    start: seq,
+    start: seqSchema,
     // The Durable Streams API accepts more records at once than the native API. Each record has at least one
     // byte.
     count: z.int().min(1).max(ENTRY_BYTES_MAX),
@@ -143,7 +143,7 @@ const batch = z
 const consumer = z.strictObject({
   kind: z.literal("consumer"),
   consumer: consumerName,
-  position: seq,
+  position: seqSchema,
 });
 
 /** An upper bound on the encoding overhead of a record without headers. */
@@ -151,7 +151,7 @@ const FRAMING_BYTES = 64;
 
 const snapshot = z.strictObject({
   kind: z.literal("snapshot"),
-  before: seq,
+  before: seqSchema,
   value: z
     .instanceof(Uint8Array)
     .refine(
@@ -162,9 +162,9 @@ const snapshot = z.strictObject({
 
 const finish = z.strictObject({
   kind: z.literal("finish"),
-  tail: seq,
+  tail: seqSchema,
   state: z.strictObject({
-    earliest: seq,
+    earliest: seqSchema,
     closed: z.boolean(),
     closedBy: producer,
     fencingToken: fencingToken.nullable(),
@@ -176,7 +176,7 @@ const finish = z.strictObject({
   deleted: z.boolean(),
 });
 
-const skip = z.strictObject({ kind: z.literal("skip"), to: seq });
+const skip = z.strictObject({ kind: z.literal("skip"), to: seqSchema });
 
 /** A full page of names takes about 5 kB. */
 const NAME_PAGE_BYTES_MAX = 8_192;
@@ -218,8 +218,8 @@ const commands = z
 prepare(commands);
 
 /** Decodes and validates the steps in a MessagePack body. Throws the problem `invalid-body`. */
-export function restoreCommands(body: Uint8Array): z.output<typeof commands> {
-  const parsed = commands.safeParse(unpacked(body), plainMessages);
+export function parseRestoreCommands(body: Uint8Array): z.output<typeof commands> {
+  const parsed = commands.safeParse(unpackBody(body), plainMessages);
   if (!parsed.success) throw invalidBody(parsed.error.issues);
   return parsed.data;
 }

@@ -1,16 +1,16 @@
 import { type CopyPosition, encodeChanges } from "../../../backup/changes.ts";
-import type { Loss, SalvagedFrom, Section } from "../../../backup/sections.ts";
-import { nameOf } from "../../../log/archive.ts";
+import type { SalvagedFrom, SalvageLoss, Section } from "../../../backup/sections.ts";
+import { segmentObjectName } from "../../../log/archive.ts";
 import { firstSlotsOf, type Slots } from "../../../log/slot.ts";
 import type { LogId, Segment } from "../../../log/types.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import type { DoneAnswer } from "../../../protocol/transport/answers.ts";
 import type { SalvageRequest, SalvageSummary } from "../../../protocol/transport/backup.ts";
-import { votersIn } from "../../../raft/configuration.ts";
+import { votersWithRegions } from "../../../raft/configuration.ts";
 import { type NodeId, toIndex } from "../../../raft/types.ts";
-import { type Freshness, newest } from "../../../routing/context.ts";
+import { type Freshness, linearizableRead } from "../../../routing/context.ts";
 import { BackupSource, SECTION_BYTES, type ServedPart } from "./backup-source.ts";
-import { endOfSlots, possibleSplits, type Survivors, survivorsOf } from "./survivors.ts";
+import { endOfSlots, findSurvivors, possibleSplits, type Survivors } from "./survivors.ts";
 
 /**
  * Reads one shard for a salvage (decision 16). If the shard has a leader, this is an ordinary backup.
@@ -43,7 +43,7 @@ export class SalvageSource extends BackupSource {
       if (!(error instanceof ProblemError) || !["no-leader", "unreadable"].includes(error.kind)) throw error;
     }
     this.#isLed = false;
-    this.#survivors = await survivorsOf(this.context);
+    this.#survivors = await findSurvivors(this.context);
     return super.firstPart(from);
   }
 
@@ -100,14 +100,14 @@ export class SalvageSource extends BackupSource {
     let offset = 0;
     let isWhole = true;
     for (const block of segment.blocks) {
-      const name = nameOf(log, segment);
+      const name = segmentObjectName(log, segment);
       const { batches } = await this.#ask(node, { kind: "salvage-block", name, offset, block });
       if (batches === null) isWhole = false;
       else yield { kind: "archived", log, batches };
       offset += block.length;
     }
     // This read raises `endMin` past any such trim.
-    if (!isWhole && this.#isLed) await this.part(result.changes.to, newest);
+    if (!isWhole && this.#isLed) await this.part(result.changes.to, linearizableRead);
   }
 
   protected override async *ending(part: ServedPart, isCurrent: boolean): AsyncGenerator<Section, void> {
@@ -115,7 +115,12 @@ export class SalvageSource extends BackupSource {
     const summary = this.#survivor && (await this.#ask(part.node, { kind: "salvage-summary" }));
     const splits = summary?.splits ?? [];
     const until = await (this.#isLed ? this.#endWithLeader(part) : this.#endWithoutLeader(splits));
-    const loss = (cause: Loss["cause"], at: number): Loss => ({ kind: "loss", cause, at, keys: null });
+    const loss = (cause: SalvageLoss["cause"], at: number): SalvageLoss => ({
+      kind: "loss",
+      cause,
+      at,
+      keys: null,
+    });
     yield* summary?.losses ?? [];
     if (this.#isLed && until > slots.until) yield loss("lost-split", slots.until);
     for (const { at, isSplit } of splits)
@@ -141,7 +146,8 @@ export class SalvageSource extends BackupSource {
 
   #endWithoutLeader(known: NonNullable<SalvageSummary["splits"]>): Promise<number> {
     const ctx = this.context();
-    const voters = this.#survivor === null ? ctx.shard.members : votersIn(this.#survivor.configuration);
+    const voters =
+      this.#survivor === null ? ctx.shard.members : votersWithRegions(this.#survivor.configuration);
     const possible = possibleSplits(voters.map(({ region }) => region));
     const splits = new Map([...possible, ...known].map((split) => [split.at, split]));
     return endOfSlots(ctx, this.#firstSlots, [...splits.values()]);

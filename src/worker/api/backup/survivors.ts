@@ -6,25 +6,25 @@ import type { SalvageSummary } from "../../../protocol/transport/backup.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import type { NodeId } from "../../../raft/types.ts";
 import { failureProblem } from "../../../routing/attempts.ts";
-import { leftMs, type RequestContext } from "../../../routing/context.ts";
-import { type Shard, splitOff } from "../../../routing/shard.ts";
+import { type RequestContext, remainingMs } from "../../../routing/context.ts";
+import { type Shard, shardFromSplit } from "../../../routing/shard.ts";
 import type { ShardStatus } from "../../../routing/shard-status.ts";
-import { countShards, shardsKnown } from "../cluster/cluster-status.ts";
+import { learnShardCount, shardsKnown } from "../cluster/cluster-status.ts";
 
 /**
  * Finds a shard without asking the one that it was split from, which may be lost. The previous shard's `end`
  * section has named it, so its objects already exist, and their location hints don't matter.
  */
-export async function shardWith(ctx: RequestContext, id: string): Promise<Shard> {
+export async function findShardById(ctx: RequestContext, id: string): Promise<Shard> {
   const { api, shard } = ctx;
-  await countShards(ctx);
+  await learnShardCount(ctx);
   const slot = firstSlotOf(`~${id}`);
   const known = shardsKnown(ctx).find(({ name }) => firstSlotOf(name) === slot);
-  return known ?? splitOff(api.membership.exact(shard), { at: slot, regions: shard.regions });
+  return known ?? shardFromSplit(api.membership.exact(shard), { at: slot, regions: shard.regions });
 }
 
 const shardStatusOf = (ctx: RequestContext): Promise<ShardStatus> =>
-  ctx.api.router.status(ctx.scope, ctx.shard, leftMs(ctx));
+  ctx.api.router.status(ctx.scope, ctx.shard, remainingMs(ctx));
 
 /** A node of a new shard has a log of its own only once it is initialized. Damage may hide its end. */
 const hasLog = ({ phase, lastIndex, damage }: Status): boolean =>
@@ -41,7 +41,7 @@ export interface Survivors {
  * problem `no-leader` if no reachable node has a log but some node is unreachable, because that node may
  * still have one.
  */
-export async function survivorsOf(context: () => RequestContext): Promise<Survivors> {
+export async function findSurvivors(context: () => RequestContext): Promise<Survivors> {
   const { statuses, found } = await shardStatusOf(context());
   const { api, scope, shard } = context();
   const summaryOf = async (status: Status) => ({
@@ -87,7 +87,7 @@ export async function endOfSlots(
   const later = splits.filter((split) => split.at > from);
   const released = Math.min(until, ...later.filter(({ isReleased }) => isReleased).map((split) => split.at));
   const slotTaken = async (split: Candidate): Promise<number> => {
-    const shard = splitOff(ctx.shard, split);
+    const shard = shardFromSplit(ctx.shard, split);
     const { statuses, found } = await shardStatusOf({ ...ctx, shard });
     if ([...found.values()].every((one) => one === "unreachable"))
       throw failureProblem("not-leader", shard.name);

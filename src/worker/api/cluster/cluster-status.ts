@@ -6,10 +6,10 @@ import { ProblemError } from "../../../protocol/http/problem.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import { isMember } from "../../../raft/configuration.ts";
-import { askShard, leftMs, newest, type RequestContext } from "../../../routing/context.ts";
+import { linearizableRead, queryShard, type RequestContext, remainingMs } from "../../../routing/context.ts";
 import { hedgeMsOf } from "../../../routing/hedging.ts";
-import { type Shard, shardsOf } from "../../../routing/shard.ts";
-import { membersFound, type ShardStatus } from "../../../routing/shard-status.ts";
+import { initialShards, type Shard } from "../../../routing/shard.ts";
+import { reportedMembers, type ShardStatus } from "../../../routing/shard-status.ts";
 
 /** A shard, and what its nodes report. */
 export interface ShardReport {
@@ -25,7 +25,7 @@ const ANSWER_MS = 1_000;
 const WAKE_MS = 2_000;
 
 /** Shortens the wait for a minority of slow nodes. Operators need the status most while a region hangs. */
-export function withGrace(ctx: RequestContext): RequestContext {
+export function withSlowNodeGrace(ctx: RequestContext): RequestContext {
   return { ...ctx, scope: { ...ctx.scope, graceMs: 1.5 * hedgeMsOf(ctx.scope.env) } };
 }
 
@@ -52,11 +52,15 @@ function askMembers(
  */
 export async function statusOfShard(ctx: RequestContext, heard?: () => void): Promise<ShardStatus> {
   const { api, shard } = ctx;
-  let status = await askMembers(ctx, leftMs(ctx), heard);
+  let status = await askMembers(ctx, remainingMs(ctx), heard);
   // A shard is known a moment before its nodes are initialized. That moment must not look like an outage.
-  for (let asks = 0; asks < retry.asksMax && hasUninitialized(status) && leftMs(ctx) > ANSWER_MS; asks += 1) {
+  for (
+    let asks = 0;
+    asks < retry.asksMax && hasUninitialized(status) && remainingMs(ctx) > ANSWER_MS;
+    asks += 1
+  ) {
     await api.world.sleep(retry.pauseMs);
-    status = await askMembers(ctx, leftMs(ctx), heard);
+    status = await askMembers(ctx, remainingMs(ctx), heard);
   }
   if (isSleepInDoubt(status)) return withConfirmedLeader(ctx, status);
   const sleeper = toWake(status, shard);
@@ -87,7 +91,7 @@ function isSleepInDoubt({ leader, found }: ShardStatus): boolean {
  * has none. The others are woken too in that case, so that they elect one if they can.
  */
 async function withConfirmedLeader(ctx: RequestContext, status: ShardStatus): Promise<ShardStatus> {
-  const members = membersFound(status, ctx.shard);
+  const members = reportedMembers(status, ctx.shard);
   const leader = members.find(({ id }) => id === status.leader?.identity.id);
   if (leader === undefined || (await wake(ctx, leader, WAKE_MS))) return status;
   await Promise.all(members.filter((member) => member !== leader).map((member) => wake(ctx, member)));
@@ -101,7 +105,7 @@ async function withConfirmedLeader(ctx: RequestContext, status: ShardStatus): Pr
  */
 function toWake(status: ShardStatus, shard: Shard): NodeAddress | undefined {
   const { leader, statuses, found } = status;
-  const members = membersFound(status, shard);
+  const members = reportedMembers(status, shard);
   const sleepers = members.filter(({ id }) =>
     statuses.some(({ identity, asleep }) => asleep && identity.id === id),
   );
@@ -147,7 +151,7 @@ export async function statusOfCluster(
     return report;
   };
   const all = () => [once(ctx.shard), ...shardsKnown(ctx).slice(1).map(once)] as const;
-  if (ctx.shard.shards > 1) await countShards(ctx);
+  if (ctx.shard.shards > 1) await learnShardCount(ctx);
   for (;;) {
     const names = String(shardsKnown(ctx).map(({ name }) => name));
     const reports = await Promise.all(all());
@@ -161,9 +165,9 @@ export async function statusOfCluster(
  * the chain of splits, so one node of each shard in that chain must answer. A configured shard is found
  * directly. Throws the problems `not-found` and `no-leader`.
  */
-export async function reachShard(ctx: RequestContext, id: string): Promise<RequestContext> {
+export async function contextForShard(ctx: RequestContext, id: string): Promise<RequestContext> {
   if (id === "0") return ctx;
-  await countShards(ctx);
+  await learnShardCount(ctx);
   const slot = firstSlotOf(`~${id}`);
   // If the shard exists, its chain of splits passes through the nearest known shard before its slots.
   const nearest = () => shardsKnown(ctx).findLast(({ name }) => firstSlotOf(name) <= slot) ?? ctx.shard;
@@ -173,7 +177,7 @@ export async function reachShard(ctx: RequestContext, id: string): Promise<Reque
     const isNearer = (): boolean => nearest().name !== shard.name;
     await askUntil({ ...ctx, shard }, isNearer);
     // The nodes that answered may lag. Only a leader can tell that there is no such shard.
-    if (!isNearer()) await askShard({ ...ctx, shard }, { kind: "ends", names: [] }, newest);
+    if (!isNearer()) await queryShard({ ...ctx, shard }, { kind: "ends", names: [] }, linearizableRead);
     if (!isNearer()) break;
   }
   const ids = shardsKnown(ctx).map(({ name }) => shardIdOf(name));
@@ -186,13 +190,13 @@ export async function reachShard(ctx: RequestContext, id: string): Promise<Reque
  * wrong, so it is not cached.
  */
 export const shardsKnown = ({ api, shard }: RequestContext): readonly Shard[] =>
-  api.membership.shards(shard) ?? shardsOf(shard);
+  api.membership.shards(shard) ?? initialShards(shard);
 
 /**
  * Learns how many shards the cluster was created with, from the first node that answers. Uses at most half of
  * the remaining time.
  */
-export async function countShards(ctx: RequestContext): Promise<void> {
+export async function learnShardCount(ctx: RequestContext): Promise<void> {
   if (ctx.api.membership.shards(ctx.shard) === null) await askUntil(ctx, () => true);
 }
 
@@ -202,6 +206,6 @@ export async function countShards(ctx: RequestContext): Promise<void> {
  */
 function askUntil(ctx: RequestContext, isEnough: () => boolean): Promise<unknown> {
   return new Promise((resolve, reject) => {
-    askMembers(ctx, leftMs(ctx) / 2, () => isEnough() && resolve(null)).then(resolve, reject);
+    askMembers(ctx, remainingMs(ctx) / 2, () => isEnough() && resolve(null)).then(resolve, reject);
   });
 }

@@ -3,8 +3,8 @@
 import { shardQuery } from "../../../protocol/http/parameters.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { ComparisonStatus } from "../../../protocol/transport/status.ts";
-import { json, queryWith, route } from "../../http/api-route.ts";
-import { reachShard } from "./cluster-status.ts";
+import { jsonResponseDoc, queryWithTimeout, route } from "../../http/api-route.ts";
+import { contextForShard } from "./cluster-status.ts";
 
 export const comparisonOutput = z
   .object({
@@ -20,9 +20,9 @@ export const comparisonOutput = z
       .nullable()
       .describe("The last pass that has ended, if any."),
   })
-  .meta(z.named("Comparison"));
+  .meta(z.openApiName("Comparison"));
 
-export function comparisonOf(status: ComparisonStatus): z.infer<typeof comparisonOutput> {
+export function toComparisonOutput(status: ComparisonStatus): z.infer<typeof comparisonOutput> {
   const { pass, isFast: fast, bytes, last } = status;
   const ended = last && { pass: last.pass, ended_at: last.endedAt, missed: [...last.missed] };
   return { pass, fast, done_bytes: bytes, last: ended };
@@ -30,7 +30,7 @@ export function comparisonOf(status: ComparisonStatus): z.infer<typeof compariso
 
 const begunOutput = z
   .object({ pass: z.int().nullable().describe("The number of the pass, or null if there is only one node.") })
-  .meta({ ...z.named("ComparisonBegun"), example: { pass: 2 } });
+  .meta({ ...z.openApiName("ComparisonBegun"), example: { pass: 2 } });
 
 /** `POST /v1/cluster/comparisons`. */
 export const compareReplicas = route({
@@ -40,10 +40,10 @@ export const compareReplicas = route({
     "progress as `comparison`, and a difference as the verdict `replicas-differ`.",
   allows: "admin",
   problems: ["not-found", "unavailable"],
-  query: queryWith(shardQuery),
-  responses: { 202: json("The pass has begun.", begunOutput) },
+  query: queryWithTimeout(shardQuery),
+  responses: { 202: jsonResponseDoc("The pass has begun.", begunOutput) },
   handle: async ({ c, query, context }) => {
-    const { api, scope, shard } = await reachShard(await context(), query.shard);
+    const { api, scope, shard } = await contextForShard(await context(), query.shard);
     const { pass } = await api.router.toLeader(scope, shard, { kind: "compare" });
     return c.json({ pass }, 202);
   },

@@ -46,13 +46,13 @@ export const configurationOutput = z
       .optional()
       .describe("The maximum number of recent automatic replacement of a member, if there has been one."),
   })
-  .meta({ ...z.named("Configuration"), example: configurationExample });
+  .meta({ ...z.openApiName("Configuration"), example: configurationExample });
 
 type ConfigurationOutput = z.infer<typeof configurationOutput>;
 
 type Indexed = Pick<Identity, "configuration" | "configurationIndex">;
 
-export function configurationOf(indexed: Indexed): ConfigurationOutput {
+export function toConfigurationOutput(indexed: Indexed): ConfigurationOutput {
   const { configuration, configurationIndex: index } = indexed;
   const { voters, outgoing, learners, leaving } = configuration;
   return {

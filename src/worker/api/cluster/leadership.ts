@@ -3,20 +3,20 @@
 import { ELECTION_TIMEOUT_MS } from "../../../isolate/time.ts";
 import { nodeId, shardQuery, TIMEOUT_MS } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
-import { validated } from "../../../protocol/http/validation.ts";
+import { parseRequestPart } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { isLocal } from "../../../protocol/platform/vars.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import type { NodeId, Term } from "../../../raft/types.ts";
-import { askShard, leftMs, newest, type RequestContext } from "../../../routing/context.ts";
+import { linearizableRead, queryShard, type RequestContext, remainingMs } from "../../../routing/context.ts";
 import { nodeNotFound } from "../../../routing/refusal.ts";
-import { fetchNodeStatus, membersFound } from "../../../routing/shard-status.ts";
+import { fetchNodeStatus, reportedMembers } from "../../../routing/shard-status.ts";
 import { authorize } from "../../auth/auth.ts";
 import type { Route } from "../../http/api-app.ts";
-import { json, queryWith, route } from "../../http/api-route.ts";
-import { queryOf } from "../../http/query-and-headers.ts";
-import { contextOf } from "../../http/request-context.ts";
-import { reachShard, statusOfShard } from "./cluster-status.ts";
+import { jsonResponseDoc, queryWithTimeout, route } from "../../http/api-route.ts";
+import { parseQuery } from "../../http/query-and-headers.ts";
+import { createRequestContext } from "../../http/request-context.ts";
+import { contextForShard, statusOfShard } from "./cluster-status.ts";
 
 /** The pause between two checks for the new leader, in ms. */
 const POLL_MS = 50;
@@ -25,14 +25,14 @@ const ASKS_MAX = 3;
 
 const leaderInput = z
   .strictObject({ node: z.int().min(1).describe("The number of the member that becomes the leader.") })
-  .meta({ ...z.named("LeaderInput"), example: { node: 2 } });
+  .meta({ ...z.openApiName("LeaderInput"), example: { node: 2 } });
 
 export const leaderOutput = z
   .object({
     leader: z.int().describe("The member that leads."),
     term: z.int().describe("Its term."),
   })
-  .meta({ ...z.named("Leader"), example: { leader: 2, term: 2 } });
+  .meta({ ...z.openApiName("Leader"), example: { leader: 2, term: 2 } });
 
 /** `POST /v1/cluster/leader`: hands leadership to a member (thesis §3.10). */
 export const transferLeadership = route({
@@ -42,11 +42,11 @@ export const transferLeadership = route({
     "starts an election.",
   allows: "admin",
   problems: ["not-found", "unavailable"],
-  query: queryWith(shardQuery),
+  query: queryWithTimeout(shardQuery),
   body: leaderInput,
-  responses: { 200: json("It leads.", leaderOutput) },
+  responses: { 200: jsonResponseDoc("It leads.", leaderOutput) },
   handle: async ({ c, query, body, context }) =>
-    c.json(await transfer(await reachShard(await context(), query.shard), body.node)),
+    c.json(await transfer(await contextForShard(await context(), query.shard), body.node)),
 });
 
 /**
@@ -99,14 +99,14 @@ export const abortNode: Route = (routes, api, { method, path }) => {
   routes.on(method, path, async (c) => {
     if (!isLocal(c.env)) throw new ProblemError("route-not-found", ONLY_LOCAL);
     await authorize(c, "admin", "");
-    const { id } = validated(params, "path", c.req.param());
-    const { shard, erase } = validated(query, "query", queryOf(c));
-    const ctx = await reachShard(await contextOf(c, api, TIMEOUT_MS), shard);
+    const { id } = parseRequestPart(params, "path", c.req.param());
+    const { shard, erase } = parseRequestPart(query, "query", parseQuery(c));
+    const ctx = await contextForShard(await createRequestContext(c, api, TIMEOUT_MS), shard);
     if (id === "leader") await keepAwake(ctx);
     const status = await statusOfShard(ctx);
     const node = id === "leader" ? status.leader?.identity.id : id;
     if (node === undefined) throw new ProblemError("no-leader", "There is no leader now.");
-    const member = membersFound(status, ctx.shard).find((candidate) => candidate.id === node);
+    const member = reportedMembers(status, ctx.shard).find((candidate) => candidate.id === node);
     if (member === undefined) throw nodeNotFound(ctx.shard.name, node);
     const { nodes } = ctx.scope;
     const kind = erase === undefined ? "restart" : "erase";
@@ -135,12 +135,12 @@ export const abortNode: Route = (routes, api, { method, path }) => {
  */
 async function keepAwake(ctx: RequestContext): Promise<void> {
   const query = { kind: "names", prefix: "", after: null, limit: 1 } as const;
-  for (let asked = 0; asked < 2; asked += 1) await askShard(ctx, query, newest);
+  for (let asked = 0; asked < 2; asked += 1) await queryShard(ctx, query, linearizableRead);
 }
 
 /** The leader of a later term. Throws the problem `no-leader` if there is none in time. */
 async function successor(ctx: RequestContext, term: Term): Promise<Status> {
-  while (leftMs(ctx) > 0) {
+  while (remainingMs(ctx) > 0) {
     const { leader } = await statusOfShard(ctx);
     if (leader !== null && leader.currentTerm > term) return leader;
     await ctx.api.world.sleep(POLL_MS);

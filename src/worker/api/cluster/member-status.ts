@@ -9,12 +9,12 @@ import {
   type Status,
 } from "../../../protocol/transport/status.ts";
 import { suffrageOf } from "../../../raft/configuration.ts";
-import { membersFound, type ShardStatus } from "../../../routing/shard-status.ts";
+import { reportedMembers, type ShardStatus } from "../../../routing/shard-status.ts";
 import type { ShardReport } from "./cluster-status.ts";
 
 /** The state of each member. */
 export const memberStates = ({ shard, status }: ShardReport): MemberOutput[] =>
-  membersFound(status, shard).map((member) => memberOf(member, status));
+  reportedMembers(status, shard).map((member) => memberOf(member, status));
 
 function memberOf(
   { id, region }: NodeAddress,
@@ -276,7 +276,7 @@ export const memberOutput = z
     ...factSchemas,
   })
   .meta({
-    ...z.named("Member"),
+    ...z.openApiName("Member"),
     description:
       "The state of a member, as reported by itself and by the leader. Unknown fields are omitted.",
   });

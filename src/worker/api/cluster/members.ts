@@ -10,13 +10,13 @@ import type { MembersAnswer, MembersRefused, NodeAddress } from "../../../protoc
 import { type Configuration, isMember } from "../../../raft/configuration.ts";
 import type { ConfigurationChange } from "../../../raft/membership.ts";
 import { type NodeId, toIndex } from "../../../raft/types.ts";
-import { leaveRedirectors, reachingAll, startPrepared } from "../../../routing/bootstrap.ts";
-import { leftMs, type RequestContext } from "../../../routing/context.ts";
+import { leaveRedirectors, requireAllNodes, startPrepared } from "../../../routing/bootstrap.ts";
+import { type RequestContext, remainingMs } from "../../../routing/context.ts";
 import { nodeNotFound } from "../../../routing/refusal.ts";
-import { inIdentity, recordAddressOf, type Shard } from "../../../routing/shard.ts";
-import { json, queryWith, route } from "../../http/api-route.ts";
-import { reachShard } from "./cluster-status.ts";
-import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
+import { bootstrapRecordAddress, identityShardsField, type Shard } from "../../../routing/shard.ts";
+import { jsonResponseDoc, queryWithTimeout, route } from "../../http/api-route.ts";
+import { contextForShard } from "./cluster-status.ts";
+import { configurationExample, configurationOutput, toConfigurationOutput } from "./configuration-output.ts";
 
 const locationInput = z.strictObject({ region: z.enum(regions) });
 
@@ -38,7 +38,7 @@ const membersInput = z
       ),
   })
   .refine(({ add, remove }) => add.length + remove.length > 0, "must name nodes to add or to remove")
-  .meta({ ...z.named("MembersInput"), example: { add: [{ region: "eeur" }], remove: [1] } });
+  .meta({ ...z.openApiName("MembersInput"), example: { add: [{ region: "eeur" }], remove: [1] } });
 
 export const membersOutput = z
   .object({
@@ -46,7 +46,7 @@ export const membersOutput = z
     added: z.array(z.int()).describe("The numbers of the new nodes, in the order of the request."),
   })
   .meta({
-    ...z.named("Members"),
+    ...z.openApiName("Members"),
     example: {
       configuration: { ...configurationExample, index: 12, state: "learning", learners: [4], leaving: [1] },
       added: [4],
@@ -63,8 +63,8 @@ const problems = [
   "unavailable",
 ] as const;
 const responses = {
-  200: json("The change is complete.", membersOutput),
-  202: json(
+  200: jsonResponseDoc("The change is complete.", membersOutput),
+  202: jsonResponseDoc(
     "The first step is committed. The rest follow automatically, and the cluster's status shows the " +
       "progress.",
     membersOutput,
@@ -79,10 +79,11 @@ export const changeMembers = route({
     "voters in one step. To cancel a change that is stuck, remove its new nodes.",
   allows: "admin",
   problems,
-  query: queryWith(shardQuery),
+  query: queryWithTimeout(shardQuery),
   body: membersInput,
   responses,
-  handle: async ({ query, body, context }) => change(await reachShard(await context(), query.shard), body),
+  handle: async ({ query, body, context }) =>
+    change(await contextForShard(await context(), query.shard), body),
 });
 
 /** The pause between two attempts to change the members, in ms. */
@@ -97,11 +98,11 @@ async function change(ctx: RequestContext, asked: AskedChange): Promise<Response
   for (;;) {
     const { answer, added } = await attempt(ctx, asked);
     if (answer.kind === "members") {
-      const configuration = configurationOf(answer);
+      const configuration = toConfigurationOutput(answer);
       const output: z.infer<typeof membersOutput> = { configuration, added };
       return Response.json(output, { status: configuration.state === "stable" ? 200 : 202 });
     }
-    if (leftMs(ctx) <= RETRY_MS || !isTemporary(answer, asked))
+    if (remainingMs(ctx) <= RETRY_MS || !isTemporary(answer, asked))
       throw refusalProblem(ctx.shard, asked, answer);
     await ctx.api.world.sleep(RETRY_MS);
   }
@@ -130,12 +131,20 @@ async function attempt(
   const incomplete =
     "Not all new nodes could be reached. No member was changed: send the same request again.";
   const exact = api.membership.exact(shard);
-  const add = await reachingAll(leftMs(ctx), setUpEach({ ...ctx, shard: exact }, before, asked), incomplete);
+  const add = await requireAllNodes(
+    remainingMs(ctx),
+    setUpEach({ ...ctx, shard: exact }, before, asked),
+    incomplete,
+  );
   // Suppose that a shard with one voter grows, and then that voter's region is lost. A new isolate can only
   // find the new members through the bootstrap record. So in this case the record must be stored first.
   if (before.configuration.voters.length === 1 && add.length > 0) {
     const record = { shards: exact.shards, lastId: Math.max(...add.map(({ id }) => id)) };
-    await reachingAll(leftMs(ctx), scope.nodes.bootstrapRecord(recordAddressOf(exact), record), incomplete);
+    await requireAllNodes(
+      remainingMs(ctx),
+      scope.nodes.bootstrapRecord(bootstrapRecordAddress(exact), record),
+      incomplete,
+    );
   }
   await leaveRedirectors(scope.nodes, exact, before, add);
   const answer = await send({ add, remove: asked.remove, expectedIndex: before.configurationIndex });
@@ -165,7 +174,14 @@ async function setUpEach(
   const added: NodeAddress[] = [];
   let id = configuration.nextId;
   for (const { region } of add) {
-    const base = { shard, ...inIdentity(shards), region, regions, configuration, configurationIndex };
+    const base = {
+      shard,
+      ...identityShardsField(shards),
+      region,
+      regions,
+      configuration,
+      configurationIndex,
+    };
     while (!(await nodes.prepare({ shard, id, region }, { ...base, id }))) id++;
     await startPrepared(nodes, { shard, id, region });
     added.push({ shard, id, region });
@@ -175,7 +191,7 @@ async function setUpEach(
 }
 
 function refusalProblem(shard: Shard, asked: AskedChange, refused: MembersRefused): ProblemError {
-  const configuration = configurationOf(refused);
+  const configuration = toConfigurationOutput(refused);
   switch (refused.reason) {
     case "not-ready":
       return new ProblemError("unavailable", "The leader has only just begun its term, or woken up.");

@@ -1,15 +1,15 @@
 import { clusterName } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import { reachingAll } from "../../../routing/bootstrap.ts";
-import { leftMs } from "../../../routing/context.ts";
+import { requireAllNodes } from "../../../routing/bootstrap.ts";
+import { remainingMs } from "../../../routing/context.ts";
 import * as purging from "../../../routing/purge.ts";
-import { shardOf } from "../../../routing/shard.ts";
-import { json, route } from "../../http/api-route.ts";
+import { shardInRegions } from "../../../routing/shard.ts";
+import { jsonResponseDoc, route } from "../../http/api-route.ts";
 
 const purgeInput = z
   .strictObject({ name: clusterName })
-  .meta({ ...z.named("PurgeInput"), example: { name: "before-the-restore" } });
+  .meta({ ...z.openApiName("PurgeInput"), example: { name: "before-the-restore" } });
 
 export const purgeOutput = z
   .object({
@@ -18,7 +18,7 @@ export const purgeOutput = z
     segments: z.int().describe("How many objects were deleted from the archive."),
   })
   .meta({
-    ...z.named("Purged"),
+    ...z.openApiName("Purged"),
     description: "What this request has erased.",
     example: { shards: ["0", "8"], nodes: 6, segments: 120 },
   });
@@ -33,7 +33,7 @@ export const purgeCluster = route({
   allows: "admin",
   problems: ["conflict", "cluster-incomplete"],
   body: purgeInput,
-  responses: { 200: json("The cluster is completely erased.", purgeOutput) },
+  responses: { 200: jsonResponseDoc("The cluster is completely erased.", purgeOutput) },
   async handle({ c, body: { name }, context }) {
     const ctx = await context();
     if (name === ctx.shard.name)
@@ -41,9 +41,9 @@ export const purgeCluster = route({
         "conflict",
         `${name} is the cluster that this Worker serves. Change TIMBERLINE_CLUSTER and deploy first.`,
       );
-    const purged = purging.eraseCluster(ctx.scope, shardOf(name, ctx.shard.regions));
+    const purged = purging.eraseCluster(ctx.scope, shardInRegions(name, ctx.shard.regions));
     return c.json(
-      await reachingAll(leftMs(ctx), purged, `Not all of ${name} is erased yet. Purge it again.`),
+      await requireAllNodes(remainingMs(ctx), purged, `Not all of ${name} is erased yet. Purge it again.`),
     );
   },
 });

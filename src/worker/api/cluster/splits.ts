@@ -6,12 +6,12 @@ import type { SplitRefusal, SplitRequest } from "../../../protocol/transport/req
 import { isMember } from "../../../raft/configuration.ts";
 import type { RequestContext } from "../../../routing/context.ts";
 import type { ShardStatus } from "../../../routing/shard-status.ts";
-import { json, route } from "../../http/api-route.ts";
-import { reachShard } from "./cluster-status.ts";
+import { jsonResponseDoc, route } from "../../http/api-route.ts";
+import { contextForShard } from "./cluster-status.ts";
 
 export const splitOutput = z
   .object({ into: z.string().describe("The id of the new shard.") })
-  .meta({ ...z.named("Split"), example: { into: "8" } });
+  .meta({ ...z.openApiName("Split"), example: { into: "8" } });
 
 /** `POST /v1/cluster/shards/{shard}/splits` (decision 25). */
 export const splitShard = route({
@@ -24,13 +24,13 @@ export const splitShard = route({
   problems: ["not-found", "conflict"],
   params: z.object({ shard: shardId.meta({ example: "0" }) }),
   responses: {
-    202: json(
+    202: jsonResponseDoc(
       "The split is planned. It runs in the background, and the cluster's status shows its progress.",
       splitOutput,
     ),
   },
   async handle({ c, params, context }) {
-    const ctx = await reachShard(await context(), params.shard);
+    const ctx = await contextForShard(await context(), params.shard);
     return c.json(await send(ctx, {}), 202);
   },
 });
@@ -46,7 +46,7 @@ export const cancelSplit = route({
     204: { description: "The split is cancelled, and the shard keeps all its logs." },
   },
   async handle({ c, params, context }) {
-    const ctx = await reachShard(await context(), params.shard);
+    const ctx = await contextForShard(await context(), params.shard);
     await send(ctx, { cancel: firstSlotOf(`~${params.into}`) });
     return c.body(null, 204);
   },
@@ -112,7 +112,11 @@ export const growthOutput = z.object({
 });
 
 /** The split status as the leader reports it. Without a leader, any member's report is used. */
-export function growthOf({ leader, statuses, configuration }: ShardStatus): z.infer<typeof growthOutput> {
+export function toGrowthOutput({
+  leader,
+  statuses,
+  configuration,
+}: ShardStatus): z.infer<typeof growthOutput> {
   const reporter =
     leader ??
     statuses.find(({ split, identity }) => split && configuration && isMember(configuration, identity.id));

@@ -13,13 +13,19 @@ import type { RequestContext } from "../../../routing/context.ts";
 import type { ClusterFacts } from "../../../wording/members.ts";
 import { verdictsOf } from "../../../wording/verdicts/verdicts.ts";
 import { backupStatus } from "../../backup-record.ts";
-import { json, queryWith, route } from "../../http/api-route.ts";
+import { jsonResponseDoc, queryWithTimeout, route } from "../../http/api-route.ts";
 import type { LayerStatus } from "../layer-api.ts";
-import { reachShard, type ShardReport, statusOfCluster, statusOfShard, withGrace } from "./cluster-status.ts";
-import { comparisonOf, comparisonOutput } from "./comparison.ts";
-import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
+import {
+  contextForShard,
+  type ShardReport,
+  statusOfCluster,
+  statusOfShard,
+  withSlowNodeGrace,
+} from "./cluster-status.ts";
+import { comparisonOutput, toComparisonOutput } from "./comparison.ts";
+import { configurationExample, configurationOutput, toConfigurationOutput } from "./configuration-output.ts";
 import { memberOutput, memberStates } from "./member-status.ts";
-import { growthOf, growthOutput } from "./splits.ts";
+import { growthOutput, toGrowthOutput } from "./splits.ts";
 import { backupOutput, erasureOutput, verdictOutput, writesOutput } from "./verdict-output.ts";
 
 type StatusOutput = z.infer<typeof statusOutput>;
@@ -34,15 +40,19 @@ async function statusOf(
   given: RequestContext,
   id: string | undefined,
 ): Promise<StatusOutput> {
-  const ctx = withGrace(given);
+  const ctx = withSlowNodeGrace(given);
   const asking = id === undefined ? statusOfCluster(ctx) : reportOfOne(ctx, id);
-  const [reports, backup] = await Promise.all([asking, backupOf(ctx)]);
+  const [reports, backup] = await Promise.all([asking, fetchBackupStatus(ctx)]);
   assertBootstrapped(reports);
   return snakeCased(publicStatus(layer, ctx, reports, backup));
 }
 
 /** Undefined if the Worker has no bucket for backups. */
-export async function backupOf({ api, scope, shard }: RequestContext): Promise<BackupStatus | undefined> {
+export async function fetchBackupStatus({
+  api,
+  scope,
+  shard,
+}: RequestContext): Promise<BackupStatus | undefined> {
   const { TIMBERLINE_BACKUPS: bucket } = scope.env;
   return bucket && backupStatus(bucket, shard.name, api.world.now());
 }
@@ -72,7 +82,7 @@ function factsOf({ api, scope, shard }: RequestContext, reports: Reports): Omit<
     ...(api.membership.hasSeveral(shard) && { shard: shardIdOf(shown.shard.name) }),
     ...state,
     ...(limit && { account_limit: describeLimit(limit, Date.now()) }),
-    ...(leader?.comparison && { comparison: comparisonOf(leader.comparison) }),
+    ...(leader?.comparison && { comparison: toComparisonOutput(leader.comparison) }),
     follows_writers: leader?.followsWriters ?? false,
     last_transfer: transfers.toSorted((a, b) => b.at - a.at)[0] ?? null,
     configuration,
@@ -82,7 +92,7 @@ function factsOf({ api, scope, shard }: RequestContext, reports: Reports): Omit<
 }
 
 async function reportOfOne(ctx: RequestContext, id: string): Promise<readonly [ShardReport]> {
-  const there = await reachShard(ctx, id);
+  const there = await contextForShard(ctx, id);
   return [{ shard: there.shard, status: await statusOfShard(there) }];
 }
 
@@ -99,8 +109,8 @@ function stateOf(report: ShardReport): Omit<ShardOutput, "id"> {
     ...(report.status.emptiness === "lost" && { storage_lost: true }),
     ...(writes && { writes }),
     ...(erasure && { erasure: { waits_for: [...erasure.waitsFor], until: Math.ceil(erasure.until) } }),
-    ...growthOf(report.status),
-    configuration: configuration && configurationOf({ configuration, configurationIndex }),
+    ...toGrowthOutput(report.status),
+    configuration: configuration && toConfigurationOutput({ configuration, configurationIndex }),
     members: memberStates(report),
   };
 }
@@ -140,11 +150,12 @@ function summaryOf(report: ShardReport): ShardOutput {
 }
 
 /** Whether all nodes answered that they belong to no cluster, and they never did. */
-export const isNew = (reports: Reports): boolean => reports.every(({ status }) => status.emptiness === "new");
+export const isNewCluster = (reports: Reports): boolean =>
+  reports.every(({ status }) => status.emptiness === "new");
 
 /** Throws the problem `cluster-not-found` if the cluster is new. */
 export function assertBootstrapped(reports: Reports): void {
-  if (isNew(reports))
+  if (isNewCluster(reports))
     throw new ProblemError(
       "cluster-not-found",
       `The cluster ${reports[0].shard.name} is not bootstrapped yet.`,
@@ -180,7 +191,7 @@ const shardOutput = z
       .describe("The newest known configuration, or null if no node can be reached."),
     members: z.array(memberOutput).describe("The shard's members, with only the fields about their health."),
   })
-  .meta(z.named("ShardSummary"));
+  .meta(z.openApiName("ShardSummary"));
 
 type ShardOutput = z.infer<typeof shardOutput>;
 
@@ -255,7 +266,7 @@ export const clusterStatus = (layer: LayerStatus) =>
     summary: "Get the cluster's status",
     allows: "read",
     problems: ["cluster-not-found", "not-found"],
-    query: queryWith({
+    query: queryWithTimeout({
       shard: shardQuery.shard
         .unwrap()
         .optional()
@@ -267,9 +278,9 @@ export const clusterStatus = (layer: LayerStatus) =>
         }),
     }),
     responses: {
-      200: json(
+      200: jsonResponseDoc(
         "Its status.",
-        statusOutput.extend(layer.fields).meta({ ...z.named("ClusterStatus"), example }),
+        statusOutput.extend(layer.fields).meta({ ...z.openApiName("ClusterStatus"), example }),
       ),
     },
     handle: async ({ c, query, context }) => c.json(await statusOf(layer, await context(), query.shard)),

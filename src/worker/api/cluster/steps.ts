@@ -7,11 +7,11 @@ import { prepare } from "../../../protocol/http/prepare.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { inEachShard, type RequestContext } from "../../../routing/context.ts";
-import { cursorOf, nameIn } from "../../http/query-and-headers.ts";
-import { shardsKnown, statusOfCluster, withGrace } from "./cluster-status.ts";
+import { decodeListCursor, encodeListCursor } from "../../http/query-and-headers.ts";
+import { shardsKnown, statusOfCluster, withSlowNodeGrace } from "./cluster-status.ts";
 
 /** Each position applies from its slot up to the next one. Null means that those slots are done. */
-export type Positions<Position> = readonly (readonly [slot: number, position: Position | null])[];
+export type ShardPositions<Position> = readonly (readonly [slot: number, position: Position | null])[];
 
 /** The `cursor` in the body of such a request. */
 export function positionsCursor<Position>(position: z.ZodType<Position>) {
@@ -20,9 +20,9 @@ export function positionsCursor<Position>(position: z.ZodType<Position>) {
     .min(1)
     .max(SHARDS_MAX);
   prepare(positions);
-  const parse = (cursor: string): Positions<Position> | null => {
+  const parse = (cursor: string): ShardPositions<Position> | null => {
     try {
-      return positions.parse(JSON.parse(nameIn(cursor))) as Positions<Position>;
+      return positions.parse(JSON.parse(decodeListCursor(cursor))) as ShardPositions<Position>;
     } catch {
       return null;
     }
@@ -35,12 +35,12 @@ export function positionsCursor<Position>(position: z.ZodType<Position>) {
 /** A shard that has split off since the last step continues where its parent was then. */
 export async function stepInEachShard<Position, Result extends { readonly next: Position | null }>(
   ctx: RequestContext,
-  positions: Positions<Position>,
+  positions: ShardPositions<Position>,
   step: (shard: RequestContext, position: Position) => Promise<Result>,
-): Promise<{ results: readonly Result[]; positions: Positions<Position> }> {
+): Promise<{ results: readonly Result[]; positions: ShardPositions<Position> }> {
   // The cursor may know of a shard that this isolate does not, and the others may be done already.
   const known = shardsKnown(ctx).map(({ name }) => firstSlotOf(name));
-  if (positions.some(([slot]) => !known.includes(slot))) await statusOfCluster(withGrace(ctx));
+  if (positions.some(([slot]) => !known.includes(slot))) await statusOfCluster(withSlowNodeGrace(ctx));
   const reached = new Map(positions);
   const results = await changeEachShard(ctx, (there) => {
     const slot = firstSlotOf(there.shard.name);
@@ -54,11 +54,11 @@ export async function stepInEachShard<Position, Result extends { readonly next: 
   return { results, positions: [...reached].sort(([a], [b]) => a - b) };
 }
 
-export const isFinished = (positions: Positions<unknown>): boolean =>
+export const isFinished = (positions: ShardPositions<unknown>): boolean =>
   positions.every(([, position]) => position === null);
 
-export const cursorAt = (positions: Positions<unknown>): string | null =>
-  isFinished(positions) ? null : cursorOf(JSON.stringify(positions));
+export const encodePositionsCursor = (positions: ShardPositions<unknown>): string | null =>
+  isFinished(positions) ? null : encodeListCursor(JSON.stringify(positions));
 
 /**
  * Makes a change in each shard. `change` returns null for a shard that needs none. Once any shard may have

@@ -6,26 +6,26 @@ import { TENANTS_LOG } from "../../../log/limits.ts";
 import { decodeLimits, encodeLimits, hasLimits, noLimits } from "../../../log/metadata.ts";
 import { firstSlotOf, shardIdOf } from "../../../log/slot.ts";
 import { createCommand } from "../../../log/state.ts";
-import { limitsIn, limitsSchema } from "../../../protocol/auth/claims.ts";
+import { limitsSchema, toTenantLimits } from "../../../protocol/auth/claims.ts";
 import { logPrefix } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { Answer, QueryAnswer, UsagePart, UsageQuery } from "../../../protocol/transport/requests.ts";
 import type { TenantMeasures } from "../../../protocol/transport/status.ts";
 import {
-  ask,
-  askShard,
-  execute,
+  executeCommand,
   type Freshness,
   inEachShard,
-  newest,
+  linearizableRead,
   notOlderThan,
+  queryLog,
+  queryShard,
   type RequestContext,
 } from "../../../routing/context.ts";
 import { authorize } from "../../auth/auth.ts";
-import { json, queryWith, route } from "../../http/api-route.ts";
-import { cursorOf, cursorOutput, listQuery } from "../../http/query-and-headers.ts";
-import { countShards, statusOfCluster } from "./cluster-status.ts";
+import { jsonResponseDoc, queryWithTimeout, route } from "../../http/api-route.ts";
+import { cursorOutput, encodeListCursor, listQuery } from "../../http/query-and-headers.ts";
+import { learnShardCount, statusOfCluster } from "./cluster-status.ts";
 
 /**
  * The maximum number of tenants in a page. The number is small, because the logs of each tenant are counted.
@@ -88,26 +88,26 @@ const tenantOutput = z
           "refused first. Empty if the token is not for all logs.",
       ),
   })
-  .meta({ ...z.named("Tenant"), example });
+  .meta({ ...z.openApiName("Tenant"), example });
 
 type TenantOutput = z.infer<typeof tenantOutput>;
 
 const tenantsOutput = z
   .object({ tenants: z.array(tenantOutput), cursor: cursorOutput })
-  .meta({ ...z.named("Tenants"), example: { tenants: [example], cursor: null } });
+  .meta({ ...z.openApiName("Tenants"), example: { tenants: [example], cursor: null } });
 
 /** `GET /v1/cluster/tenants`. */
 export const listTenants = route({
   summary: "List tenants and their usage",
   description: "The tenants that have stored limits or refused users, and the busiest ones of each node.",
   allows: "read",
-  query: queryWith({ cursor: listQuery("tenants", logPrefix.min(1)).cursor }),
-  responses: { 200: json("Tenants, in the order of their prefixes.", tenantsOutput) },
+  query: queryWithTimeout({ cursor: listQuery("tenants", logPrefix.min(1)).cursor }),
+  responses: { 200: jsonResponseDoc("Tenants, in the order of their prefixes.", tenantsOutput) },
   async handle({ c, query: { cursor: after = null }, context }) {
     const ctx = await context();
     const range = { prefix: "", after, limit: PAGE_MAX + 1 };
     const stored = { kind: "metadata-list", name: TENANTS_LOG, ...range } as const;
-    const { result } = await ask(ctx, stored, newest);
+    const { result } = await queryLog(ctx, stored, linearizableRead);
     const entries = result.kind === "metadata-list" ? result.entries : [];
     const reported = await activityOf(ctx);
     const active = [...reported.measures, ...reported.refused].map(({ tenant }) => tenant);
@@ -117,8 +117,10 @@ export const listTenants = route({
     const limited = entries.filter(({ value }) => hasLimits(decodeLimits(value))).map(({ key }) => key);
     const page = all.slice(0, PAGE_MAX);
     const shown = page.filter((prefix) => limited.includes(prefix) || active.includes(prefix));
-    const tenants = (await fetchUsage(ctx, shown, newest)).map((usage) => tenantOf(usage, reported));
-    return c.json({ tenants, cursor: all.length > PAGE_MAX ? cursorOf(page.at(-1) ?? "") : null });
+    const tenants = (await fetchUsage(ctx, shown, linearizableRead)).map((usage) =>
+      tenantOf(usage, reported),
+    );
+    return c.json({ tenants, cursor: all.length > PAGE_MAX ? encodeListCursor(page.at(-1) ?? "") : null });
   },
 });
 
@@ -130,10 +132,10 @@ export const getTenant = route({
   allows: (c) => authorize(c, "read", c.req.param("prefix") ?? ""),
   security: [{ bearer: ["read"] }],
   params: tenantParams,
-  responses: { 200: json("The tenant.", tenantOutput) },
+  responses: { 200: jsonResponseDoc("The tenant.", tenantOutput) },
   async handle({ c, params, grant, context }) {
     const ctx = await context();
-    const usages = await fetchUsage(ctx, [params.prefix], newest);
+    const usages = await fetchUsage(ctx, [params.prefix], linearizableRead);
     const reported = grant.prefix === "" ? await activityOf(ctx) : { measures: [], refused: [] };
     return c.json(usages.map((usage) => tenantOf(usage, reported))[0]);
   },
@@ -151,9 +153,9 @@ export const limitTenant = route({
   problems: ["storage-full", "cluster-incomplete"],
   params: tenantParams,
   body: limitsSchema,
-  responses: { 200: json("The new limits.", limitsSchema) },
+  responses: { 200: jsonResponseDoc("The new limits.", limitsSchema) },
   async handle({ c, params: { prefix }, body, context }) {
-    await storeLimits(await context(), prefix, encodeLimits(limitsIn(body)));
+    await storeLimits(await context(), prefix, encodeLimits(toTenantLimits(body)));
     return c.json(body);
   },
 });
@@ -162,7 +164,7 @@ export const limitTenant = route({
 async function storeLimits(ctx: RequestContext, key: string, value: Uint8Array): Promise<void> {
   // Learn the shards first. A new isolate would otherwise begin with shard 0 alone, and spend all its time
   // there if that shard has no leader.
-  if (ctx.shard.shards > 1) await countShards(ctx);
+  if (ctx.shard.shards > 1) await learnShardCount(ctx);
   const results = await inEachShard(ctx, async (there) => {
     try {
       await storeIn(there, key, value);
@@ -186,14 +188,14 @@ async function storeLimits(ctx: RequestContext, key: string, value: Uint8Array):
 }
 
 async function storeIn(there: RequestContext, key: string, value: Uint8Array): Promise<void> {
-  await execute(there, createCommand(TENANTS_LOG));
+  await executeCommand(there, createCommand(TENANTS_LOG));
   try {
-    await execute(there, { kind: "metadata", name: TENANTS_LOG, key, value, expectedVersion: null });
+    await executeCommand(there, { kind: "metadata", name: TENANTS_LOG, key, value, expectedVersion: null });
   } catch (error) {
     if (!(error instanceof ProblemError && error.kind === "overtaken" && there.shard.isSplitOff)) throw error;
     // Suppose that the old shard stored our limits and then split. The new shard has inherited them, and
     // refuses our write as overtaken by that very change. So check whether it already has the value.
-    const { stored } = await storedIn(there, key, newest);
+    const { stored } = await storedIn(there, key, linearizableRead);
     if (String(stored) !== String(value)) throw error;
   }
 }
@@ -203,7 +205,7 @@ async function storeIn(there: RequestContext, key: string, value: Uint8Array): P
  */
 async function storedIn(there: RequestContext, prefix: string, fresh: Freshness) {
   const first = { kind: "metadata-list", name: TENANTS_LOG, prefix, after: null, limit: 1 } as const;
-  const { result, index } = await ask(there, first, fresh);
+  const { result, index } = await queryLog(there, first, fresh);
   const [entry] = result.kind === "metadata-list" ? result.entries : [];
   return { stored: entry?.key === prefix ? entry.value : null, index };
 }
@@ -309,7 +311,11 @@ async function usedIn(there: RequestContext, prefix: string, rpcs: { left: numbe
   do {
     rpcs.left -= 1;
     const query: UsageQuery = { kind: "usage", prefix, after };
-    const answer: QueryAnswer<UsagePart> & Pick<Answer, "splitPoints"> = await askShard(there, query, fresh);
+    const answer: QueryAnswer<UsagePart> & Pick<Answer, "splitPoints"> = await queryShard(
+      there,
+      query,
+      fresh,
+    );
     if (after === "") splitPoints = answer.splitPoints;
     logs += answer.result.logs;
     bytes += answer.result.bytes;

@@ -19,7 +19,7 @@ export const verdictOutput = z
     advice: z.string().describe("What to do. Commands are in backticks."),
     runbook: z.string().describe("Its section of the incident guide, such as `a-member-is-down`."),
   })
-  .meta(z.named("Verdict"));
+  .meta(z.openApiName("Verdict"));
 
 export const backupOutput = z
   .object({
@@ -29,7 +29,7 @@ export const backupOutput = z
     age_ms: z.int().nullable().describe("The age of the last good backup, or null if none is known."),
     error: z.string().nullable().describe("Why the state is `failed` or `unknown`."),
   })
-  .meta(z.named("BackupStatus"));
+  .meta(z.openApiName("BackupStatus"));
 
 export const writesOutput = z.object({
   state: z.enum(["slowed", "refused"]).describe("What happens to appends."),

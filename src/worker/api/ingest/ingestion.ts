@@ -1,6 +1,6 @@
 // Appends the batches of one body, one at a time (decision 78).
 
-import { viewOf } from "../../../base/bytes.ts";
+import { dataViewOf } from "../../../base/bytes.ts";
 import { JSON_TYPE } from "../../../log/decide-append.ts";
 import { fingerprintOf } from "../../../log/fingerprint.ts";
 import { isRefused, type OutcomeOf, type Refusal } from "../../../log/outcome.ts";
@@ -10,7 +10,7 @@ import { internalProblem, ProblemError } from "../../../protocol/http/problem.ts
 import type { RequestContext } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
 import { refusalWithoutAdmin } from "../logs/append.ts";
-import { encodeSpans, lineAt, type RecordSpan, type Syntax } from "./records.ts";
+import { encodeSpans, lineNumberAt, type RecordSpan, type Syntax } from "./records.ts";
 
 /** A checked body, and where it goes. */
 interface Upload {
@@ -120,7 +120,7 @@ export class Ingestion {
       case "producer-sequence-gap":
         return refusalProblem({ reason: "overtaken" }, log);
       case "content-type-mismatch": {
-        const line = lineAt(body, (this.#firstNonJson ?? batches[0]?.[0])?.start ?? 0);
+        const line = lineNumberAt(body, (this.#firstNonJson ?? batches[0]?.[0])?.start ?? 0);
         const what = this.#firstNonJson ? "is not a JSON object or array" : "was sent as JSON";
         const detail = `Line ${line} ${what}, but the log has the media type ${refusal.contentType}.`;
         const members = { line, content_type: refusal.contentType };
@@ -144,7 +144,7 @@ const isNotJson = ({ format }: RecordSpan): boolean => format !== "json";
 function producerOf({ key, body, syntax }: Upload): Omit<ProducerTuple, "seq"> | null {
   if (key === undefined) return null;
   const fingerprint = fingerprintOf(new TextEncoder().encode(`${syntax} ${fingerprintOf(body)}`));
-  const hash = viewOf(Uint8Array.from(atob(fingerprint), (byte) => byte.charCodeAt(0)));
+  const hash = dataViewOf(Uint8Array.from(atob(fingerprint), (byte) => byte.charCodeAt(0)));
   return { id: key, epoch: 0, fingerprint, nonce: Number(BigInt.asUintN(53, hash.getBigUint64(0))) };
 }
 

@@ -4,7 +4,7 @@
 // The same body must give the same batches in every version. Suppose that a request with a key stores its
 // batch 0, and is retried after a deployment. If batch 1 now began elsewhere, lines would be lost or doubled.
 
-import { viewOf } from "../../../base/bytes.ts";
+import { dataViewOf } from "../../../base/bytes.ts";
 import { isUtf8Range } from "../../../base/utf8.ts";
 import {
   BATCH_BYTES_MAX,
@@ -15,15 +15,15 @@ import {
 import { BatchWriter, type RecordFormat } from "../../../log/records.ts";
 import type { Batch } from "../../../log/types.ts";
 import {
-  blanksEnd,
   CLOSE_ARRAY,
+  containerEnd,
   JSON_DEPTH_MAX,
-  NONE,
   OPEN_ARRAY,
   OPEN_OBJECT,
-  partsEnd,
+  SCAN_FAILED,
   UNSCANNABLE,
   valueEnd,
+  whitespaceEnd,
 } from "../../../protocol/http/json-scanner.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 
@@ -44,7 +44,7 @@ const LF = 0x0a;
 const CR = 0x0d;
 
 /** Checks a whole body, and returns its batches. Throws the problems `invalid-body` and `too-large`. */
-export function batchesIn(body: Uint8Array, syntax: Syntax): readonly (readonly RecordSpan[])[] {
+export function splitIntoBatches(body: Uint8Array, syntax: Syntax): readonly (readonly RecordSpan[])[] {
   const scanner = new BodyScanner(body);
   const hasByteOrderMark = body[0] === 0xef && body[1] === 0xbb && body[2] === 0xbf;
   scanner[syntax](hasByteOrderMark ? 3 : 0);
@@ -59,7 +59,7 @@ export function encodeSpans(body: Uint8Array, spans: readonly RecordSpan[]): Bat
 }
 
 /** The number of the line that has this position, from 1. */
-export function lineAt(body: Uint8Array, position: number): number {
+export function lineNumberAt(body: Uint8Array, position: number): number {
   let line = 1;
   for (let at = 0; at < position; at += 1) if (body[at] === LF) line += 1;
   return line;
@@ -75,7 +75,7 @@ class BodyScanner {
 
   constructor(body: Uint8Array) {
     this.#body = body;
-    this.#view = viewOf(body);
+    this.#view = dataViewOf(body);
   }
 
   /** Takes each line that is not empty. */
@@ -92,11 +92,11 @@ class BodyScanner {
   /** Takes one value, or one on each line. A whole value on the first line can't begin a longer one. */
   json(from: number): void {
     const body = this.#body;
-    const start = blanksEnd(body, from);
+    const start = whitespaceEnd(body, from);
     if (start === body.length) return;
     const lineEnd = this.#lineEnd(start);
-    const hasMoreLines = blanksEnd(body, lineEnd) < body.length;
-    if (hasMoreLines && this.#onlyValueEnd(start, lineEnd) !== NONE) this.#jsonLines(start);
+    const hasMoreLines = whitespaceEnd(body, lineEnd) < body.length;
+    if (hasMoreLines && this.#onlyValueEnd(start, lineEnd) !== SCAN_FAILED) this.#jsonLines(start);
     else this.#oneValue(start);
   }
 
@@ -104,7 +104,7 @@ class BodyScanner {
     for (let start = from; start < this.#body.length; ) {
       const lineEnd = this.#lineEnd(start);
       this.#addValue(start, this.#onlyValueEnd(start, lineEnd));
-      start = blanksEnd(this.#body, lineEnd);
+      start = whitespaceEnd(this.#body, lineEnd);
     }
   }
 
@@ -116,9 +116,9 @@ class BodyScanner {
       this.#addValue(at, lastEnd);
       return lastEnd;
     };
-    const end = body[start] === OPEN_ARRAY ? partsEnd(body, start, CLOSE_ARRAY, take) : take(start);
-    if (end === NONE) throw this.#notJson(lastEnd);
-    const rest = blanksEnd(body, end);
+    const end = body[start] === OPEN_ARRAY ? containerEnd(body, start, CLOSE_ARRAY, take) : take(start);
+    if (end === SCAN_FAILED) throw this.#notJson(lastEnd);
+    const rest = whitespaceEnd(body, end);
     if (rest < body.length) throw this.#notJson(rest);
   }
 
@@ -128,8 +128,10 @@ class BodyScanner {
     let first = start;
     while (first < end - 1 && (body[first] === 0x20 || body[first] === 0x09)) first += 1;
     const mayBeJson = body[first] === OPEN_OBJECT || body[first] === OPEN_ARRAY;
-    const last = mayBeJson ? this.#onlyValueEnd(first, end) : NONE;
-    return last === NONE ? { format: "text", start, end } : { format: "json", start: first, end: last };
+    const last = mayBeJson ? this.#onlyValueEnd(first, end) : SCAN_FAILED;
+    return last === SCAN_FAILED
+      ? { format: "text", start, end }
+      : { format: "json", start: first, end: last };
   }
 
   /** The position of the next line feed, or the end of the body. */
@@ -139,15 +141,17 @@ class BodyScanner {
     return at === -1 ? this.#body.length : at;
   }
 
-  /** The end of the value at `start`, or `NONE` unless only blanks follow it up to `lineEnd`. */
+  /** The end of the value at `start`, or `SCAN_FAILED` unless only blanks follow it up to `lineEnd`. */
   #onlyValueEnd(start: number, lineEnd: number): number {
     const line = this.#body.subarray(start, lineEnd);
     const end = valueEnd(line, 0, JSON_DEPTH_MAX);
-    return end === line.length || (end !== NONE && blanksEnd(line, end) === line.length) ? start + end : NONE;
+    return end === line.length || (end !== SCAN_FAILED && whitespaceEnd(line, end) === line.length)
+      ? start + end
+      : SCAN_FAILED;
   }
 
   #addValue(start: number, end: number): void {
-    if (end === NONE || !isUtf8Range(this.#view, start, end)) throw this.#notJson(start);
+    if (end === SCAN_FAILED || !isUtf8Range(this.#view, start, end)) throw this.#notJson(start);
     this.#add({ format: "json", start, end });
   }
 
@@ -179,7 +183,7 @@ class BodyScanner {
   }
 
   #problem(kind: ProblemError["kind"], position: number, what: string, members = {}): ProblemError {
-    const line = lineAt(this.#body, position);
+    const line = lineNumberAt(this.#body, position);
     return new ProblemError(kind, `Line ${line} ${what}.`, {
       members: { line, record: this.#count, ...members },
     });

@@ -5,11 +5,11 @@ import { deadlineQuery, idempotencyKey, logParams, TIMEOUT_MS } from "../../../p
 import { invalidParameter } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { accounts, workingSets } from "../../http/account.ts";
-import { binary, json, noWrite, route } from "../../http/api-route.ts";
+import { binaryBodyDoc, jsonResponseDoc, route, writeProblems } from "../../http/api-route.ts";
 import { bytesInFlight } from "../../http/body.ts";
-import { readUnpacked } from "../../http/gzip.ts";
+import { readDecompressed } from "../../http/gzip.ts";
 import { Ingestion } from "./ingestion.ts";
-import { batchesIn, SPAN_BYTES } from "./records.ts";
+import { SPAN_BYTES, splitIntoBatches } from "./records.ts";
 
 const ingestQuery = z.strictObject({
   timeout_ms: deadlineQuery.timeout_ms.meta({
@@ -35,7 +35,7 @@ const ingestOutput = z
     stored: z.int().min(0).describe("The number of records in the body. All of them are committed."),
     duplicates: z.int().min(0).describe("How many of them an earlier attempt with this key had stored."),
   })
-  .meta({ ...z.named("Ingested"), example: { stored: 1, duplicates: 0 } });
+  .meta({ ...z.openApiName("Ingested"), example: { stored: 1, duplicates: 0 } });
 
 /** `POST …/logs/{log}/ingest`. */
 export const ingestRecords = route({
@@ -49,7 +49,7 @@ export const ingestRecords = route({
     "allows `admin`.",
   allows: "append",
   problems: [
-    ...noWrite,
+    ...writeProblems,
     "log-closed",
     "content-type-mismatch",
     "batch-mismatch",
@@ -71,21 +71,21 @@ export const ingestRecords = route({
           example: { level: "info" },
         }),
       },
-      "*/*": binary(
+      "*/*": binaryBodyDoc(
         "Any other type, or none: each line that is not empty is a record. A JSON object or array is " +
           "stored as JSON. Any other line is text, or bytes if it is not UTF-8.",
       ),
     },
   },
-  responses: { 200: json("All records are committed.", ingestOutput) },
+  responses: { 200: jsonResponseDoc("All records are committed.", ingestOutput) },
   async handle({ c, params: { log }, query, headers, grant, context }) {
     const { raw } = c.req;
     const refused = refusedHeaders.find((name) => raw.headers.has(name));
     if (refused) throw invalidParameter("header", refused, "only works on /v1/logs/{log}/records");
-    const body = await readUnpacked(raw, INGEST_BYTES_MAX);
+    const body = await readDecompressed(raw, INGEST_BYTES_MAX);
     const { essence } = parseMediaType(raw.headers.get("Content-Type"));
     const syntax = essence === mediaTypes.json ? "json" : "lines";
-    const batches = batchesIn(body, syntax);
+    const batches = splitIntoBatches(body, syntax);
     const count = batches.reduce((sum, { length }) => sum + length, 0);
     accounts.get(raw)?.payForRecords(count);
     workingSets.get(raw)?.add(count * SPAN_BYTES + bytesInFlight(body));

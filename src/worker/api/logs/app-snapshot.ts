@@ -5,23 +5,30 @@ import { APP_SNAPSHOT_BYTES_MAX } from "../../../log/limits.ts";
 import { APP_SNAPSHOT_KEY } from "../../../log/metadata.ts";
 import { encodeRecords, type RawRecord } from "../../../log/records.ts";
 import { toSeq } from "../../../log/types.ts";
-import { blanksEnd, JSON_DEPTH_MAX, NONE, valueEnd } from "../../../protocol/http/json-scanner.ts";
+import { JSON_DEPTH_MAX, SCAN_FAILED, valueEnd, whitespaceEnd } from "../../../protocol/http/json-scanner.ts";
 import { mediaTypes, parseMediaType } from "../../../protocol/http/media-type.ts";
 import { consistencyQuery, logParams, naturalParameter } from "../../../protocol/http/parameters.ts";
 import { isUtf8 } from "../../../protocol/http/parse-json.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
-import { formatOffset, offsetIn } from "../../../protocol/http/stream-offset.ts";
+import { formatOffset, formatOffsetInHistory } from "../../../protocol/http/stream-offset.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { snapshotJson } from "../../../protocol/records/page-body.ts";
 import { bytesRecord } from "../../../protocol/records/record-input.ts";
 import { snapshotOutput } from "../../../protocol/records/schemas.ts";
-import { ask, execute, found, renew } from "../../../routing/context.ts";
-import { paidBody } from "../../http/account.ts";
-import { binary, json, noLog, noWrite, queryWith, route } from "../../http/api-route.ts";
+import { executeCommand, queryLog, renewLog, requireLogFound } from "../../../routing/context.ts";
+import { meteredBody } from "../../http/account.ts";
+import {
+  binaryBodyDoc,
+  jsonResponseDoc,
+  missingLogProblems,
+  queryWithTimeout,
+  route,
+  writeProblems,
+} from "../../http/api-route.ts";
 import { readBody } from "../../http/body.ts";
 import { purgeCachedPages } from "../../reading/page-cache.ts";
 
-const putQuery = queryWith({
+const putQuery = queryWithTimeout({
   before: naturalParameter().meta({
     description: "The snapshot covers all records before this sequence number.",
     example: 1,
@@ -39,7 +46,7 @@ const savedOutput = z
       .boolean()
       .describe("False if the log already had a snapshot at this position or later, and kept it."),
   })
-  .meta({ ...z.named("SnapshotSaved"), example: { before: 1, stored: true } });
+  .meta({ ...z.openApiName("SnapshotSaved"), example: { before: 1, stored: true } });
 
 /**
  * `PUT …/logs/{log}/snapshot`. It needs `admin`, as a trim does: a snapshot may be all that is left of the
@@ -53,7 +60,7 @@ export const putSnapshot = route({
     "must not be trimmed.",
   allows: "admin",
   problems: [
-    ...noWrite,
+    ...writeProblems,
     "beyond-tail",
     "trimmed",
     "too-large",
@@ -67,20 +74,20 @@ export const putSnapshot = route({
     required: true,
     content: {
       [mediaTypes.json]: { schema: { description: "Any JSON value.", example: { count: 1 } } },
-      [mediaTypes.raw]: binary("Bytes."),
-      "*/*": binary(
+      [mediaTypes.raw]: binaryBodyDoc("Bytes."),
+      "*/*": binaryBodyDoc(
         "With any other type, the body is stored as text if it is UTF-8, and as bytes otherwise.",
       ),
     },
   },
-  responses: { 200: json("The log has a snapshot at `before`, or a later one.", savedOutput) },
+  responses: { 200: jsonResponseDoc("The log has a snapshot at `before`, or a later one.", savedOutput) },
   async handle({ c, params: { log: name }, query, context }) {
     const value = encodeRecords([await stateIn(c.req.raw)]);
     const ctx = await context();
     const before = toSeq(query.before);
-    const saved = await execute(ctx, { kind: "snapshot", name, before, value });
+    const saved = await executeCommand(ctx, { kind: "snapshot", name, before, value });
     if (query.trim === "true") {
-      await execute(ctx, { kind: "trim", name, before }).catch(afterSnapshot);
+      await executeCommand(ctx, { kind: "trim", name, before }).catch(afterSnapshot);
       purgeCachedPages(c, name);
     }
     return c.json({ before: saved.before, stored: saved.stored });
@@ -104,9 +111,9 @@ async function stateIn(request: Request): Promise<RawRecord> {
   if (body.length === 0) throw new ProblemError("invalid-body", "The body is empty.");
   if (essence === mediaTypes.raw) return { format: "binary", headers: [], value: body };
   if (essence !== mediaTypes.json) return bytesRecord(body);
-  const start = blanksEnd(body, 0);
-  const end = isUtf8(body) ? valueEnd(body, start, JSON_DEPTH_MAX) : NONE;
-  if (end === NONE || blanksEnd(body, end) < body.length)
+  const start = whitespaceEnd(body, 0);
+  const end = isUtf8(body) ? valueEnd(body, start, JSON_DEPTH_MAX) : SCAN_FAILED;
+  if (end === SCAN_FAILED || whitespaceEnd(body, end) < body.length)
     throw new ProblemError(
       "invalid-body",
       `The body must be one JSON value in UTF-8, at most ${JSON_DEPTH_MAX} levels deep.`,
@@ -124,7 +131,7 @@ const foundOutput = z
       ),
   })
   .meta({
-    ...z.named("SnapshotFound"),
+    ...z.openApiName("SnapshotFound"),
     example: {
       snapshot: { before: 1, timestamp: 1767225600000, json: { count: 1 } },
       streamOffset: formatOffset(1, 0, 1767225600000),
@@ -138,23 +145,23 @@ export const getSnapshot = route({
     "To get the snapshot together with the records after it, read the log with `from=snapshot`. " +
     "Unlike that read, this route needs a token even for a public log.",
   allows: "read",
-  problems: noLog,
+  problems: missingLogProblems,
   params: logParams,
   query: z.strictObject(consistencyQuery),
-  responses: { 200: json("The snapshot, if there is one.", foundOutput) },
+  responses: { 200: jsonResponseDoc("The snapshot, if there is one.", foundOutput) },
   async handle({ c, params: { log: name }, query, context }) {
     const ctx = await context();
     const noRecords = { until: 0, recordsMax: 0, bytesMax: 0, waitMs: 0 };
-    const answer = await ask(ctx, { kind: "page", name, from: { at: "snapshot" }, ...noRecords }, query);
-    const { snapshot = null, state, from } = found(answer, name);
-    await renew(ctx, name, state, false);
+    const answer = await queryLog(ctx, { kind: "page", name, from: { at: "snapshot" }, ...noRecords }, query);
+    const { snapshot = null, state, from } = requireLogFound(answer, name);
+    await renewLog(ctx, name, state, false);
     const snapshotText = snapshot && snapshotJson(snapshot, false);
     // Without a snapshot, `from` is the first record that the log ever had. The offset -1 would skip trimmed
     // records silently.
-    const text = `{"streamOffset":"${offsetIn(state, from)}","snapshot":${snapshotText}}`;
+    const text = `{"streamOffset":"${formatOffsetInHistory(state, from)}","snapshot":${snapshotText}}`;
     const body = new TextEncoder().encode(text);
     const headers = { "Content-Type": mediaTypes.json, "Cache-Control": "no-store" };
-    return new Response(paidBody(c.req.raw, body as Uint8Array<ArrayBuffer>), { headers });
+    return new Response(meteredBody(c.req.raw, body as Uint8Array<ArrayBuffer>), { headers });
   },
 });
 
@@ -164,11 +171,11 @@ export const deleteSnapshot = route({
   description:
     "Idempotent. If records are trimmed, a read from `snapshot` is refused until there is a new one.",
   allows: "admin",
-  problems: noWrite,
+  problems: writeProblems,
   params: logParams,
   responses: { 204: { description: "The log has no snapshot." } },
   async handle({ c, params: { log: name }, context }) {
-    await execute(await context(), {
+    await executeCommand(await context(), {
       kind: "metadata",
       name,
       key: APP_SNAPSHOT_KEY,

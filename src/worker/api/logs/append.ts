@@ -10,7 +10,7 @@ import {
   logParams,
   nativeProducerHeaders,
   naturalParameter,
-  producerOf,
+  producerFromHeaders,
 } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
@@ -19,13 +19,19 @@ import { batchInput, readBatch } from "../../../protocol/records/append-body.ts"
 import { appendedJson } from "../../../protocol/records/appended.ts";
 import { recordInput } from "../../../protocol/records/record-input.ts";
 import { appendOutput } from "../../../protocol/records/schemas.ts";
-import { execute } from "../../../routing/context.ts";
+import { executeCommand } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
-import { binary, json, noWrite, queryWith, route } from "../../http/api-route.ts";
+import {
+  binaryBodyDoc,
+  jsonResponseDoc,
+  queryWithTimeout,
+  route,
+  writeProblems,
+} from "../../http/api-route.ts";
 import { readBody } from "../../http/body.ts";
 import { endingWithRequest } from "../../http/request-context.ts";
 
-const appendQuery = queryWith({
+const appendQuery = queryWithTimeout({
   expected_seq: naturalParameter().optional().describe("Append only if this is the log's tail."),
   fencing_token: fencingToken.optional().describe("Append only if this is the log's fencing token."),
   close: z
@@ -67,7 +73,7 @@ export function refusalWithoutAdmin(refusal: Refusal, log: string): ProblemError
 }
 
 /**
- * `POST …/logs/{log}/records`. It checks the batch, and gives it to `execute`. From there,
+ * `POST …/logs/{log}/records`. It checks the batch, and gives it to `executeCommand`. From there,
  * `routing/shards.ts` finds the log's shard, and `routing/to-leader.ts` finds that shard's leader and
  * retries.
  */
@@ -79,7 +85,7 @@ export const appendRecords = route({
     "earlier records creates no log, and no append brings a deleted log back.",
   allows: "append",
   problems: [
-    ...noWrite,
+    ...writeProblems,
     "log-closed",
     "content-type-mismatch",
     "sequence-mismatch",
@@ -101,14 +107,14 @@ export const appendRecords = route({
     content: {
       [mediaTypes.json]: { schema: batchInput },
       [mediaTypes.ndjson]: { schema: recordInput.meta({ description: "One record per line." }) },
-      [mediaTypes.framed]: binary(
+      [mediaTypes.framed]: binaryBodyDoc(
         "Each record is preceded by its length (4 bytes, big-endian). This is the fastest way to " +
           "append many records.",
       ),
-      "*/*": binary("Any other type: the body is one record."),
+      "*/*": binaryBodyDoc("Any other type: the body is one record."),
     },
   },
-  responses: { 200: json("The records are committed.", appendOutput) },
+  responses: { 200: jsonResponseDoc("The records are committed.", appendOutput) },
   async handle({ c, params: { log: name }, query, headers, grant, context }) {
     const tail = headers["if-match"];
     if (tail !== undefined && query.expected_seq !== undefined)
@@ -117,7 +123,7 @@ export const appendRecords = route({
         "if-match",
         "can't be combined with expected_seq, which means the same",
       );
-    const tuple = producerOf(headers);
+    const tuple = producerFromHeaders(headers);
     const conditions = {
       expectedSeq: query.expected_seq ?? tail ?? null,
       fencingToken: query.fencing_token ?? null,
@@ -133,6 +139,6 @@ export const appendRecords = route({
     const command = appendCommand(name, { count, records }, options);
     const explain = isAdmin ? refusalProblem : refusalWithoutAdmin;
     const ctx = endingWithRequest(c, await context());
-    return c.json(appendedJson(await execute(ctx, command, explain)));
+    return c.json(appendedJson(await executeCommand(ctx, command, explain)));
   },
 });

@@ -7,10 +7,16 @@ import { logName, logPrefix } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { type EraseRequest, type ErasureStep, erasurePasses } from "../../../protocol/transport/erasure.ts";
-import { inEachShard, leftMs, type RequestContext } from "../../../routing/context.ts";
-import { json, route } from "../../http/api-route.ts";
+import { inEachShard, type RequestContext, remainingMs } from "../../../routing/context.ts";
+import { jsonResponseDoc, route } from "../../http/api-route.ts";
 import { purgeCachedPages } from "../../reading/page-cache.ts";
-import { cursorAt, isFinished, type Positions, positionsCursor, stepInEachShard } from "../cluster/steps.ts";
+import {
+  encodePositionsCursor,
+  isFinished,
+  positionsCursor,
+  type ShardPositions,
+  stepInEachShard,
+} from "../cluster/steps.ts";
 
 /** The most steps that one request takes in each shard. */
 const STEPS_MAX = 8;
@@ -28,7 +34,7 @@ const positionSchema = z.object({
 });
 
 type Position = z.infer<typeof positionSchema>;
-type Progress = Positions<Position>;
+type Progress = ShardPositions<Position>;
 type Selection = Pick<EraseRequest, "name" | "isPrefix">;
 
 const startOf = (round: number, pass: Position["pass"]): Progress => [
@@ -46,7 +52,7 @@ const erasureInput = z
     cursor: positionsCursor(positionSchema),
   })
   .refine(({ log, prefix }) => (log === undefined) !== (prefix === undefined), "needs either log or prefix")
-  .meta({ ...z.named("Erasure"), example: { prefix: "customers/17/" } });
+  .meta({ ...z.openApiName("Erasure"), example: { prefix: "customers/17/" } });
 
 const erasedOutput = z
   .object({
@@ -60,7 +66,7 @@ const erasedOutput = z
       .describe("Some forks that were not selected. They keep erased records until you erase them too."),
     cursor: z.string().nullable().describe("Send the request again with this cursor, until it is null."),
   })
-  .meta({ ...z.named("Erased"), example: { logs: 3, kept_outputs: 0, forks: [], cursor: null } });
+  .meta({ ...z.openApiName("Erased"), example: { logs: 3, kept_outputs: 0, forks: [], cursor: null } });
 
 /** `POST /v1/erase`. */
 export const eraseLogs = route({
@@ -72,7 +78,7 @@ export const eraseLogs = route({
   body: erasureInput,
   // A cursor has a key for each shard.
   bodyBytesMax: 16_384,
-  responses: { 200: json("The erasure is complete if `cursor` is null.", erasedOutput) },
+  responses: { 200: jsonResponseDoc("The erasure is complete if `cursor` is null.", erasedOutput) },
   async handle({ c, body: { log, prefix = "", cursor = startOf(1, "logs") }, context }) {
     const selection = { name: log ?? prefix, isPrefix: log === undefined };
     const { steps, progress } = await takeSteps(await context(), selection, cursor);
@@ -81,14 +87,14 @@ export const eraseLogs = route({
       logs: steps.reduce((sum, { logs }) => sum + logs, 0),
       kept_outputs: steps.reduce((sum, { keptOutputs }) => sum + keptOutputs, 0),
       forks: [...new Set(steps.flatMap(({ forks }) => forks))],
-      cursor: cursorAt(progress),
+      cursor: encodePositionsCursor(progress),
     });
   },
 });
 
 /** Works for at most half of the request's time. */
 async function takeSteps(ctx: RequestContext, selection: Selection, start: Progress) {
-  const spareMs = leftMs(ctx) / 2;
+  const spareMs = remainingMs(ctx) / 2;
   const steps: ErasureStep[] = [];
   let progress = start;
   for (let taken = 0; taken < STEPS_MAX; taken += 1) {
@@ -101,7 +107,7 @@ async function takeSteps(ctx: RequestContext, selection: Selection, start: Progr
     steps.push(...results);
     progress = progressAfter(current, results, positions);
     if (results.some(({ obstacle }) => obstacle === "hold")) await ctx.api.world.sleep(HELD_MS);
-    if (leftMs(ctx) < spareMs) break;
+    if (remainingMs(ctx) < spareMs) break;
   }
   return { steps, progress };
 }

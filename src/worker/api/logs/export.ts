@@ -3,13 +3,13 @@ import { toSeq } from "../../../log/types.ts";
 import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import { logParams, naturalParameter } from "../../../protocol/http/parameters.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import { pageBytes } from "../../../protocol/records/page-body.ts";
+import { encodePageBody } from "../../../protocol/records/page-body.ts";
 import { recordOutput } from "../../../protocol/records/schemas.ts";
-import type { Exported, ExportedBatch } from "../../../protocol/transport/requests.ts";
-import { ask, found, newest } from "../../../routing/context.ts";
+import type { ExportedBatch, ExportResult } from "../../../protocol/transport/requests.ts";
+import { linearizableRead, queryLog, requireLogFound } from "../../../routing/context.ts";
 import { assertInRange } from "../../../routing/refusal.ts";
-import { paidBody } from "../../http/account.ts";
-import { noLog, queryWith, route } from "../../http/api-route.ts";
+import { meteredBody } from "../../http/account.ts";
+import { missingLogProblems, queryWithTimeout, route } from "../../http/api-route.ts";
 import { pageHeaderDocs } from "../../reading/page-header-docs.ts";
 
 const PAGE_BYTES_MAX = 1_048_576;
@@ -35,16 +35,16 @@ const exportedRecord = recordOutput
       .optional()
       .describe("The producer and the batch that the record came from."),
   })
-  .meta({ ...recordOutput.meta(), ...z.named("ExportedRecord"), description: "One record per line." });
+  .meta({ ...recordOutput.meta(), ...z.openApiName("ExportedRecord"), description: "One record per line." });
 
 /** `GET …/logs/{log}/export`. */
 export const exportRecords = route({
   summary: "Read records with their producers",
   description: "A page for `timberline export`. The next one begins at `Timberline-Next`.",
   allows: "read",
-  problems: [...noLog, "trimmed", "beyond-tail"],
+  problems: [...missingLogProblems, "trimmed", "beyond-tail"],
   params: logParams,
-  query: queryWith({
+  query: queryWithTimeout({
     from: naturalParameter()
       .optional()
       .describe("The first sequence number. By default, the earliest record."),
@@ -55,14 +55,14 @@ export const exportRecords = route({
   },
   async handle({ c, params: { log: name }, query: { from, until }, context }) {
     const query = { kind: "export", name, from: from ?? 0, bytesMax: PAGE_BYTES_MAX } as const;
-    const answer = await ask(await context(), query, newest);
-    const whole = found(answer, name);
+    const answer = await queryLog(await context(), query, linearizableRead);
+    const whole = requireLogFound(answer, name);
     const next = toSeq(Math.min(whole.next, Math.max(whole.from, until ?? whole.next)));
     const page = { ...whole, next };
     // A page that begins after `from` would silently leave out records.
     if (from !== undefined) assertInRange({ at: "seq", seq: from }, { ...page, earliest: page.from }, name);
     const lines = concat(page.batches.map((batch) => linesOf(page, batch)));
-    return new Response(paidBody(c.req.raw, lines), {
+    return new Response(meteredBody(c.req.raw, lines), {
       headers: {
         "Content-Type": mediaTypes.ndjson,
         "Cache-Control": "no-store",
@@ -75,8 +75,8 @@ export const exportRecords = route({
 });
 
 /** The records of a batch as lines of NDJSON. */
-function linesOf({ from, next }: Exported, batch: ExportedBatch): Uint8Array {
-  const lines = pageBytes({ from, next, batches: [batch] }, "ndjson");
+function linesOf({ from, next }: ExportResult, batch: ExportedBatch): Uint8Array {
+  const lines = encodePageBody({ from, next, batches: [batch] }, "ndjson");
   if (batch.producer === null) return lines;
   const producer = `,"producer":${JSON.stringify(batch.producer)}}\n`;
   return new TextEncoder().encode(new TextDecoder().decode(lines).replaceAll("}\n", () => producer));

@@ -6,25 +6,36 @@
 
 import type { Context } from "hono";
 import { concat } from "../../../base/bytes.ts";
-import { streamOf } from "../../../client/stream-of.ts";
-import { atIntervals, byTimer } from "../../../isolate/timers.ts";
+import { toReadableStream } from "../../../client/stream-of.ts";
+import { startInterval, startPlainTimer } from "../../../isolate/timers.ts";
 import { epochBefore } from "../../../log/epochs.ts";
 import type { Settings } from "../../../log/settings.ts";
 import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import { parsePosition } from "../../../protocol/http/position.ts";
 import { nullIfProblem, ProblemError } from "../../../protocol/http/problem.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
-import { caughtUpAfter, eventId, formats, PONG_TEXT } from "../../../protocol/sessions/messages.ts";
-import { ONLY_READER, positionAt, READER_CREDIT } from "../../../protocol/sessions/protocol.ts";
-import { type FoundPage, isEmptyPage, isEnd, MISSING_LOG } from "../../../protocol/transport/answers.ts";
+import { caughtUpMessage, eventId, PONG_TEXT, readerFormats } from "../../../protocol/sessions/messages.ts";
+import { initialReaderPosition, ONLY_READER, READER_CREDIT } from "../../../protocol/sessions/protocol.ts";
+import {
+  type FoundPage,
+  isEmptyPage,
+  isEndOfClosedLog,
+  MISSING_LOG,
+} from "../../../protocol/transport/answers.ts";
 import type { PageResult, PageStart } from "../../../protocol/transport/requests.ts";
-import { lastsWithin, type RequestContext, renew, waitWithin } from "../../../routing/context.ts";
+import { capLiveReadMs, capLongPollMs, type RequestContext, renewLog } from "../../../routing/context.ts";
 import { keepAliveMsOf } from "../../../routing/hedging.ts";
 import type { World } from "../../../routing/world.ts";
-import { accounts, type MemoryAccount, paidPages, readTooLate, UnreadBytes } from "../../http/account.ts";
+import {
+  accounts,
+  type MemoryAccount,
+  meteredPages,
+  slowReaderError,
+  UnreadBytes,
+} from "../../http/account.ts";
 import { type AppEnv, scopeOf } from "../../http/request-context.ts";
 import { keepAlive, openNearestSocket } from "../../reading/open-socket.ts";
-import type { PageReader, Pages } from "../../reading/page-reader.ts";
+import type { PageReader, PageSource } from "../../reading/page-reader.ts";
 import { pageHeaders } from "../../reading/page-response.ts";
 import type { ReadQuery } from "../../reading/read-parameters.ts";
 
@@ -61,11 +72,11 @@ export function followByEvents(followed: Followed): Promise<Response> {
 }
 
 /** A request whose events come from a node's socket. */
-export interface Relayed extends Omit<Followed, "reader" | "query"> {
+export interface RelayedRequest extends Omit<Followed, "reader" | "query"> {
   readonly query: Pick<ReadQuery, "wait" | "timeout_ms">;
 }
 
-export const relayOptions = (relayed: Relayed, state: Settings): EventOptions => ({
+export const relayOptions = (relayed: RelayedRequest, state: Settings): EventOptions => ({
   idleMs: idleMsOf(relayed, state),
   pingMs: keepAliveMsOf(relayed.c.env),
   renewal: renewalOf(relayed, state),
@@ -74,11 +85,11 @@ export const relayOptions = (relayed: Relayed, state: Settings): EventOptions =>
 });
 
 /** A lost reader is noticed only when something is sent to it. Until then it keeps renewing its log. */
-const idleMsOf = ({ query }: Pick<Relayed, "query">, state: Settings): number =>
-  waitWithin(state, Math.max(IDLE_MS_MIN, query.wait || IDLE_MS));
+const idleMsOf = ({ query }: Pick<RelayedRequest, "query">, state: Settings): number =>
+  capLongPollMs(state, Math.max(IDLE_MS_MIN, query.wait || IDLE_MS));
 
 /** A log whose pages come from the nodes or from the cache. */
-type Paged = Pick<Followed, "c" | "query" | "expiresAt"> & { readonly reader: Pages };
+type Paged = Pick<Followed, "c" | "query" | "expiresAt"> & { readonly reader: PageSource };
 
 /**
  * Like `followByEvents`, but uses long polls through the cache. If a poll fails, the stream just ends, and
@@ -97,10 +108,10 @@ export function followThroughCache(followed: Paged, world: World): Promise<Respo
     const add = (page: PageResult | null): number | null => {
       if (page !== null && log === MISSING_LOG) log = page.log;
       if (page?.log !== log) return null;
-      const caughtUp = caughtUpAfter(formats.events, page, catchUpTo);
+      const caughtUp = caughtUpMessage(readerFormats.events, page, catchUpTo);
       if (caughtUp !== undefined) catchUpTo = undefined;
       ready.push(...eventsOf(page, caughtUp));
-      return isEnd(page) ? null : page.next;
+      return isEndOfClosedLog(page) ? null : page.next;
     };
     async function* chunks(next: number | null) {
       while (ready.length > 0) {
@@ -110,20 +121,20 @@ export function followThroughCache(followed: Paged, world: World): Promise<Respo
           next = await reader.follow(next, waitMs).catch(nullIfProblem).then(add);
       }
     }
-    return paidPages(c.req.raw, streamOf(chunks(add(first)), 0), "end");
+    return meteredPages(c.req.raw, toReadableStream(chunks(add(first)), 0), "end");
   });
 }
 
 /** The events that a node would send for a page. */
 function eventsOf(page: PageResult, caughtUp: Uint8Array | undefined): readonly Uint8Array[] {
-  const { records, end } = formats.events;
+  const { records, end } = readerFormats.events;
   const { next, state } = page;
   return [
     isEmptyPage(page) && !page.snapshot
       ? utf8.encode(KEEP_ALIVE_COMMENT)
       : records(ONLY_READER, page).message,
     caughtUp,
-    isEnd(page) && end(ONLY_READER, { kind: "closed" }, { next, epoch: epochBefore(state, next) }),
+    isEndOfClosedLog(page) && end(ONLY_READER, { kind: "closed" }, { next, epoch: epochBefore(state, next) }),
   ].filter((event) => event instanceof Uint8Array);
 }
 
@@ -155,7 +166,7 @@ async function eventsAfter(
   const first = await firstPage(followed, lastEvent);
   const { page, index } = first;
   const ofPage = pageHeaders(page, index);
-  const hasSeenAll = lastEvent !== null && !page.snapshot && isEmptyPage(page) && isEnd(page);
+  const hasSeenAll = lastEvent !== null && !page.snapshot && isEmptyPage(page) && isEndOfClosedLog(page);
   if (hasSeenAll) return new Response(null, { status: 204, headers: ofPage });
   const headers = { ...ofPage, ...eventsType };
   if (followed.c.req.method === "HEAD") return new Response(null, { headers });
@@ -192,26 +203,26 @@ async function firstPage(
  * then sends nothing more. It also ends when it has used up its renewals of the log's time to live. Its
  * reader then connects again.
  */
-function lastsMs({ ctx, expiresAt }: Relayed, state: Settings): number | null {
+function lastsMs({ ctx, expiresAt }: RelayedRequest, state: Settings): number | null {
   if (expiresAt === null && state.ttlS === null) return null;
   const tokenMs = expiresAt === null ? TIMER_MS_MAX : expiresAt - ctx.api.world.now();
-  return Math.min(tokenMs, lastsWithin(state, TIMER_MS_MAX));
+  return Math.min(tokenMs, capLiveReadMs(state, TIMER_MS_MAX));
 }
 
 /** An event stream renews a log's time to live, as polls would. */
-function renewalOf({ c, ctx, log, query }: Relayed, state: Settings): EventOptions["renewal"] {
+function renewalOf({ c, ctx, log, query }: RelayedRequest, state: Settings): EventOptions["renewal"] {
   if (state.ttlS === null) return undefined;
   const renewed = async (): Promise<void> =>
-    renew({ ...ctx, scope: scopeOf(c, ctx.api.world, query.timeout_ms) }, log, state, true);
+    renewLog({ ...ctx, scope: scopeOf(c, ctx.api.world, query.timeout_ms) }, log, state, true);
   // If the log is gone, the node ends the live reader. If no node answers, the renewal is tried again later.
   const run = () => renewed().catch(nullIfProblem);
-  return { everyMs: waitWithin(state, TIMER_MS_MAX), run };
+  return { everyMs: capLongPollMs(state, TIMER_MS_MAX), run };
 }
 
 async function open({ ctx, log, reader, expiresAt }: Followed, first: FoundPage): Promise<Response> {
   // The socket may only read this log.
   const grant = { actions: [], prefix: log, expiresAt };
-  const position = positionAt(log, first, READER_CREDIT);
+  const position = initialReaderPosition(log, first, READER_CREDIT);
   const opening = { kind: "events", grant, protocol: null, position } as const;
   // If the client's location is unknown, the leader has served the page. Live readers should spread over the
   // other nodes.
@@ -289,9 +300,9 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
     this.#waiting = new UnreadBytes(account);
     this.#waiting.add(utf8.encode(preamble(firstId)));
     if (options.firstEvent) this.#waiting.add(options.firstEvent);
-    this.#cancelTimers = [atIntervals(idleMs, () => this.#sendKeepAlive())];
-    if (renewal) this.#cancelTimers.push(atIntervals(renewal.everyMs, renewal.run));
-    if (lastsMs !== null) this.#cancelTimers.push(byTimer(lastsMs, () => this.#hangUp()));
+    this.#cancelTimers = [startInterval(idleMs, () => this.#sendKeepAlive())];
+    if (renewal) this.#cancelTimers.push(startInterval(renewal.everyMs, renewal.run));
+    if (lastsMs !== null) this.#cancelTimers.push(startPlainTimer(lastsMs, () => this.#hangUp()));
     socket.binaryType = "arraybuffer";
     socket.addEventListener("message", ({ data }) => {
       if (typeof data !== "string") this.#take(new Uint8Array(data as ArrayBuffer));
@@ -308,7 +319,7 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
     while (this.#waiting.isRead && !this.#isOver) await this.#nextEvent();
     if (this.#waiting.isDropped) {
       this.#hangUp();
-      throw readTooLate();
+      throw slowReaderError();
     }
     this.#waiting.giveTo(controller);
     if (!this.#waiting.isRead) return;

@@ -5,9 +5,9 @@ import type { Context } from "hono";
 import { camelCased } from "../../../client/errors.ts";
 import { withFingerprint } from "../../../log/fingerprint.ts";
 import { LOG_NAME_LENGTH_MAX, systemLogs } from "../../../log/limits.ts";
-import type { Created } from "../../../log/outcome.ts";
+import type { CreatedOutcome } from "../../../log/outcome.ts";
 import { type Settings, settingKeys, settingsTable } from "../../../log/settings.ts";
-import { createCommand, incarnationTag, plainSettings } from "../../../log/state.ts";
+import { createCommand, defaultSettings, incarnationTag } from "../../../log/state.ts";
 import type { CloseCommand, FenceCommand, TrimCommand } from "../../../log/types.ts";
 import { allows, assertAllowed, assertMayFork, type Grant } from "../../../protocol/auth/grant.ts";
 import {
@@ -17,31 +17,37 @@ import {
   logParams,
   logPrefix,
   nativeProducerHeaders,
-  producerOf,
+  producerFromHeaders,
 } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import { invalidBody } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { Description, LogsQuery, LogsResult } from "../../../protocol/transport/requests.ts";
 import {
-  askShard,
   fetchDescription as described,
-  execute,
+  executeCommand,
   type Freshness,
   inEachShard,
   notOlderThan,
+  queryShard,
   type RequestContext,
 } from "../../../routing/context.ts";
 import { hasPublicLogs } from "../../auth/anonymous.ts";
 import { authenticate } from "../../auth/auth.ts";
 import { credentialInHeader } from "../../auth/credential.ts";
 import type { Route } from "../../http/api-app.ts";
-import { json, noLog, noWrite, queryWith, route } from "../../http/api-route.ts";
-import { cursorOf, listQuery } from "../../http/query-and-headers.ts";
+import {
+  jsonResponseDoc,
+  missingLogProblems,
+  queryWithTimeout,
+  route,
+  writeProblems,
+} from "../../http/api-route.ts";
+import { encodeListCursor, listQuery } from "../../http/query-and-headers.ts";
 import type { AppEnv } from "../../http/request-context.ts";
 import { purgeCachedPages } from "../../reading/page-cache.ts";
-import { header } from "../../reading/page-header-docs.ts";
-import { createdOutput, type LogInput, logExample, logInput, logOf, logOutput } from "./schemas.ts";
+import { headerDoc } from "../../reading/page-header-docs.ts";
+import { createdOutput, type LogInput, logExample, logInput, logOutput, toLogOutput } from "./schemas.ts";
 
 /** `PUT …/logs/{log}`. */
 export const createLog = route({
@@ -69,8 +75,8 @@ export const createLog = route({
   params: logParams,
   body: logInput.optional(),
   responses: {
-    200: json("The log already existed.", createdOutput),
-    201: json("The log was created.", createdOutput),
+    200: jsonResponseDoc("The log already existed.", createdOutput),
+    201: jsonResponseDoc("The log was created.", createdOutput),
   },
   async handle({ c, api, params: { log: name }, body = {}, grant, context }) {
     if (body.fork !== undefined) assertMayFork(grant, body.fork.source);
@@ -78,7 +84,10 @@ export const createLog = route({
     if (typeof body.expires_at === "number" && body.expires_at <= api.world.now())
       throw invalidBody([{ path: ["expires_at"], message: "must be in the future, in ms since the epoch" }]);
     const outcome = await create(await context(), name, body);
-    return c.json({ ...logOf({ name, ...outcome }), created: outcome.fresh }, outcome.fresh ? 201 : 200);
+    return c.json(
+      { ...toLogOutput({ name, ...outcome }), created: outcome.fresh },
+      outcome.fresh ? 201 : 200,
+    );
   },
 });
 
@@ -93,39 +102,42 @@ async function create(
   ctx: RequestContext,
   name: string,
   { fork: asked, ...input }: LogInput,
-): Promise<Created> {
+): Promise<CreatedOutcome> {
   const { source, until = null } = asked ?? {};
   const fork = source === undefined ? null : { sourceName: source, anchor: until, subOffset: 0, at: null };
   const given = camelCased<Partial<Settings>>(input);
   const sets = settingKeys.filter((key) => key in given && settingsTable[key].isChangeable);
-  const wanted = { settings: { ...plainSettings, ...given }, fork, sets };
+  const wanted = { settings: { ...defaultSettings, ...given }, fork, sets };
   if (fork !== null) {
     // First require a match. If an unrelated log has this name, going straight to "set" would change its
     // settings.
-    const outcome = await execute(ctx, createCommand(name, { ...wanted, existing: "match" }));
+    const outcome = await executeCommand(ctx, createCommand(name, { ...wanted, existing: "match" }));
     if (outcome.fresh || sets.length === 0) return outcome;
   }
-  return execute(ctx, createCommand(name, { ...wanted, existing: sets.length === 0 ? "keep" : "set" }));
+  return executeCommand(
+    ctx,
+    createCommand(name, { ...wanted, existing: sets.length === 0 ? "keep" : "set" }),
+  );
 }
 
 const tailHeaders = {
-  ETag: header("string", "The tail token, for `If-Match` of an append."),
-  "Timberline-Tail": header("integer", "The next sequence number."),
-  "Timberline-Index": header("integer", "The commit index at which the log was read."),
-  "Timberline-Incarnation": header("string", "Tells this log from earlier and later logs of its name."),
+  ETag: headerDoc("string", "The tail token, for `If-Match` of an append."),
+  "Timberline-Tail": headerDoc("integer", "The next sequence number."),
+  "Timberline-Index": headerDoc("integer", "The commit index at which the log was read."),
+  "Timberline-Incarnation": headerDoc("string", "Tells this log from earlier and later logs of its name."),
 };
 
-function describing(summary: string, answer: ReturnType<typeof json>): Route {
+function describing(summary: string, answer: ReturnType<typeof jsonResponseDoc>): Route {
   return route({
     summary,
     allows: "read",
-    problems: noLog,
+    problems: missingLogProblems,
     params: logParams,
     query: z.strictObject(consistencyQuery),
     responses: { 200: { ...answer, headers: tailHeaders } },
     async handle({ c, params, query, context }) {
       const { log, index } = await described(await context(), params.log, query, false);
-      return c.json(logOf(log), 200, {
+      return c.json(toLogOutput(log), 200, {
         "Cache-Control": "no-store",
         ETag: `"${log.tail}"`,
         "Timberline-Tail": String(log.tail),
@@ -137,7 +149,7 @@ function describing(summary: string, answer: ReturnType<typeof json>): Route {
 }
 
 /** `GET` and `HEAD` of `…/logs/{log}`. */
-export const describeLog = describing("Describe a log", json("The log.", logOutput));
+export const describeLog = describing("Describe a log", jsonResponseDoc("The log.", logOutput));
 export const headLog = describing("Get a log's tail from the headers", { description: "The log." });
 
 /** A cursor holds the last name that was scanned. That can be a system log, although lists hide those. */
@@ -177,7 +189,10 @@ const logsOutput = z
         "The cursor for the next page, or null on the last page. Earlier pages may be short or empty.",
       ),
   })
-  .meta({ ...z.named("Logs"), example: { logs: [logExample], prefix: "", actions: ["read"], cursor: null } });
+  .meta({
+    ...z.openApiName("Logs"),
+    example: { logs: [logExample], prefix: "", actions: ["read"], cursor: null },
+  });
 
 /** `GET …/logs`. */
 export const listLogs = route({
@@ -185,7 +200,7 @@ export const listLogs = route({
   allows: authorizeList,
   security: [{ bearer: ["read"] }],
   query: logsQuery,
-  responses: { 200: json("Logs, in the order of their names.", logsOutput) },
+  responses: { 200: jsonResponseDoc("Logs, in the order of their names.", logsOutput) },
   async handle({
     c,
     query: { contains, forks_of, limit, cursor: after = null, ...options },
@@ -195,9 +210,9 @@ export const listLogs = route({
     const prefix = options.prefix || grant.prefix;
     const query = { kind: "logs", prefix, contains, forksOf: forks_of ?? null, after } as const;
     const found = await listed(await context(), query, limit, options);
-    const logs = found.logs.slice(0, limit).map(logOf);
+    const logs = found.logs.slice(0, limit).map(toLogOutput);
     const last = found.logs.length > limit ? logs.at(-1)?.name : found.next;
-    return c.json({ logs, prefix, actions: grant.actions, cursor: last ? cursorOf(last) : null });
+    return c.json({ logs, prefix, actions: grant.actions, cursor: last ? encodeListCursor(last) : null });
   },
 });
 
@@ -242,7 +257,7 @@ async function listedIn(
   let freshness = options;
   for (let step = 0; step < STEPS_MAX && logs.length <= limit; step += 1) {
     const few = { ...query, after: next, limit: limit + 1 - logs.length };
-    const { result, index } = await askShard(ctx, few, freshness);
+    const { result, index } = await queryShard(ctx, few, freshness);
     logs.push(...result.logs.filter(({ name }) => !systemLogs.includes(name)));
     next = result.next;
     if (next === null) break;
@@ -259,7 +274,7 @@ async function authorizeList(c: Context<AppEnv>): Promise<Grant> {
   return grant;
 }
 
-const incarnationQuery = queryWith({
+const incarnationQuery = queryWithTimeout({
   incarnation: z
     .string()
     .min(1)
@@ -272,12 +287,12 @@ const incarnationQuery = queryWith({
 export const deleteLog = route({
   summary: "Delete a log and its records",
   allows: "admin",
-  problems: noLog,
+  problems: missingLogProblems,
   params: logParams,
   query: incarnationQuery,
   responses: { 204: { description: "The log is deleted." } },
   async handle({ c, params, query: { incarnation }, context }) {
-    await execute(await context(), { kind: "delete", name: params.log, incarnation });
+    await executeCommand(await context(), { kind: "delete", name: params.log, incarnation });
     purgeCachedPages(c, params.log);
     return c.body(null, 204);
   },
@@ -291,11 +306,11 @@ export const changedOutput = z
       .describe("True if the producer had already closed the log, or an earlier fence had set this token."),
   })
   .meta({
-    ...z.named("LogChanged"),
+    ...z.openApiName("LogChanged"),
     example: { earliest: 1, tail: 2, closed: false, fencing_token: null, duplicate: false },
   });
 
-const changed = { 200: json("The log's state after the change.", changedOutput) };
+const changed = { 200: jsonResponseDoc("The log's state after the change.", changedOutput) };
 
 const trimInput = z
   .strictObject({
@@ -305,14 +320,14 @@ const trimInput = z
       .optional()
       .describe("Drop even records that a handler with state has not handled. They become a dead letter."),
   })
-  .meta({ ...z.named("TrimInput"), example: { before: 1 } });
+  .meta({ ...z.openApiName("TrimInput"), example: { before: 1 } });
 
 /** `POST …/logs/{log}/trim`. */
 export const trimLog = route({
   summary: "Trim the oldest records",
   description: "A trim can't be undone. Idempotent. `force` needs `admin` on all logs.",
   allows: "admin",
-  problems: [...noWrite, "beyond-tail", "unhandled-records"],
+  problems: [...writeProblems, "beyond-tail", "unhandled-records"],
   params: logParams,
   query: incarnationQuery,
   body: trimInput,
@@ -339,7 +354,7 @@ const fenceInput = z
       .optional()
       .describe("Change the token only if this is the current one. Use null to require that there is none."),
   })
-  .meta({ ...z.named("FenceInput"), example: { token: "writer-2" } });
+  .meta({ ...z.openApiName("FenceInput"), example: { token: "writer-2" } });
 
 /** `POST …/logs/{log}/fence`. */
 export const fenceLog = route({
@@ -348,7 +363,7 @@ export const fenceLog = route({
     "Writers that send another token are refused from now on. Writers that send none are not. The " +
     "answer shows the log at the moment when the token took effect, even if the fence is repeated.",
   allows: "append",
-  problems: [...noWrite, "fenced"],
+  problems: [...writeProblems, "fenced"],
   params: logParams,
   body: fenceInput,
   responses: changed,
@@ -370,14 +385,20 @@ export const closeLog = route({
     "Idempotent. With a producer's headers, the close is that producer's next batch: if another " +
     "client has closed the log, the answer is `log-closed`.",
   allows: "append",
-  problems: [...noWrite, "log-closed", "stale-producer-epoch", "producer-sequence-gap", "batch-mismatch"],
+  problems: [
+    ...writeProblems,
+    "log-closed",
+    "stale-producer-epoch",
+    "producer-sequence-gap",
+    "batch-mismatch",
+  ],
   params: logParams,
   headers: z.object(nativeProducerHeaders),
   // Refuse any field in the body. The sender probably meant a condition, and a close can't be undone.
   body: z.strictObject({}).optional(),
   responses: changed,
   async handle({ params: { log: name }, headers, context }) {
-    const producer = withFingerprint(producerOf(headers));
+    const producer = withFingerprint(producerFromHeaders(headers));
     return change(await context(), { kind: "close", name, producer });
   },
 });
@@ -387,7 +408,7 @@ async function change(
   ctx: RequestContext,
   command: TrimCommand | CloseCommand | FenceCommand,
 ): Promise<Response> {
-  const { tail, state, duplicate } = await execute(ctx, command);
+  const { tail, state, duplicate } = await executeCommand(ctx, command);
   const { earliest, closed, fencingToken: fencing_token } = state;
   const output: z.infer<typeof changedOutput> = { earliest, tail, closed, fencing_token, duplicate };
   return Response.json(output);

@@ -7,7 +7,13 @@ import * as z from "../../../protocol/http/zod.ts";
 import { clientMessage } from "../../../protocol/sessions/input.ts";
 import { serverMessage } from "../../../protocol/sessions/output.ts";
 import { SESSION_PROTOCOL } from "../../../protocol/sessions/protocol.ts";
-import { ask, askShard, newest, notOlderThan, type RequestContext } from "../../../routing/context.ts";
+import {
+  linearizableRead,
+  notOlderThan,
+  queryLog,
+  queryShard,
+  type RequestContext,
+} from "../../../routing/context.ts";
 import type { LogLocation } from "../../../routing/shards.ts";
 import { authenticate } from "../../auth/auth.ts";
 import { credentialOfReader, isUpgrade, offeredProtocols } from "../../auth/credential.ts";
@@ -59,16 +65,16 @@ export const openSession = route({
  */
 async function locate(ctx: RequestContext, log: string | null): Promise<LogLocation> {
   if (log === null) {
-    await askShard(ctx, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
+    await queryShard(ctx, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
     return { shard: ctx.shard, alias: null };
   }
   const query = { kind: "describe", name: log } as const;
-  const found = await ask(ctx, query, notOlderThan(0));
+  const found = await queryLog(ctx, query, notOlderThan(0));
   if (found.result.kind !== "log-not-found" || !ctx.api.membership.hasSeveral(found.shard)) return found;
   // A fork lives in its source's shard, and an alias points there. A lagging node may not have that alias
   // yet, so a client that got `moved` would reconnect to the same wrong shard. Confirm with a linearizable
   // read.
-  return ask(ctx, query, newest);
+  return queryLog(ctx, query, linearizableRead);
 }
 
 /** A session needs an action that it can serve. */

@@ -3,7 +3,7 @@
 import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { recordOutput, snapshotOfPage } from "../../../protocol/records/schemas.ts";
-import { binary, type Operation } from "../../http/api-route.ts";
+import { binaryBodyDoc, type Operation } from "../../http/api-route.ts";
 import { cacheHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../../reading/page-header-docs.ts";
 
 const pageOutput = z
@@ -21,7 +21,7 @@ const pageOutput = z
     closed: z.boolean().describe("True if the log is closed and this page reaches its end."),
   })
   .meta({
-    ...z.named("Page"),
+    ...z.openApiName("Page"),
     example: {
       records: [{ seq: 0, timestamp: 1767225600000, headers: {}, json: { id: 1 } }],
       next: 1,
@@ -38,8 +38,8 @@ export const readResponses: Operation["responses"] = {
     content: {
       [mediaTypes.json]: { schema: pageOutput },
       [mediaTypes.ndjson]: { schema: recordOutput.meta({ description: "One record per line." }) },
-      [mediaTypes.raw]: binary("The bytes of one record."),
-      [mediaTypes.framed]: binary("Each record is preceded by its length (4 bytes, big-endian)."),
+      [mediaTypes.raw]: binaryBodyDoc("The bytes of one record."),
+      [mediaTypes.framed]: binaryBodyDoc("Each record is preceded by its length (4 bytes, big-endian)."),
       [mediaTypes.events]: {
         schema: {
           type: "string",

@@ -13,14 +13,14 @@ import type { FoundPage } from "../../../protocol/transport/answers.ts";
 import {
   type Freshness,
   fetchDescription,
-  newest,
+  linearizableRead,
   notOlderThan,
   type RequestContext,
 } from "../../../routing/context.ts";
 import { assertInHistory } from "../../../routing/refusal.ts";
 import { authorizeReader } from "../../auth/anonymous.ts";
 import { credentialOfReader, isUpgrade } from "../../auth/credential.ts";
-import { noLog, route } from "../../http/api-route.ts";
+import { missingLogProblems, route } from "../../http/api-route.ts";
 import { negotiate, prefersEvents } from "../../http/content-negotiation.ts";
 import type { AppEnv } from "../../http/request-context.ts";
 import { CachedReader } from "../../reading/cached-reader.ts";
@@ -28,11 +28,11 @@ import { openWatch } from "../../reading/open-socket.ts";
 import { cacheOf } from "../../reading/page-cache.ts";
 import { PageReader } from "../../reading/page-reader.ts";
 import {
-  type AskedPage,
   cachedIncarnation,
   immutableHeaders,
   longResponse,
   pageResponse,
+  type RequestedPage,
   wholePage,
 } from "../../reading/page-response.ts";
 import {
@@ -57,7 +57,7 @@ export const readRecords = route({
   // A request that follows the log may carry its token as browsers do: in the query.
   allows: (c) => authorizeReader(c, c.req.param("log") ?? "", credentialOfReader(c, prefersEvents(c))),
   security: [{ bearer: ["read"] }],
-  problems: [...noLog, "history-changed", "trimmed", "beyond-tail", "not-acceptable"],
+  problems: [...missingLogProblems, "history-changed", "trimmed", "beyond-tail", "not-acceptable"],
   params: logParams,
   query: readQuery,
   headers: readRequestHeaders,
@@ -83,7 +83,10 @@ export const readRecords = route({
       return onePage(c, { ...range, format }, await reader.page(query.from, waitMs()));
     }
     const ctx = await context();
-    const options = { ...range, consistency: consistency === "local" ? consistency : newest.consistency };
+    const options = {
+      ...range,
+      consistency: consistency === "local" ? consistency : linearizableRead.consistency,
+    };
     const reader = new PageReader(c, ctx, log, options, openWatch);
     if (format === "events") return followByEvents({ c, ctx, log, reader, query, expiresAt });
     const wanted = { ...query, limit, max_bytes, format };
@@ -112,7 +115,7 @@ function consistencyOf(c: Context<AppEnv>, { consistency, min_index, limit = 0 }
 }
 
 /** Responds with one page. `Timberline-Crowded` asks the client to follow the log through the cache. */
-function onePage(c: Context<AppEnv>, asked: AskedPage, { page, index }: FoundPage): Response {
+function onePage(c: Context<AppEnv>, asked: RequestedPage, { page, index }: FoundPage): Response {
   const response = pageResponse(c.req.raw, asked, page, index);
   if (c.get("refusal") !== undefined || (page.isCrowded && cacheOf(c) !== null))
     response.headers.set("Timberline-Crowded", "true");
@@ -159,7 +162,7 @@ function readingForm(c: Context<AppEnv>): ReadFormat {
 async function revalidated(
   ctx: RequestContext,
   name: string,
-  asked: AskedPage,
+  asked: RequestedPage,
   options: Freshness,
   ifNoneMatch: string,
 ): Promise<Response | null> {

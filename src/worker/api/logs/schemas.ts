@@ -7,7 +7,7 @@ import {
   settingKeys,
   settingsTable,
 } from "../../../log/settings.ts";
-import { keepAll, plainState } from "../../../log/state.ts";
+import { defaultLogState, keepAll } from "../../../log/state.ts";
 import { toSeq } from "../../../log/types.ts";
 import { MEDIA_TYPE_LENGTH_MAX, mediaTypePattern } from "../../../protocol/http/media-type.ts";
 import { logName } from "../../../protocol/http/parameters.ts";
@@ -23,7 +23,7 @@ const retention = z
     bytes: bound.describe("Keep at least this many bytes of the newest records."),
     records: bound.describe("Keep this many of the newest records."),
   })
-  .meta({ ...z.named("Retention"), description: settingsTable.retention.help });
+  .meta({ ...z.openApiName("Retention"), description: settingsTable.retention.help });
 
 const archive = z
   .strictObject({
@@ -32,7 +32,7 @@ const archive = z
     ),
     after_age_ms: bound.describe("Archive records that are older than this, in ms."),
   })
-  .meta({ ...z.named("ArchiveRule"), description: settingsTable.archive.help });
+  .meta({ ...z.openApiName("ArchiveRule"), description: settingsTable.archive.help });
 
 /** RFC 9110 §8.3.1, without parameters. */
 const mediaType = z
@@ -76,12 +76,12 @@ const settingsOutput = shapeOf(({ type, help, default: unset }) => {
     : schema.meta({ description: help });
 });
 
-export const logExample: object = logOf({
+export const logExample: object = toLogOutput({
   name: "orders",
   tail: toSeq(2),
   bytes: 36,
   timestamp: 1_767_225_600_000,
-  state: { ...plainState(toSeq(0), 1_767_225_600_000), retention: { ...keepAll, ageMs: 604_800_000 } },
+  state: { ...defaultLogState(toSeq(0), 1_767_225_600_000), retention: { ...keepAll, ageMs: 604_800_000 } },
 });
 
 /** The JSON of a log. It is the same alone, in a list, and after its creation. */
@@ -121,13 +121,13 @@ export const logOutput = z
       .optional()
       .describe("Present if the log was restored or imported."),
   })
-  .meta({ ...z.named("Log"), example: logExample });
+  .meta({ ...z.openApiName("Log"), example: logExample });
 
 export const createdOutput = z
   .object({ ...logOutput.shape, created: z.boolean().describe("False if the log already existed.") })
-  .meta({ ...z.named("LogCreated"), example: { ...logExample, tail: 0, bytes: 0, created: true } });
+  .meta({ ...z.openApiName("LogCreated"), example: { ...logExample, tail: 0, bytes: 0, created: true } });
 
-export function logOf(log: Omit<Description, "kind" | "log">): z.infer<typeof logOutput> {
+export function toLogOutput(log: Omit<Description, "kind" | "log">): z.infer<typeof logOutput> {
   const { name, tail, bytes, timestamp, state } = log;
   const { earliest, closed, archived, fork, restored } = state;
   return {
@@ -164,6 +164,6 @@ export const logInput = z
       .optional()
       .describe("Create the log as a fork, which shares another log's records without copying them."),
   })
-  .meta({ ...z.named("LogInput"), example: { retention: { age_ms: 604800000 } } });
+  .meta({ ...z.openApiName("LogInput"), example: { retention: { age_ms: 604800000 } } });
 
 export type LogInput = z.infer<typeof logInput>;

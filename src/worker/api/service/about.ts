@@ -3,35 +3,35 @@
 import { ProblemError, problemType } from "../../../protocol/http/problem.ts";
 import { isProblemName, type ProblemName, problemTable } from "../../../protocol/http/problem-table.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import { prefixOf } from "../../../protocol/platform/env.ts";
-import { json, route } from "../../http/api-route.ts";
+import { basePathOf } from "../../../protocol/platform/env.ts";
+import { jsonResponseDoc, route } from "../../http/api-route.ts";
 import { VERSION } from "./version.ts";
 
 const running = { status: "ok", name: "timberline", version: VERSION };
 const runningOutput = z
   .object({ status: z.string(), name: z.string(), version: z.string() })
-  .meta({ ...z.named("Running"), example: running });
+  .meta({ ...z.openApiName("Running"), example: running });
 
 /** `GET /healthz`. */
 export const healthz = route({
   summary: "Check that the Worker is running",
-  responses: { 200: json("The Worker is running this version.", runningOutput) },
+  responses: { 200: jsonResponseDoc("The Worker is running this version.", runningOutput) },
   neverFails: true,
   handle: ({ c }) => c.json(running),
 });
 
 const kindOutput = z
   .object({ type: z.string(), status: z.int(), title: z.string(), description: z.string() })
-  .meta(z.named("ProblemKind"));
+  .meta(z.openApiName("ProblemKind"));
 
 /** `GET /problems`. */
 export const listProblems = route({
   summary: "List all problem types",
-  responses: { 200: json("All problem types.", z.object({ problems: z.array(kindOutput) })) },
+  responses: { 200: jsonResponseDoc("All problem types.", z.object({ problems: z.array(kindOutput) })) },
   neverFails: true,
   handle({ c }) {
     const names = Object.keys(problemTable).filter(isProblemName);
-    return c.json({ problems: names.map((name) => outputOf(name, prefixOf(c.env))) });
+    return c.json({ problems: names.map((name) => outputOf(name, basePathOf(c.env))) });
   },
 });
 
@@ -39,10 +39,10 @@ export const listProblems = route({
 export const describeProblem = route({
   summary: "Describe a problem type",
   params: z.object({ name: z.string().meta({ example: "no-leader" }) }),
-  responses: { 200: json("The problem.", kindOutput) },
+  responses: { 200: jsonResponseDoc("The problem.", kindOutput) },
   handle({ c, params: { name } }) {
     if (!isProblemName(name)) throw new ProblemError("route-not-found", "There is no such problem.");
-    return c.json(outputOf(name, prefixOf(c.env)));
+    return c.json(outputOf(name, basePathOf(c.env)));
   },
 });
 

@@ -1,7 +1,7 @@
 import { OpenAPIRegistry, OpenApiGeneratorV31 } from "@asteasolutions/zod-to-openapi";
 import type { Context } from "hono";
 import { constantBody } from "../../../protocol/http/constant-body.ts";
-import { prefixOf } from "../../../protocol/platform/env.ts";
+import { basePathOf } from "../../../protocol/platform/env.ts";
 import type { ApiApp, OpenApiPart } from "../../http/api-app.ts";
 import type { AppEnv } from "../../http/request-context.ts";
 import { VERSION } from "./version.ts";
@@ -27,7 +27,7 @@ const documents = new WeakMap<ApiApp, string>();
 export function serveDocument(c: Context<AppEnv>, app: ApiApp): Response {
   const document = documents.get(app) ?? documentOf(app.descriptions).slice(1);
   documents.set(app, document);
-  const servers = JSON.stringify([{ url: prefixOf(c.env) || "/" }]);
+  const servers = JSON.stringify([{ url: basePathOf(c.env) || "/" }]);
   return c.body(constantBody(document, `{"servers":${servers},`), 200, {
     "Content-Type": "application/json",
   });

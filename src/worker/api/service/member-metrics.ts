@@ -1,6 +1,11 @@
 // The metrics of a node, and the Prometheus text format in which all metrics are written.
 
-import type { Counts, Durations, Measures, TenantMeasures } from "../../../protocol/transport/status.ts";
+import type {
+  Counts,
+  DurationHistogram,
+  Measures,
+  TenantMeasures,
+} from "../../../protocol/transport/status.ts";
 import { type MemberOutput, memberFacts } from "../cluster/member-status.ts";
 
 /** A node's state as a member, and what the node has counted. It has no measures if it does not answer. */
@@ -76,15 +81,15 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
     (node) => node.handlerCalls,
   ),
   counter("handler_calls", "Answers to calls of handlers, by outcome,", (node) =>
-    by("outcome", node.callOutcomes),
+    samplesByLabel("outcome", node.callOutcomes),
   ),
   storedCounter("appended_records", "Records appended as the leader", (node) => node.records),
   storedCounter("appended_bytes", "Bytes of the records appended as the leader", (node) => node.recordBytes),
   counter("refusals", "Commands refused because of a log's state, by reason,", (node) =>
-    by("reason", node.refusals),
+    samplesByLabel("reason", node.refusals),
   ),
   counter("failures", "Requests that the member could not serve, by reason,", (node) =>
-    by("reason", node.failures),
+    samplesByLabel("reason", node.failures),
   ),
 
   // Consensus.
@@ -93,7 +98,9 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
   counter("leaderless_seconds", "Seconds in which the member knew no leader", (node) =>
     seconds(node.leaderlessMs),
   ),
-  counter("peer_call_failures", "Calls without an answer, by peer,", (node) => by("peer", node.lostCalls)),
+  counter("peer_call_failures", "Calls without an answer, by peer,", (node) =>
+    samplesByLabel("peer", node.lostCalls),
+  ),
   counter("snapshot_chunks", "Snapshot chunks sent to peers", (node) => node.snapshotChunks),
   counter("corrupt_entries", "Entries that arrived damaged", ({ member }) => member.corrupt_entries),
 
@@ -170,18 +177,18 @@ function storedCounter(name: string, help: string, of: Metric<Measured>["of"]): 
 function histogram(
   name: string,
   help: string,
-  of: (node: Measured) => Durations | undefined,
+  of: (node: Measured) => DurationHistogram | undefined,
 ): Metric<Measured> {
   return { type: "histogram", name, help, of: (node) => durationSamples(of(node)) };
 }
 
 /** One sample for each count, named by `label`. */
-export function by(label: string, counts: Counts = {}): readonly Sample[] {
+export function samplesByLabel(label: string, counts: Counts = {}): readonly Sample[] {
   return Object.entries(counts).map(([about, value]) => ({ labels: { [label]: about }, value }));
 }
 
 /** A histogram in seconds. Each bucket counts all durations up to its bound. */
-function durationSamples(durations: Durations | undefined): readonly Sample[] {
+function durationSamples(durations: DurationHistogram | undefined): readonly Sample[] {
   if (durations === undefined) return [];
   let count = 0;
   const buckets = durations.counts.map((own, at) => {
@@ -195,7 +202,7 @@ function durationSamples(durations: Durations | undefined): readonly Sample[] {
  * Formats these metrics for each of `things`, which is null if they could not be fetched. `labelsOf`
  * identifies each one.
  */
-export function exposition<T>(
+export function formatMetrics<T>(
   prefix: string,
   metrics: readonly Metric<T>[],
   things: readonly T[] | null,

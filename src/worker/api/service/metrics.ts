@@ -1,21 +1,21 @@
 // `GET /metrics`. A scrape must not wake a sleeping cluster, or monitoring alone would keep it billed. It
 // must also succeed during an outage, so values that can't be fetched are left out.
 
-import { CONSUMER_PREFIX, consumerIn } from "../../../log/metadata.ts";
+import { CONSUMER_PREFIX, toConsumerOffset } from "../../../log/metadata.ts";
 import { shardIdOf } from "../../../log/slot.ts";
 import { logName, logPrefix, naturalParameter } from "../../../protocol/http/parameters.ts";
 import { nullIfProblem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import { ask, askShard, notOlderThan, type RequestContext } from "../../../routing/context.ts";
+import { notOlderThan, queryLog, queryShard, type RequestContext } from "../../../routing/context.ts";
 import type { Shard } from "../../../routing/shard.ts";
 import { route } from "../../http/api-route.ts";
 import { type ShardReport, statusOfCluster } from "../cluster/cluster-status.ts";
 import { memberStates } from "../cluster/member-status.ts";
-import { growthOf } from "../cluster/splits.ts";
-import { assertBootstrapped, backupOf, publicStatus } from "../cluster/status.ts";
+import { toGrowthOutput } from "../cluster/splits.ts";
+import { assertBootstrapped, fetchBackupStatus, publicStatus } from "../cluster/status.ts";
 import { fetchUsage, type TenantUsage } from "../cluster/tenants.ts";
 import type { LayerStatus } from "../layer-api.ts";
-import { EXPOSITION_TYPE, exposition, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
+import { EXPOSITION_TYPE, formatMetrics, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
 import { verdictMetrics } from "./verdict-metrics.ts";
 
 /** The time limit for consumers and tenants once the members have answered, in ms. */
@@ -67,7 +67,7 @@ export const metrics = (layer: LayerStatus) =>
     async handle({ c, query, context }) {
       const ctx = await context();
       const { shard: cluster } = ctx;
-      const [reports, backup] = await Promise.all([statusOfCluster(ctx), backupOf(ctx)]);
+      const [reports, backup] = await Promise.all([statusOfCluster(ctx), fetchBackupStatus(ctx)]);
       assertBootstrapped(reports);
       const nodes = nodesText(cluster, reports) + shardsText(cluster, reports);
       const othersMs = Math.min(OTHERS_MS_MAX, query.timeout_ms);
@@ -80,15 +80,20 @@ export const metrics = (layer: LayerStatus) =>
       ]);
       const whole = { cluster: cluster.name };
       const others = [
-        exposition("timberline_", verdictMetrics, [publicStatus(layer, ctx, reports, backup)], () => whole),
+        formatMetrics(
+          "timberline_",
+          verdictMetrics,
+          [publicStatus(layer, ctx, reports, backup)],
+          () => whole,
+        ),
         layer.metricsOf(reports, cluster.name),
-        exposition(
+        formatMetrics(
           "timberline_consumer_",
           consumerMetrics,
           consumption.flatMap((ofLog) => ofLog ?? []),
           ({ labels }) => labels,
         ),
-        exposition("timberline_tenant_", tenantMetrics, usage, ({ prefix }) => ({
+        formatMetrics("timberline_tenant_", tenantMetrics, usage, ({ prefix }) => ({
           ...whole,
           tenant: prefix,
         })),
@@ -108,12 +113,12 @@ function nodesText(cluster: Shard, reports: readonly ShardReport[]): string {
     cluster: cluster.name,
     ...(reports.length > 1 && { shard: shardIdOf(shard.name) }),
   });
-  const nodes = exposition("timberline_node_", nodeMetrics, measured, (node) => ({
+  const nodes = formatMetrics("timberline_node_", nodeMetrics, measured, (node) => ({
     ...labelsOf(node),
     node: node.member.id,
     region: node.member.region,
   }));
-  return nodes + exposition<ShardReport>("timberline_", [replacements], reports, labelsOf);
+  return nodes + formatMetrics<ShardReport>("timberline_", [replacements], reports, labelsOf);
 }
 
 const replacements: Metric<ShardReport> = {
@@ -126,7 +131,7 @@ const replacements: Metric<ShardReport> = {
 
 const countMetrics = [gauge<number>("shards", "The number of shards in the cluster.", (count) => count)];
 
-const shardMetrics: readonly Metric<ReturnType<typeof growthOf>>[] = [
+const shardMetrics: readonly Metric<ReturnType<typeof toGrowthOutput>>[] = [
   gauge(
     "split_step_seconds",
     "The time since the last step of a split that is in progress.",
@@ -141,11 +146,14 @@ const shardMetrics: readonly Metric<ReturnType<typeof growthOf>>[] = [
 
 /** A cluster with one shard has none of these metrics, until it splits or needs to. */
 function shardsText({ name: cluster }: Shard, reports: readonly ShardReport[]): string {
-  const shards = reports.map(({ shard, status }) => ({ id: shardIdOf(shard.name), ...growthOf(status) }));
+  const shards = reports.map(({ shard, status }) => ({
+    id: shardIdOf(shard.name),
+    ...toGrowthOutput(status),
+  }));
   if (shards.length === 1 && !shards.some(({ split, overload }) => split ?? overload)) return "";
   return (
-    exposition("timberline_", countMetrics, [shards.length], () => ({ cluster })) +
-    exposition<(typeof shards)[number]>("timberline_shard_", shardMetrics, shards, ({ id }) => ({
+    formatMetrics("timberline_", countMetrics, [shards.length], () => ({ cluster })) +
+    formatMetrics<(typeof shards)[number]>("timberline_shard_", shardMetrics, shards, ({ id }) => ({
       cluster,
       shard: id,
     }))
@@ -171,13 +179,13 @@ const consumerMetrics: readonly Metric<Consumption>[] = [
 
 async function consumersOf(ctx: RequestContext, log: string): Promise<readonly Consumption[]> {
   const page = { prefix: CONSUMER_PREFIX, after: null, limit: CONSUMERS_MAX };
-  const { result, shard } = await ask(ctx, { kind: "metadata-list", name: log, ...page }, here);
+  const { result, shard } = await queryLog(ctx, { kind: "metadata-list", name: log, ...page }, here);
   if (result.kind !== "metadata-list" || result.entries.length === 0) return [];
   // The tail is read after the positions, so that no position is beyond it.
-  const { result: after } = await askShard({ ...ctx, shard }, { kind: "ends", names: [log] }, here);
+  const { result: after } = await queryShard({ ...ctx, shard }, { kind: "ends", names: [log] }, here);
   const tail = after.ends[0]?.tail ?? 0;
   return result.entries.map((entry) => {
-    const { position } = consumerIn(entry);
+    const { position } = toConsumerOffset(entry);
     const consumer = entry.key.slice(CONSUMER_PREFIX.length);
     return {
       labels: { cluster: ctx.shard.name, log, consumer },

@@ -8,9 +8,9 @@ import { reachedByMajority } from "../../../raft/progress.ts";
 import type { NodeId } from "../../../raft/types.ts";
 import type { Api, RequestContext } from "../../../routing/context.ts";
 import type { ShardStatus } from "../../../routing/shard-status.ts";
-import { json, route } from "../../http/api-route.ts";
-import { statusOfCluster, withGrace } from "../cluster/cluster-status.ts";
-import { backupOf, isNew, publicStatus } from "../cluster/status.ts";
+import { jsonResponseDoc, route } from "../../http/api-route.ts";
+import { statusOfCluster, withSlowNodeGrace } from "../cluster/cluster-status.ts";
+import { fetchBackupStatus, isNewCluster, publicStatus } from "../cluster/status.ts";
 import type { LayerStatus } from "../layer-api.ts";
 
 /** How long a probe waits for the status of the nodes. */
@@ -63,7 +63,7 @@ class Probe<Result> {
 
 const healthOutput = z
   .object({ status: z.string() })
-  .meta({ ...z.named("Health"), example: { status: "ready" } });
+  .meta({ ...z.openApiName("Health"), example: { status: "ready" } });
 
 type Readiness = "ready" | "leaderless" | "refusing";
 
@@ -77,7 +77,7 @@ export const readyz = (layer: LayerStatus) =>
       "This route needs no token, wakes no healthy cluster and creates nothing. The cluster is ready once " +
       "it is bootstrapped, every shard has a leader, and no verdict has the level `down`. The result may " +
       "be a few seconds old.",
-    responses: { 200: json("Every shard takes appends.", healthOutput) },
+    responses: { 200: jsonResponseDoc("Every shard takes appends.", healthOutput) },
     async handle({ c, api, context }) {
       const result = await readiness.get(api, async () => readinessOf(layer, await context(STATUS_MS)));
       if (result === "leaderless") throw new ProblemError("no-leader", "The cluster is not ready.");
@@ -119,7 +119,7 @@ export const alertz = (layer: LayerStatus) =>
       "`must_act`, but not during an election, or for a fault that the cluster copes with. It needs no " +
       "token, gives no details, and does not wake a healthy cluster. The result may be 20 seconds old, " +
       "and may take 10 seconds during an outage.",
-    responses: { 200: json("Nothing needs an operator.", healthOutput) },
+    responses: { 200: jsonResponseDoc("Nothing needs an operator.", healthOutput) },
     async handle({ c, api, context }) {
       const check = () =>
         needsOperator(layer, api, context).catch((error: unknown) => {
@@ -146,9 +146,9 @@ async function needsOperator(
   let down: readonly (string | undefined)[] | undefined;
   for (;;) {
     const isLast = api.world.now() >= until;
-    const ctx = withGrace(await context(STATUS_MS));
-    const [reports, backup] = await Promise.all([statusOfCluster(ctx), backupOf(ctx)]);
-    if (isNew(reports)) return false;
+    const ctx = withSlowNodeGrace(await context(STATUS_MS));
+    const [reports, backup] = await Promise.all([statusOfCluster(ctx), fetchBackupStatus(ctx)]);
+    if (isNewCluster(reports)) return false;
     const urgent = publicStatus(layer, ctx, reports, backup).verdicts.filter(({ mustAct }) => mustAct);
     if (urgent.some(({ kind }) => !fleeting.includes(kind))) return true;
     down = urgent.map(({ shard }) => shard).filter((shard) => down?.includes(shard) ?? true);

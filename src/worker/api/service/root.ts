@@ -4,7 +4,7 @@ import { files, script, style } from "#dashboard";
 import { constantBody } from "../../../protocol/http/constant-body.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import { prefixOf } from "../../../protocol/platform/env.ts";
+import { basePathOf } from "../../../protocol/platform/env.ts";
 import { route } from "../../http/api-route.ts";
 
 /** Links for people and programs, below the prefix of the app. */
@@ -20,7 +20,7 @@ const links = {
 
 const rootOutput = z
   .object({ name: z.string(), links: z.record(z.string(), z.string()) })
-  .meta(z.named("Root"));
+  .meta(z.openApiName("Root"));
 
 const ICON =
   "data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'%3E" +
@@ -72,7 +72,7 @@ export const root = route({
   handle({ c }) {
     const supports = ["application/json", "text/html"];
     const format = accepts(c, { header: "Accept", supports, default: "application/json" });
-    const prefix = prefixOf(c.env);
+    const prefix = basePathOf(c.env);
     const entries = Object.entries(links).map(([path, what]) => [prefix + path, what]);
     const shown: Record<string, string> = Object.fromEntries(entries);
     if (format === "text/html")
@@ -96,7 +96,10 @@ export const dashboardFile = route({
   handle({ c, params: { file } }) {
     const text = Object.hasOwn(files, file) ? files[file] : undefined;
     if (text === undefined)
-      throw new ProblemError("route-not-found", `There is no such file now. Load ${prefixOf(c.env)}/ again.`);
+      throw new ProblemError(
+        "route-not-found",
+        `There is no such file now. Load ${basePathOf(c.env)}/ again.`,
+      );
     return c.body(constantBody(text), 200, {
       "Content-Type": `text/${file.endsWith(".css") ? "css" : "javascript"}; charset=utf-8`,
       "Cache-Control": "public, max-age=31536000, immutable",

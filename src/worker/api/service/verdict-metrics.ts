@@ -1,6 +1,6 @@
 import type { ClusterStatus } from "../../../client/cluster-status.ts";
 import type { ClusterVerdict } from "../../../client/verdict.ts";
-import { shardsIn, spareNodes } from "../../../wording/members.ts";
+import { reportedShards, spareNodes } from "../../../wording/members.ts";
 import { gauge, type Metric } from "./member-metrics.ts";
 
 /** The metrics on which the alert rules rest. */
@@ -12,7 +12,7 @@ export const verdictMetrics: readonly Metric<ClusterStatus>[] = [
     verdicts.some(({ mustAct }) => mustAct),
   ),
   gauge("spare_nodes", "How many nodes can safely fail now, whichever they are.", (status) =>
-    Math.min(...shardsIn(status).map(spareNodes)),
+    Math.min(...reportedShards(status).map(spareNodes)),
   ),
 ];
 

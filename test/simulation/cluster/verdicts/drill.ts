@@ -8,7 +8,7 @@
 
 import { Timberline } from "../../../../src/client/timberline.ts";
 import { shardIdOf } from "../../../../src/log/slot.ts";
-import { optionsFrom } from "../../../../src/protocol/platform/node-options.ts";
+import { nodeOptionsFrom } from "../../../../src/protocol/platform/node-options.ts";
 import { require } from "../../checks/finding.ts";
 import { handlersIn, openLetters } from "../../workloads/handlers/stored.ts";
 import { bytesOf } from "../../workloads/log/checker.ts";
@@ -49,7 +49,7 @@ export async function checkVerdicts(end: RunEnd, edge: Edge, drill: DrillName | 
   const client = new Timberline({ ...edge.clientOptions, WebSocket: null, retryForMs: 0 });
   for (const machine of cluster.machines) if (!machine.isUp) machine.heal();
   // A workload may have filled a tiny storage. The warnings about that are true until there is more room.
-  if (world.plan.options.storageBytesMax < optionsFrom(world.plan.vars).storageBytesMax) raiseLimits(end);
+  if (world.plan.options.storageBytesMax < nodeOptionsFrom(world.plan.vars).storageBytesMax) raiseLimits(end);
   // An idle shard only looks for a missing member once a minute.
   await new DirectClient(cluster).list();
   await world.sleep(GONE_AFTER_MS);
@@ -73,7 +73,7 @@ export async function checkVerdicts(end: RunEnd, edge: Edge, drill: DrillName | 
 /** With tiny limits, even light traffic splits a shard or leaves a follower behind. */
 function raiseLimits(end: RunEnd): void {
   const { options, vars } = end.world.plan;
-  const { store, split, archive: _, ...production } = optionsFrom(vars);
+  const { store, split, archive: _, ...production } = nodeOptionsFrom(vars);
   Object.assign(options, production, { split: { ...split, shardsMax: options.split.shardsMax } });
   Object.assign(options.store, { catchUpMax: store.catchUpMax });
   // Raft reads its options when it starts.

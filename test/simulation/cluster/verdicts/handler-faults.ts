@@ -1,6 +1,6 @@
 /** The long faults of handlers. Each deploys a handler of its own for the drill's log. */
 
-import { define, type HandlerContext } from "../../../../src/handlers/runner/definition.ts";
+import { defineHandler, type HandlerContext } from "../../../../src/handlers/runner/definition.ts";
 import { shardIdOf } from "../../../../src/log/slot.ts";
 import { DirectClient } from "../direct-client.ts";
 import { allIsWell } from "./oracle.ts";
@@ -15,7 +15,7 @@ async function deploy(
 ): Promise<void> {
   const { deployments, cluster, world } = site;
   const options = { logs: "log-drill/in/*", onFailure: "stop", maxRetries } as const;
-  const added = define(handler, options, {
+  const added = defineHandler(handler, options, {
     form: "record",
     run: (_: unknown, context: HandlerContext) => run(context),
   });

@@ -7,7 +7,7 @@ import type { ClusterStatus } from "../../../../src/client/cluster-status.ts";
 import { Timberline } from "../../../../src/client/timberline.ts";
 import type { ClusterVerdict, VerdictKind } from "../../../../src/client/verdict.ts";
 import { healthOf } from "../../../../src/wording/health.ts";
-import { shardsIn, spareNodes } from "../../../../src/wording/members.ts";
+import { reportedShards, spareNodes } from "../../../../src/wording/members.ts";
 import { require } from "../../checks/finding.ts";
 import { handlersIn, openLetters } from "../../workloads/handlers/stored.ts";
 import type { Cluster } from "../cluster.ts";
@@ -63,7 +63,7 @@ export class VerdictOracle {
     this.#checkVerdicts(status, truth, said);
     if (truth.spare !== undefined) {
       const { shard: id, nodes } = truth.spare;
-      const shard = shardsIn(status).find((one) => one.id === id);
+      const shard = reportedShards(status).find((one) => one.id === id);
       const isTrue = shard !== undefined && spareNodes(shard) === (shard.leader === null ? 0 : nodes);
       require(isTrue, "so many nodes can safely fail", () => `${nodes}, but ${said()}`);
     }

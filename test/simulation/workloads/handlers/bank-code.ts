@@ -1,8 +1,8 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import {
-  type Definition,
-  define,
+  defineHandler,
   type HandlerContext,
+  type HandlerDefinition,
   type HandlerRecord,
 } from "../../../../src/handlers/runner/definition.ts";
 import { type Account, applyCommand, bankOptions, type Command } from "../../../bank/handler.ts";
@@ -34,7 +34,7 @@ export function accountIn(state: unknown): Account {
 const firstTraits = { name: BANK, version: 1, isStrict: false, failsToMigrate: false };
 
 /** The bank's handler as it was before it had state. It must get no record after a rollback. */
-const statelessBank = define(BANK, { logs: accountLogs }, { form: "record", run: () => {} });
+const statelessBank = defineHandler(BANK, { logs: accountLogs }, { form: "record", run: () => {} });
 
 export const TOO_MUCH = "The amount is above the new limit";
 
@@ -54,7 +54,7 @@ export class BankCode {
   readonly #features: readonly Feature[];
   readonly #habits: Readonly<Record<"resultBytes" | "maxBatchSize", number>>;
   readonly #stalledUntil = new Map<string, number>();
-  #inWorker: Definition;
+  #inWorker: HandlerDefinition;
 
   constructor(world: ClusterWorld, features: readonly Feature[]) {
     const { random } = world;
@@ -68,7 +68,7 @@ export class BankCode {
   }
 
   /** Each deployment makes this a new object. */
-  get inWorker(): Definition {
+  get inWorker(): HandlerDefinition {
     return this.#inWorker;
   }
 
@@ -88,7 +88,7 @@ export class BankCode {
   }
 
   /** This code can use every state, and accepts every command. */
-  deployLast(): Definition {
+  deployLast(): HandlerDefinition {
     return this.#deploy({ ...firstTraits, version: this.#features.includes("migrations") ? VERSION_MAX : 1 });
   }
 
@@ -97,7 +97,7 @@ export class BankCode {
     this.#stalledUntil.set(account, this.#world.scheduler.now + ms);
   }
 
-  #deploy(traits: typeof firstTraits): Definition {
+  #deploy(traits: typeof firstTraits): HandlerDefinition {
     const { name, version, isStrict } = traits;
     const scale = 10 ** version;
     const padding = " ".repeat(this.#features.includes("large values") ? 5_000 : 0);
@@ -114,7 +114,7 @@ export class BankCode {
       timeout: 500,
     };
     this.#world.say(() => `bank: deploys ${JSON.stringify(traits)}`);
-    this.#inWorker = define(name, options, { form: "record", run: this.#function(scale) });
+    this.#inWorker = defineHandler(name, options, { form: "record", run: this.#function(scale) });
     return this.#inWorker;
   }
 

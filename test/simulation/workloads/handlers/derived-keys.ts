@@ -3,11 +3,16 @@
 import { isDeepStrictEqual } from "node:util";
 import { mapKeys } from "../../../../src/handlers/map/map-keys.ts";
 import { handlerKeys, type MetadataFamily } from "../../../../src/handlers/rules/keys.ts";
-import { handles } from "../../../../src/handlers/rules/plan.ts";
-import type { HandlerProgress, KeyCounts, Output, Pending } from "../../../../src/handlers/rules/state.ts";
-import { continues } from "../../../../src/log/entry-codec.ts";
+import { handlesLog } from "../../../../src/handlers/rules/plan.ts";
+import type {
+  HandlerProgress,
+  KeyCounts,
+  Output,
+  PendingWork,
+} from "../../../../src/handlers/rules/state.ts";
+import { continuesTransaction } from "../../../../src/log/entry-codec.ts";
 import { LAYER_LOG } from "../../../../src/log/limits.ts";
-import { isIncomplete } from "../../../../src/log/state.ts";
+import { isBeingRestored } from "../../../../src/log/state.ts";
 import type { MapView } from "../../../../src/store/map/keys.ts";
 import { require } from "../../checks/finding.ts";
 import type { Ledger, Version } from "../../cluster/ledger.ts";
@@ -45,7 +50,7 @@ export function checkDerivedKeys(ledger: Ledger, handlers: readonly string[]): v
 function hasNextPart(ledger: Ledger, key: string, index: number): boolean {
   const entry = ledger.entries.get(index);
   const next = ledger.version(LAYER_LOG, index + 1)?.metadata.get(key);
-  return entry !== undefined && continues(entry) && next?.version === index + 1;
+  return entry !== undefined && continuesTransaction(entry) && next?.version === index + 1;
 }
 
 const where = ({ handler, version, ledger }: Moment): string =>
@@ -57,7 +62,7 @@ function checkCounts(moment: Moment): void {
   const waiting = Array.from(itemsOf(version, family), ([log, value]) =>
     countsOf(moment, log, family.at(log).decode(value)),
   );
-  const sum = (name: keyof Pending["counts"]) => waiting.reduce((total, one) => total + one[name], 0);
+  const sum = (name: keyof PendingWork["counts"]) => waiting.reduce((total, one) => total + one[name], 0);
   const due: KeyCounts = {
     letters: [...itemsOf(version, handlerKeys.letters(handler))].length,
     timers: [...itemsOf(version, handlerKeys.timers(handler))].length,
@@ -70,7 +75,7 @@ function checkCounts(moment: Moment): void {
     `${where(moment)} has ${JSON.stringify(progress.counts)}, not ${JSON.stringify(due)}`);
 }
 
-function countsOf(moment: Moment, log: string, pending: Pending): Pending["counts"] {
+function countsOf(moment: Moment, log: string, pending: PendingWork): PendingWork["counts"] {
   const { ledger, handler, version, map } = moment;
   // A split has taken the cursor away.
   if (ledger.pointer(log, version.index) !== null) return pending.counts;
@@ -92,8 +97,8 @@ function checkWorkIsListed(moment: Moment): void {
   const scan = progress.scans.at(-1);
   if (scan?.after !== null) return;
   for (const name of ledger.names) {
-    const log = handles(scan, name) ? ledger.version(name, version.index) : null;
-    if (log === null || log.deleted || isIncomplete(log)) continue;
+    const log = handlesLog(scan, name) ? ledger.version(name, version.index) : null;
+    if (log === null || log.deleted || isBeingRestored(log)) continue;
     const position = cursorIn(map, handler, name)?.position ?? log.state.start;
     if (position >= log.records.length || ledger.pointer(name, version.index) !== null) continue;
     const isPending = version.metadata.has(handlerKeys.pending(handler).at(name).key);

@@ -5,7 +5,7 @@ import { handlerKeys } from "../../../../src/handlers/rules/keys.ts";
 import type { Letter } from "../../../../src/handlers/rules/letters.ts";
 import { CRASHED } from "../../../../src/handlers/rules/results.ts";
 import type { Output } from "../../../../src/handlers/rules/state.ts";
-import type { Definition } from "../../../../src/handlers/runner/definition.ts";
+import type { HandlerDefinition } from "../../../../src/handlers/runner/definition.ts";
 import { require } from "../../checks/finding.ts";
 import { decodeBatch } from "../../clients/payload.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
@@ -48,7 +48,7 @@ export class Pipeline {
   readonly #names: readonly string[];
 
   /** The `others` run beside the stages, and have checks of their own. */
-  constructor(deployments: Deployments, stages: Chain, others: readonly Definition[] = []) {
+  constructor(deployments: Deployments, stages: Chain, others: readonly HandlerDefinition[] = []) {
     const code = [...stages.map(({ definition }) => definition), ...others];
     const { world, cluster } = deployments;
     deployments.deploy("handlers", code);
@@ -69,7 +69,11 @@ export class Pipeline {
   }
 
   /** Moves to a cluster that will be restored from a backup with these `tails`. */
-  moveTo(cluster: Cluster, tails: ReadonlyMap<string, number>, others: readonly Definition[]): Pipeline {
+  moveTo(
+    cluster: Cluster,
+    tails: ReadonlyMap<string, number>,
+    others: readonly HandlerDefinition[],
+  ): Pipeline {
     const { oracle } = this.#cluster;
     for (const stage of this.stages)
       stage.journal = stage.journal.restored(cluster.oracle, allLetters(oracle, stage.name), tails);

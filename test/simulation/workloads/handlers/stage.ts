@@ -1,7 +1,7 @@
 import {
-  type Definition,
-  define,
+  defineHandler,
   type HandlerContext,
+  type HandlerDefinition,
   type HandlerRecord,
 } from "../../../../src/handlers/runner/definition.ts";
 import { NonRetryableError, RetryAfterError } from "../../../../src/handlers/runner/errors.ts";
@@ -35,7 +35,7 @@ export function drawChain(world: ClusterWorld, oracle: Oracle, logs: string, has
   ];
 }
 
-interface Role extends Pick<Definition, "name" | "form"> {
+interface Role extends Pick<HandlerDefinition, "name" | "form"> {
   readonly logs: string;
   /** The prefix of its targets. */
   readonly writes: string;
@@ -44,7 +44,7 @@ interface Role extends Pick<Definition, "name" | "form"> {
 /** A handler whose function is not deterministic: each attempt has its own outputs, duration and fate. */
 export class Stage {
   readonly name: string;
-  readonly definition: Definition;
+  readonly definition: HandlerDefinition;
   journal: Journal;
   readonly targets: readonly string[];
   /** These logs stay bad even when the other faults are over. */
@@ -85,7 +85,7 @@ export class Stage {
     };
     const run = (input: HandlerRecord | HandlerRecord[], context: HandlerContext) =>
       this.#run([input].flat(), context);
-    this.definition = define(name, options, { form, run });
+    this.definition = defineHandler(name, options, { form, run });
   }
 
   /** The names of all logs that it has had to handle. */

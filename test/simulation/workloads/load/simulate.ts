@@ -2,7 +2,7 @@
 
 import { ordersLog, producers, regions } from "../../../../scripts/bench/reference/workload.ts";
 import type { NodeVars } from "../../../../src/protocol/platform/node-options.ts";
-import { paths } from "../../../../src/protocol/transport/rpcs.ts";
+import { nodePaths } from "../../../../src/protocol/transport/rpcs.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
 import { Deployments } from "../../cluster/deployments.ts";
 import { Edge } from "../../cluster/edge.ts";
@@ -101,7 +101,7 @@ async function observe({ world, cluster, traffic }: LoadScene, scenario: Scenari
   const [faultAt, termBefore] = [world.scheduler.now, termOf(cluster)];
   let workerCalls = 0;
   cluster.network.onCall = ({ stub, url }) => {
-    if (stub.caller.place instanceof Edge && url.endsWith(paths.request)) workerCalls += 1;
+    if (stub.caller.place instanceof Edge && url.endsWith(nodePaths.request)) workerCalls += 1;
   };
   await runFault(world, cluster, traffic, scenario);
   const [healedAt, calls] = [world.scheduler.now, workerCalls];

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { LogRecord } from "../../../../src/client/codec.ts";
 import { isProblem, TimberlineError } from "../../../../src/client/errors.ts";
-import { APP_SNAPSHOT_KEY, consumerIn, consumerKey } from "../../../../src/log/metadata.ts";
+import { APP_SNAPSHOT_KEY, consumerKey, toConsumerOffset } from "../../../../src/log/metadata.ts";
 import { toIndex } from "../../../../src/raft/types.ts";
 import { require } from "../../checks/finding.ts";
 import type { Version } from "../../cluster/ledger.ts";
@@ -184,7 +184,9 @@ export const CURSOR = "cursor";
 export function consumerOf(version: Version | null, name: string) {
   const key = consumerKey(name);
   const entry = version?.metadata.get(key);
-  return entry && consumerIn({ key, value: entry.value, version: toIndex(entry.version), timestamp: 0 });
+  return (
+    entry && toConsumerOffset({ key, value: entry.value, version: toIndex(entry.version), timestamp: 0 })
+  );
 }
 
 /** The text of a log's snapshot, such as "snapshot 7.". */

@@ -4,10 +4,10 @@
  */
 
 import type { AppendOutcome, Outcome } from "../../../../src/log/outcome.ts";
-import { appendCommand, createCommand, keepAll, plainSettings } from "../../../../src/log/state.ts";
+import { appendCommand, createCommand, defaultSettings, keepAll } from "../../../../src/log/state.ts";
 import type { AppendCommand, Batch, Command } from "../../../../src/log/types.ts";
 import { ProblemError } from "../../../../src/protocol/http/problem.ts";
-import { newest, notOlderThan } from "../../../../src/routing/context.ts";
+import { linearizableRead, notOlderThan } from "../../../../src/routing/context.ts";
 import { require } from "../../checks/finding.ts";
 import type { Histories, LogHistory, OpenAppend } from "../../clients/history.ts";
 import { encodeBatch, recordsIn } from "../../clients/payload.ts";
@@ -207,7 +207,7 @@ class Churner extends Client {
         metadataQuery(`${name}0`),
         metadataQuery(name),
       ]);
-      await this.isolate.query(query, random.chance(0.6) ? newest : notOlderThan(0));
+      await this.isolate.query(query, random.chance(0.6) ? linearizableRead : notOlderThan(0));
     } else if (version === null || version.deleted || random.chance(0.1))
       await this.#send(this.#creation(name));
     else await this.#send(this.#change(name, version.records.length));
@@ -233,7 +233,11 @@ class Churner extends Client {
     const sourceName = random.chance(0.3) ? `${DIRECT_LOGS}steady-${random.below(steadyLogs)}` : this.#name();
     const fork = random.chance(0.5) ? { sourceName, anchor: null, subOffset: 0, at: null } : null;
     const retention = random.chance(0.3) ? { ...keepAll, ageMs: timeoutMs * random.between(1, 10) } : keepAll;
-    const settings = { ...plainSettings, retention, ttlS: random.chance(0.3) ? random.between(1, 6) : null };
+    const settings = {
+      ...defaultSettings,
+      retention,
+      ttlS: random.chance(0.3) ? random.between(1, 6) : null,
+    };
     return createCommand(name, { settings, fork, batch: random.chance(0.5) ? this.draw() : null });
   }
 

@@ -4,7 +4,7 @@ import type { ProducerTuple } from "../../../../src/log/types.ts";
 import { ProblemError } from "../../../../src/protocol/http/problem.ts";
 import type { Region } from "../../../../src/protocol/platform/regions.ts";
 import { decodeRequest } from "../../../../src/protocol/transport/request-codec.ts";
-import { bodyInHeaders, paths } from "../../../../src/protocol/transport/rpcs.ts";
+import { decodeBodyFromHeaders, nodePaths } from "../../../../src/protocol/transport/rpcs.ts";
 import { encodeBatch } from "../../clients/payload.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
 import type { DirectClient } from "../../cluster/direct-client.ts";
@@ -189,8 +189,8 @@ test("requests that a healthy leader lets wait share its probes, and slow down n
     const leader = cluster.machine("main", 1);
     const receive = leader.receive.bind(leader);
     leader.receive = (call) => {
-      if (!call.url.endsWith(paths.request)) return receive(call);
-      const { request } = decodeRequest(bodyInHeaders(call) ?? (call.body as Uint8Array));
+      if (!call.url.endsWith(nodePaths.request)) return receive(call);
+      const { request } = decodeRequest(decodeBodyFromHeaders(call) ?? (call.body as Uint8Array));
       if (request.kind !== "command" || request.command.kind !== "delete") receive(call);
     };
     for (let count = 0; count < 40; count += 1)

@@ -1,6 +1,6 @@
-import { locations, type Region } from "../../../../src/protocol/platform/regions.ts";
+import { type Region, regionLocations } from "../../../../src/protocol/platform/regions.ts";
 import { roundTripMs } from "../../../../src/protocol/platform/round-trips.ts";
-import { paths } from "../../../../src/protocol/transport/rpcs.ts";
+import { nodePaths } from "../../../../src/protocol/transport/rpcs.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
 import { Deployments } from "../../cluster/deployments.ts";
 import { DirectClient } from "../../cluster/direct-client.ts";
@@ -32,7 +32,7 @@ export async function inRegions(
 
 /** An isolate that has just started. */
 export const isolateIn = (cluster: Cluster, region: Region): DirectClient =>
-  new DirectClient(cluster, region, { location: locations[region], preferred: undefined });
+  new DirectClient(cluster, region, { location: regionLocations[region], preferred: undefined });
 
 /** Each way takes between once and `factor` times as long as usual. */
 export function setJitter({ network, world }: Cluster, factor: number): void {
@@ -44,7 +44,7 @@ export function setJitter({ network, world }: Cluster, factor: number): void {
 export async function requestsDuring({ network }: Cluster, work: () => Promise<unknown>): Promise<number> {
   let requests = 0;
   network.onCall = ({ url }) => {
-    if (url.endsWith(paths.request)) requests += 1;
+    if (url.endsWith(nodePaths.request)) requests += 1;
   };
   await work();
   return requests;

@@ -1,7 +1,7 @@
 import {
-  type Definition,
-  define,
+  defineHandler,
   type HandlerContext,
+  type HandlerDefinition,
   type HandlerRecord,
 } from "../../../../src/handlers/runner/definition.ts";
 import { NonRetryableError } from "../../../../src/handlers/runner/errors.ts";
@@ -59,7 +59,7 @@ export class LotCode {
     return { bytes: bytesOf(this.#lastRecord) };
   }
 
-  define(shape: Shape): Definition {
+  define(shape: Shape): HandlerDefinition {
     const options = {
       logs: lotLogs,
       state: lotOf(0, shape),
@@ -77,7 +77,7 @@ export class LotCode {
       this.#world.spawn(applied);
       await this.#waitOrFail(await applied);
     };
-    return define(HANDLER, options, { form: "record", run });
+    return defineHandler(HANDLER, options, { form: "record", run });
   }
 
   async #apply(record: HandlerRecord, context: Context, shape: Shape): Promise<Input> {

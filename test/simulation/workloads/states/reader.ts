@@ -3,7 +3,7 @@ import type { StateAtPosition } from "../../../../src/client/calls.ts";
 import { isProblem } from "../../../../src/client/errors.ts";
 import type { Timberline } from "../../../../src/client/timberline.ts";
 import { handlerKeys } from "../../../../src/handlers/rules/keys.ts";
-import { isIncomplete } from "../../../../src/log/state.ts";
+import { isBeingRestored } from "../../../../src/log/state.ts";
 import { require } from "../../checks/finding.ts";
 import type { Ledger, Version } from "../../cluster/ledger.ts";
 import type { Oracle } from "../../cluster/oracle.ts";
@@ -28,7 +28,7 @@ type Sight = number | "end";
 function sightOf(version: Version | null): Sight | null {
   if (version === null) return 0;
   if (version.deleted) return "end";
-  return isIncomplete(version) ? null : stampIn(version);
+  return isBeingRestored(version) ? null : stampIn(version);
 }
 
 /** One loop over `follow`. It finds all that it sees in the committed history of its log, in order. */

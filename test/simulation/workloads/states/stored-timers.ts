@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { handlerKeys } from "../../../../src/handlers/rules/keys.ts";
 import type { Timer } from "../../../../src/handlers/rules/state.ts";
-import { continues } from "../../../../src/log/entry-codec.ts";
+import { continuesTransaction } from "../../../../src/log/entry-codec.ts";
 import { LAYER_LOG } from "../../../../src/log/limits.ts";
 import { slotOf } from "../../../../src/log/slot.ts";
 import { require } from "../../checks/finding.ts";
@@ -58,7 +58,7 @@ export function checkOneTimerEach(ledger: Ledger, model: TimerModel): void {
   const known = new Map<Uint8Array, string>();
   const nameOf = (timer: Timer): string =>
     `${model.settings.get(recordOf(timer))?.name} of ${timer.log} (${timer.createdAt})`;
-  for (const entry of ledger.entries.values().filter((one) => !continues(one))) {
+  for (const entry of ledger.entries.values().filter((one) => !continuesTransaction(one))) {
     const names = new Set<string>();
     for (const [id, value] of itemsOf(ledger.version(LAYER_LOG, entry.index), family)) {
       const name = known.get(value) ?? nameOf(family.at(id).decode(value));

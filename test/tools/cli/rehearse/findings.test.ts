@@ -2,13 +2,13 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { CloudflareApi } from "../../../../src/tools/cli/rehearse/account.ts";
 import { deploymentFinding } from "../../../../src/tools/cli/rehearse/handlers.ts";
 import { assumptionFinding, dataCentreFindings } from "../../../../src/tools/cli/rehearse/platform.ts";
-import { processorTime } from "../../../../src/tools/cli/rehearse/processor.ts";
+import { measureProcessorTime } from "../../../../src/tools/cli/rehearse/processor.ts";
 import { estimateText } from "../../../../src/tools/cli/rehearse/run.ts";
-import { differenceOf } from "../../../../src/tools/cli/rehearse/steady-load.ts";
+import { firstDifference } from "../../../../src/tools/cli/rehearse/steady-load.ts";
 import { suiteFinding } from "../../../../src/tools/cli/rehearse/suite.ts";
 import { throughputText } from "../../../../src/tools/cli/rehearse/timings.ts";
-import { againstGoal, checked, reportText } from "../../../../src/tools/cli/rehearse/trial.ts";
-import { bearer } from "../../../../src/tools/local/requests.ts";
+import { checkedFinding, judgeAgainstGoal, reportText } from "../../../../src/tools/cli/rehearse/trial.ts";
+import { bearerHeaders } from "../../../../src/tools/local/requests.ts";
 import { accountId, accountToken, Cloudflare } from "./cloudflare.ts";
 
 vi.mock("../../../../src/client/pause.ts", () => ({ pause: async () => undefined }));
@@ -22,7 +22,7 @@ test.each([
   ["0a 2b", "0a 1b 2b", "1 record more than acknowledged."],
 ])("the account of records: acknowledged %s, seen %s", (acknowledged, seen, fault) => {
   const entries = (text: string) => text.split(" ").map(([seq, data = ""]) => ({ seq: Number(seq), data }));
-  expect(differenceOf(entries(acknowledged), entries(seen))).toBe(fault);
+  expect(firstDifference(entries(acknowledged), entries(seen))).toBe(fault);
 });
 
 test.each([
@@ -83,7 +83,7 @@ describe("the bill", () => {
     };
     vi.stubEnv("CLOUDFLARE_API_BASE_URL", (await cloudflare.listen()).CLOUDFLARE_API_BASE_URL);
     onTestFinished(() => void vi.unstubAllEnvs());
-    return new CloudflareApi(accountId, bearer(accountToken)).billed(
+    return new CloudflareApi(accountId, bearerHeaders(accountToken)).billed(
       "trial",
       10,
       new AbortController().signal,
@@ -105,7 +105,9 @@ test.each([
   [false, 1, "failed", ["Failed: failover."]],
   [false, 1_326, "failed", ["Failed: failover."]],
 ])("a check that is %s after %i of 700 ms has %s", (holds, tookMs, verdict, summary) => {
-  const report = reportText("Here", [againstGoal(checked("failover", holds, "done"), tookMs, 700)]);
+  const report = reportText("Here", [
+    judgeAgainstGoal(checkedFinding("failover", holds, "done"), tookMs, 700),
+  ]);
   expect(report).toContain(`| failover | ${verdict} | done; the goal is 700 ms |`);
   expect(report.match(/^(Missed|Failed).*/gm)).toEqual(summary);
 });
@@ -128,8 +130,8 @@ test.each([
   };
   vi.stubEnv("CLOUDFLARE_API_BASE_URL", (await cloudflare.listen()).CLOUDFLARE_API_BASE_URL);
   onTestFinished(() => void vi.unstubAllEnvs());
-  const account = new CloudflareApi(accountId, bearer(accountToken));
-  const findings = await processorTime({ processorUse: () => account.processorUse("trial") });
+  const account = new CloudflareApi(accountId, bearerHeaders(accountToken));
+  const findings = await measureProcessorTime({ processorUse: () => account.processorUse("trial") });
   expect(findings.map(({ verdict }) => verdict)).toEqual(verdicts);
   expect(findings[0]?.result).toContain(text);
 });

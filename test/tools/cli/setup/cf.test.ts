@@ -5,7 +5,7 @@ import { transformSync } from "esbuild";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ownDevCommand } from "../../../../src/tools/cli/project.ts";
-import { applicationAround, inspectProject } from "../../../../src/tools/cli/setup/inspect.ts";
+import { findEnclosingApplication, inspectProject } from "../../../../src/tools/cli/setup/inspect.ts";
 import { blocksOf } from "../../../docs/page.ts";
 import { searchSize } from "../../../suite/nightly.ts";
 import { entry } from "../program.ts";
@@ -268,7 +268,7 @@ describe("in a project of cf", () => {
       "src/app.ts": "export default {};",
       "package.json": JSON.stringify(manifest),
     });
-    expect(applicationAround(join(project.directory, "src"))).toBe(project.directory);
+    expect(findEnclosingApplication(join(project.directory, "src"))).toBe(project.directory);
     expect(ownDevCommand(project.directory)).toBeNull();
     expect(project.fix()).toEqual([]);
     expect(project.files()["src/app.ts"]).toContain("TimberlineNode");

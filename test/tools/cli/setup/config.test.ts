@@ -4,7 +4,7 @@ import {
   unstable_readConfig as readConfig,
   unstable_getDurableObjectClassNameToUseSQLiteMap as sqliteClasses,
 } from "wrangler";
-import { adviceOn, withAddition } from "../../../../src/tools/cli/setup/documents.ts";
+import { addToConfig, editInstructions } from "../../../../src/tools/cli/setup/documents.ts";
 import { configWith, Project } from "./project.ts";
 
 const head = 'name = "shop" # note 1\nmain = "index.ts"\ncompatibility_date = "2026-10-20"\n';
@@ -81,17 +81,17 @@ test.each(Object.entries(layouts))(
 );
 
 test("a comment stays in its line, and new lines are indented like the others", () => {
-  const edited = withAddition("a.jsonc", '{\n\t"a": [1] // why\n}', { path: ["b", "c"], value: 2 });
+  const edited = addToConfig("a.jsonc", '{\n\t"a": [1] // why\n}', { path: ["b", "c"], value: 2 });
   expect(edited).toBe('{\n\t"a": [1], // why\n\t"b": {\n\t\t"c": 2\n\t}\n}');
 });
 
 test("a comment stays above its table", () => {
-  const edited = withAddition("a.toml", "[a]\n\n# why\n[b]\n", { path: ["a", "c"], value: 2 });
+  const edited = addToConfig("a.toml", "[a]\n\n# why\n[b]\n", { path: ["a", "c"], value: 2 });
   expect(edited).toBe("[a]\nc = 2\n\n# why\n[b]\n");
 });
 
 test("an edit that would have no effect is refused", () => {
-  expect(withAddition("a.json", '{"a":[],"a":[]}', { path: ["a"], value: 1, isItem: true })).toBeNull();
+  expect(addToConfig("a.json", '{"a":[],"a":[]}', { path: ["a"], value: 1, isItem: true })).toBeNull();
 });
 
 const bound = (binding: object) => ({
@@ -131,8 +131,12 @@ test("previews get the bindings too", () => {
 });
 
 test.each(["a.json", "a.toml"])("advice for %s repeats no key that may exist", (file) => {
-  expect(adviceOn(file, { path: ["flags"], value: "x", isItem: true })).toBe('Add to the list flags:\n"x"');
-  expect(adviceOn(file, { path: ["env", "eu", "flags"], value: [] })).toMatch(/^Add to env.eu:\n"?flags/);
+  expect(editInstructions(file, { path: ["flags"], value: "x", isItem: true })).toBe(
+    'Add to the list flags:\n"x"',
+  );
+  expect(editInstructions(file, { path: ["env", "eu", "flags"], value: [] })).toMatch(
+    /^Add to env.eu:\n"?flags/,
+  );
 });
 
 test.each([".dev.vars", ".env"])("the variables in %s are checked", (file) => {

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { describe, expect, test } from "vitest";
 import { ownDependency } from "../../../../src/tools/cli/project.ts";
-import { Draft } from "../../../../src/tools/cli/setup/draft.ts";
+import { ProjectDraft } from "../../../../src/tools/cli/setup/draft.ts";
 import { devCommandOf } from "../../../../src/tools/cli/setup/package.ts";
 import { configWith, type Files, Project } from "./project.ts";
 
@@ -97,7 +97,7 @@ test.each([
   [{ dev: "remix vite:dev", start: "wrangler dev", preview: "make && wrangler dev" }, {}, "npm run preview"],
   [{ dev: "wrangler dev --remote" }, {}, "npx wrangler dev"],
 ])("with the scripts %j and %j, the Worker starts with `%s`", (scripts, devDependencies, command) => {
-  expect(devCommandOf(new Draft(projectWith({ scripts, devDependencies }).directory), "wrangler.jsonc")).toBe(
-    command,
-  );
+  expect(
+    devCommandOf(new ProjectDraft(projectWith({ scripts, devDependencies }).directory), "wrangler.jsonc"),
+  ).toBe(command);
 });

@@ -2,7 +2,7 @@
 import worker, { handle, TimberlineNode as PlainNode } from "../../../../src/index.ts";
 import type { NodeEnv } from "../../../../src/node/node-object.ts";
 import type { Env } from "../../../../src/protocol/platform/env.ts";
-import { paths } from "../../../../src/protocol/transport/rpcs.ts";
+import { nodePaths } from "../../../../src/protocol/transport/rpcs.ts";
 
 export { TimberlineRunner } from "../../../../src/index.ts";
 
@@ -33,7 +33,7 @@ export class TimberlineNode extends PlainNode {
   }
 
   override async fetch(request: Request): Promise<Response> {
-    if (!request.url.endsWith(paths.messages)) return super.fetch(request);
+    if (!request.url.endsWith(nodePaths.messages)) return super.fetch(request);
     await this.#travel();
     return super.fetch(request).finally(this.#travel);
   }

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { type Section, sectionsOf } from "../../../../src/backup/sections.ts";
+import { readSections, type Section } from "../../../../src/backup/sections.ts";
 import { pack } from "../../../../src/base/packed.ts";
 import { encodeRecords } from "../../../../src/log/records.ts";
 import { archiveByDefault, keepAll } from "../../../../src/log/state.ts";
@@ -23,7 +23,7 @@ async function sectionsIn(response: Response): Promise<readonly Section[]> {
   async function* body(): AsyncGenerator<Uint8Array> {
     yield new Uint8Array(await response.arrayBuffer());
   }
-  for await (const section of sectionsOf(body())) sections.push(section);
+  for await (const section of readSections(body())) sections.push(section);
   return sections;
 }
 

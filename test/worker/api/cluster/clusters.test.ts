@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { ELECTION_TIMEOUT_MS } from "../../../../src/isolate/time.ts";
-import { regionsWithin } from "../../../../src/protocol/platform/regions.ts";
+import { regionsByJurisdiction } from "../../../../src/protocol/platform/regions.ts";
 import { TransportError } from "../../../../src/protocol/transport/transport-error.ts";
 import { NEWEST_FORMAT } from "../../../../src/raft/format.ts";
 import { toIndex } from "../../../../src/raft/types.ts";
@@ -211,7 +211,7 @@ describe("a shard whose nodes have all lost their storage", () => {
   });
 
   test.each(
-    Object.values(regionsWithin).flatMap(([a, b]) => [
+    Object.values(regionsByJurisdiction).flatMap(([a, b]) => [
       [a, b],
       [b, a],
     ]),

@@ -1,4 +1,4 @@
-import { answerTo } from "../../../../src/protocol/transport/answers.ts";
+import { narrowAnswer } from "../../../../src/protocol/transport/answers.ts";
 import type { ChangeRefusal } from "../../../../src/raft/membership.ts";
 import type { Harness } from "../harness.ts";
 
@@ -13,7 +13,12 @@ export function refuseChanges({ nodes }: Harness, ...reasons: (ChangeRefusal | n
     const status = reason && (await nodes.status(to));
     if (!reason || !status) return ask(to, request, options);
     const { configuration, configurationIndex, identity } = status;
-    const answer = answerTo(request, { kind: "members-refused", reason, configuration, configurationIndex });
+    const answer = narrowAnswer(request, {
+      kind: "members-refused",
+      reason,
+      configuration,
+      configurationIndex,
+    });
     return { answer, members: null, shards: identity.shards };
   };
 }

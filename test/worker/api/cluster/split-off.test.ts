@@ -1,13 +1,13 @@
 import { expect, test, vi } from "vitest";
 import { shardNameAt } from "../../../../src/log/slot.ts";
 import { bootstrap } from "../../../../src/routing/bootstrap.ts";
-import { shardOf } from "../../../../src/routing/shard.ts";
+import { shardInRegions } from "../../../../src/routing/shard.ts";
 import { Harness, problem } from "../harness.ts";
 import { report, statusAsked, stop } from "./four-shards.ts";
 
 const cluster = "/v1/cluster";
 const regions = ["oc", "apac", "eeur"];
-const nodesAt = (at: number) => shardOf(shardNameAt("main", at), regions).members;
+const nodesAt = (at: number) => shardInRegions(shardNameAt("main", at), regions).members;
 
 const stepOf = ({ cluster }: Harness, shard: string) =>
   cluster.node(`${shard}/${cluster.leader(shard)}`).status()?.split?.step;
@@ -94,7 +94,7 @@ test("nothing starts empty nodes in a shard that was split off and has lost its 
   await api.bootstrap();
   const added = await api.sendJson("POST", `${cluster}/members?shard=c`, { add: [{ region: "oc" }] });
   expect(added.status).toBe(503);
-  await bootstrap(api.nodes, shardOf("main~c", regions), 1_000);
+  await bootstrap(api.nodes, shardInRegions("main~c", regions), 1_000);
   expect(await Promise.all(nodesAt(0xc000).map((node) => api.nodes.status(node)))).toEqual([
     null,
     null,

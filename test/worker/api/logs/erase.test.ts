@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Timberline } from "../../../../src/client/index.ts";
-import { answerTo } from "../../../../src/protocol/transport/answers.ts";
+import { narrowAnswer } from "../../../../src/protocol/transport/answers.ts";
 import type { ErasurePosition, ErasureStep } from "../../../../src/protocol/transport/erasure.ts";
 import { fourShards } from "../cluster/four-shards.ts";
 import { problem } from "../harness.ts";
@@ -30,7 +30,7 @@ async function answering(stepOf: (position: ErasurePosition, shard: string) => P
       ...stepOf(request.position, address.shard),
     };
     const answer = { kind: "erase", end: { slot: 0, index: 1 }, ...step } as const;
-    return { answer: answerTo(request, answer), members: null, shards: 4 };
+    return { answer: narrowAnswer(request, answer), members: null, shards: 4 };
   };
   return { api, passes };
 }

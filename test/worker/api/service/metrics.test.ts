@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { exposition, gauge } from "../../../../src/worker/api/service/member-metrics.ts";
+import { formatMetrics, gauge } from "../../../../src/worker/api/service/member-metrics.ts";
 import { Harness, problem } from "../harness.ts";
 
 let api: Harness;
@@ -73,6 +73,6 @@ describe("metrics", () => {
 
 test("quotes and backslashes in a label are escaped", () => {
   const metrics = [gauge<number>("logs", "Its logs.", (count) => count)];
-  const text = exposition("", metrics, [1], () => ({ tenant: 'the "new" \\ one' }));
+  const text = formatMetrics("", metrics, [1], () => ({ tenant: 'the "new" \\ one' }));
   expect(text).toContain('logs{tenant="the \\"new\\" \\\\ one"} 1\n');
 });

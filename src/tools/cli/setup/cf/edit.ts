@@ -3,8 +3,8 @@
  * the syntax tree, so comments and layout stay as they are.
  */
 import type { Node, ObjectExpression } from "@babel/types";
-import { type Addition, lineEndOf } from "../documents.ts";
-import { ConfigSource, computed, nodesIn } from "./source.ts";
+import { type ConfigAddition, lineEndOf } from "../documents.ts";
+import { ConfigSource, computedAtRuntime, syntaxNodesIn } from "./source.ts";
 
 /** An addition in the terms of `cf`. */
 interface CfAddition {
@@ -22,7 +22,7 @@ export const OWN_NAME = "YOUR_WORKERS_NAME";
 /** `cf` spells names in camel case. */
 export const cfSpelling = (name: string): string => name.replaceAll(/_(.)/g, (_, next) => next.toUpperCase());
 
-function translated({ path: [, ...path], value, isItem }: Addition): CfAddition {
+function translated({ path: [, ...path], value, isItem }: ConfigAddition): CfAddition {
   const binding = (name: unknown, code: string) =>
     ({ path: ["env", `${name}`], builder: "bindings", code }) as const;
   const { name, class_name: className, binding: versionName } = Object(value);
@@ -43,7 +43,7 @@ function translated({ path: [, ...path], value, isItem }: Addition): CfAddition 
 }
 
 /** Instructions for making an addition by hand. */
-export function cfAdviceOn(addition: Addition): string {
+export function cfEditInstructions(addition: ConfigAddition): string {
   const { path, builder, code, isItem } = translated(addition);
   if (isItem) return `Add to the list worker.${path.join(".")}:\n${code}`;
   const parent = ["worker", ...path.slice(0, -1)].join(".");
@@ -51,7 +51,7 @@ export function cfAdviceOn(addition: Addition): string {
 }
 
 /** Returns the text with the addition, or null if no safe edit was found. It never replaces a value. */
-export function withCfAddition(text: string, addition: Addition): string | null {
+export function addToCfConfig(text: string, addition: ConfigAddition): string | null {
   const { path, builder, code, isItem } = translated(addition);
   const source = new ConfigSource(builder ? withImport(new ConfigSource(text), builder) : text);
   const worker = source.workers()?.[Number(addition.path[0])];
@@ -62,7 +62,7 @@ export function withCfAddition(text: string, addition: Addition): string | null 
   for (const key of path) {
     const members = source.membersOf(parent);
     const member = members?.get(key);
-    if (members === null || member === computed) return null;
+    if (members === null || member === computedAtRuntime) return null;
     if (member === undefined) break;
     parent = source.resolve(member);
     missing.shift();
@@ -84,10 +84,10 @@ const repeatable =
 /** An expression that gives the Worker's name inside `parent`. Null if there is none. */
 function nameFor(source: ConfigSource, worker: ObjectExpression, parent: Node): string | null {
   const name = source.membersOf(worker)?.get("name");
-  if (name === undefined || name === computed) return null;
+  if (name === undefined || name === computedAtRuntime) return null;
   // Outside the Worker's own literal, the variables in its name may not exist.
-  const isInScope = nodesIn(worker).includes(parent);
-  if (isInScope && nodesIn(name).every(({ type }) => repeatable.test(type))) return source.textOf(name);
+  const isInScope = syntaxNodesIn(worker).includes(parent);
+  if (isInScope && syntaxNodesIn(name).every(({ type }) => repeatable.test(type))) return source.textOf(name);
   const value = source.dataOf(name);
   return typeof value === "string" ? JSON.stringify(value) : null;
 }

@@ -1,7 +1,7 @@
 /** The setup rules and the wording that only a project with a `cloudflare.config.ts` needs. */
 import { wranglerFileOf } from "../config.ts";
-import type { Draft, SetupIssue } from "../draft.ts";
-import { codeOf, resolveImport } from "../entry.ts";
+import type { ProjectDraft, SetupIssue } from "../draft.ts";
+import { codeWithoutComments, resolveImport } from "../entry.ts";
 import type { Environment } from "../environment.ts";
 import { cfSpelling, OWN_NAME } from "./edit.ts";
 import { CF_CONFIG } from "./source.ts";
@@ -29,15 +29,15 @@ const traces = [
 ];
 
 /** The code of the configuration and of the project's files that it imports, except the Worker itself. */
-export function cfCodeOf(draft: Draft): string {
+export function cfCodeOf(draft: ProjectDraft): string {
   const files = new Set([CF_CONFIG]);
   for (const file of files) {
-    for (const [, specifier = ""] of codeOf(draft, file).matchAll(
+    for (const [, specifier = ""] of codeWithoutComments(draft, file).matchAll(
       /\bfrom\s*["']([^"']+)["'](?!.*cf-worker)/g,
     ))
       files.add(resolveImport(draft, file, specifier) ?? file);
   }
-  return [...files].map((file) => codeOf(draft, file)).join("\n");
+  return [...files].map((file) => codeWithoutComments(draft, file)).join("\n");
 }
 
 /**
@@ -46,7 +46,7 @@ export function cfCodeOf(draft: Draft): string {
  */
 export function* computedIssues(
   { file, computedPart, own }: Environment,
-  draft: Draft,
+  draft: ProjectDraft,
 ): Generator<SetupIssue> {
   const what = `\`${computedPart}\` is computed or shared`;
   const code = cfCodeOf(draft);
@@ -66,7 +66,7 @@ export function* computedIssues(
 }
 
 /** `cf migrate` leaves Wrangler's file behind, and the project's scripts may still deploy with it. */
-export function* leftoverIssues(draft: Draft): Generator<SetupIssue> {
+export function* leftoverIssues(draft: ProjectDraft): Generator<SetupIssue> {
   const file = wranglerFileOf(draft);
   if (file === undefined || draft.read(file).includes("TimberlineNode")) return;
   const text = `Timberline is only set up in ${CF_CONFIG}. Run and deploy the Worker with cf, not Wrangler.`;

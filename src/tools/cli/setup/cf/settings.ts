@@ -1,9 +1,9 @@
 /** Translates the Workers of a `cloudflare.config.ts` to Wrangler's settings, which the setup rules check. */
 import type { Node, ObjectExpression } from "@babel/types";
 import * as z from "zod";
-import { classOf } from "../../../../protocol/transport/classes.ts";
+import { classByBinding } from "../../../../protocol/transport/classes.ts";
 import type { Environment, WranglerSettings } from "../environment.ts";
-import { CF_CONFIG, ConfigSource, computed, keyText } from "./source.ts";
+import { CF_CONFIG, ConfigSource, computedAtRuntime, keyText } from "./source.ts";
 
 const names = z.array(z.string());
 const ownBinding = z.object({ exportName: z.string(), worker: z.unknown() }).optional();
@@ -43,7 +43,7 @@ export function cfEnvironments(text: string, assetsDirectory?: string): readonly
   for (const [index, node] of workers.entries()) {
     const { data, error } = literalWorker.safeParse(source.dataOf(node));
     if (error) return unknown(["worker", ...(error.issues[0]?.path.slice(0, 1) ?? [])].join("."));
-    if (source.membersOf(node)?.get("name") === computed) return unknown("worker.name");
+    if (source.membersOf(node)?.get("name") === computedAtRuntime) return unknown("worker.name");
     const own = { ...generalSettings(data, assetsDirectory), ...bindingSettings(source, node, data) };
     // A deployment needs each declared secret, so one that no mode leaves out is deployed like a variable.
     if (workers.length === 1 && Object(data.env?.TIMBERLINE_LOCAL).type === "secret")
@@ -78,8 +78,10 @@ function bindingSettings(
   worker: LiteralWorker,
 ): WranglerSettings {
   const all = Object.entries(worker.env ?? {}).map(([key, binding]) => ({ ...Object(binding), key }));
-  const vars = all.filter(({ type, value }) => ["text", "json"].includes(type) && value !== computed);
-  const objects = all.filter(({ key }) => Object.hasOwn(classOf, key));
+  const vars = all.filter(
+    ({ type, value }) => ["text", "json"].includes(type) && value !== computedAtRuntime,
+  );
+  const objects = all.filter(({ key }) => Object.hasOwn(classByBinding, key));
   const bindings = objects.map(({ key, exportName }) => {
     const target = spellingOf(source, node, "env", key, "worker");
     const isOwn = target !== undefined && target === spellingOf(source, node, "name");
@@ -112,7 +114,9 @@ function spellingOf(source: ConfigSource, from: Node, ...path: readonly string[]
   }
   const options = node.type === "CallExpression" ? node.arguments[0] : node;
   const member = options && source.membersOf(source.resolve(options))?.get(key);
-  return member === undefined || member === computed ? undefined : spellingOf(source, member, ...rest);
+  return member === undefined || member === computedAtRuntime
+    ? undefined
+    : spellingOf(source, member, ...rest);
 }
 
 /** The entry point, if each `entrypoint` in the file names the same one. */

@@ -5,7 +5,7 @@ import type { ImportDeclaration, Node, ObjectExpression } from "@babel/types";
 export const CF_CONFIG = "cloudflare.config.ts";
 
 /** Stands for a value that is only known once the file runs. */
-export const computed = Symbol("computed");
+export const computedAtRuntime = Symbol("computed");
 
 /** The modules that export `defineConfig` and the builders. */
 const configModules = ["cf/config", "@cloudflare/config", "@cloudflare/config/public"];
@@ -24,7 +24,7 @@ export class ConfigSource {
       attachComment: false,
       createParenthesizedExpressions: true,
     });
-    this.nodes = nodesIn(program);
+    this.nodes = syntaxNodesIn(program);
     this.#imports = program.body.filter((node) => node.type === "ImportDeclaration");
   }
 
@@ -40,32 +40,32 @@ export class ConfigSource {
     for (const config of this.#outcomesOf(exported.declaration)) {
       const members = this.membersOf(config);
       const worker = members?.get("worker");
-      if (members === null || worker === computed) return null;
+      if (members === null || worker === computedAtRuntime) return null;
       if (worker !== undefined) workers.push(...this.#outcomesOf(worker));
     }
     return workers.every((node) => node.type === "ObjectExpression") ? workers : null;
   }
 
   /** The properties of an object literal. Null for anything else, or if not all of its keys are known. */
-  membersOf(node: Node): ReadonlyMap<string, Node | typeof computed> | null {
+  membersOf(node: Node): ReadonlyMap<string, Node | typeof computedAtRuntime> | null {
     if (node.type !== "ObjectExpression") return null;
-    const members = new Map<string, Node | typeof computed>();
+    const members = new Map<string, Node | typeof computedAtRuntime>();
     for (const member of node.properties) {
       if (member.type === "SpreadElement") {
         const keys = this.#keysOf(member.argument);
         if (keys === null) return null;
-        for (const key of keys) members.set(key, computed);
+        for (const key of keys) members.set(key, computedAtRuntime);
       } else {
         if (member.computed) return null;
-        members.set(keyText(member.key), member.type === "ObjectProperty" ? member.value : computed);
+        members.set(keyText(member.key), member.type === "ObjectProperty" ? member.value : computedAtRuntime);
       }
     }
     return members;
   }
 
-  /** An expression as plain data, in which any part may be `computed`. A Worker's module is its path. */
-  dataOf(expression: Node | typeof computed | null): unknown {
-    if (expression === computed || expression === null) return computed;
+  /** An expression as plain data, in which any part may be computed. A Worker's module is its path. */
+  dataOf(expression: Node | typeof computedAtRuntime | null): unknown {
+    if (expression === computedAtRuntime || expression === null) return computedAtRuntime;
     const node = this.resolve(expression);
     switch (node.type) {
       case "StringLiteral":
@@ -73,16 +73,16 @@ export class ConfigSource {
       case "NumericLiteral":
         return node.value;
       case "TemplateLiteral":
-        return node.expressions.length === 0 ? node.quasis[0]?.value.cooked : computed;
+        return node.expressions.length === 0 ? node.quasis[0]?.value.cooked : computedAtRuntime;
       case "ArrayExpression":
         return node.elements.map((element) => this.dataOf(element));
       case "CallExpression":
         return this.#builtBy(node.callee, node.arguments[0]);
       case "Identifier":
-        return this.#workerModuleOf(node.name) ?? computed;
+        return this.#workerModuleOf(node.name) ?? computedAtRuntime;
     }
     const members = this.membersOf(node);
-    if (members === null) return computed;
+    if (members === null) return computedAtRuntime;
     return Object.fromEntries([...members].map(([key, value]) => [key, this.dataOf(value)]));
   }
 
@@ -133,7 +133,7 @@ export class ConfigSource {
         if (node.type === "VariableDeclarator") return [node.id];
         return "params" in node ? node.params : [];
       })
-      .flatMap((pattern) => nodesIn(pattern))
+      .flatMap((pattern) => syntaxNodesIn(pattern))
       .filter((node) => node.type === "Identifier" && node.name === name).length;
   }
 
@@ -167,7 +167,7 @@ export class ConfigSource {
       return [node.consequent, node.alternate].flatMap((branch) => this.#outcomesOf(branch));
     if (!isFunction(node)) return [node];
     if (node.body.type !== "BlockStatement") return this.#outcomesOf(node.body);
-    return nodesIn(node.body, (inner) => !("params" in inner))
+    return syntaxNodesIn(node.body, (inner) => !("params" in inner))
       .filter((inner) => inner.type === "ReturnStatement")
       .flatMap((statement) => this.#outcomesOf(statement.argument ?? statement));
   }
@@ -182,13 +182,13 @@ export class ConfigSource {
 
   /** What a builder such as `bindings.text("a")` returns. */
   #builtBy(callee: Node, argument: Node | undefined): unknown {
-    if (callee.type !== "MemberExpression" || callee.computed) return computed;
+    if (callee.type !== "MemberExpression" || callee.computed) return computedAtRuntime;
     const builders = [this.localNameOf("bindings"), this.localNameOf("exports")];
-    if (!builders.includes(this.textOf(callee.object))) return computed;
+    if (!builders.includes(this.textOf(callee.object))) return computedAtRuntime;
     const type = keyText(callee.property).replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
     const value = argument === undefined ? {} : this.dataOf(argument);
     if (type === "text" || type === "json") return { type, value };
-    return value === computed ? computed : { type, ...Object(value) };
+    return value === computedAtRuntime ? computedAtRuntime : { type, ...Object(value) };
   }
 
   #workerModuleOf(name: string): string | undefined {
@@ -199,13 +199,13 @@ export class ConfigSource {
 }
 
 /** A node and all nodes below it, except the names of properties and exports: those are not variables. */
-export function nodesIn(node: Node, shouldEnter = (_: Node) => true): readonly Node[] {
+export function syntaxNodesIn(node: Node, shouldEnter = (_: Node) => true): readonly Node[] {
   if (!shouldEnter(node)) return [];
   const names = "computed" in node && node.computed ? [] : ["key", "property", "imported"];
   const children = Object.entries(node)
     .flatMap(([field, value]) => (names.includes(field) ? [] : value))
     .filter((child) => typeof child?.type === "string");
-  return [node, ...children.flatMap((child) => nodesIn(child, shouldEnter))];
+  return [node, ...children.flatMap((child) => syntaxNodesIn(child, shouldEnter))];
 }
 
 /** The name of a property, with or without quotes. */
