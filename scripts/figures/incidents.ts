@@ -6,7 +6,7 @@ import { table } from "../reference/table.ts";
 const titles: Readonly<Record<Incident, string>> = {
   none: "is healthy",
   slow: "is 150 ms slower",
-  flaky: "fails 30 % of its calls",
+  flaky: "fails 30 % of its RPCs",
   fail: "is down",
 };
 

@@ -208,7 +208,7 @@ export interface ClusterMember {
    * the leader's clock.
    */
   readonly clock?: number | undefined;
-  /** The number of alarms, calls to peers and writes to the Raft log since the member's object started. */
+  /** The number of alarms, RPCs to peers and writes to the Raft log since the member's object started. */
   readonly counters?: { readonly alarms: number; readonly calls: number; readonly rows: number } | undefined;
   /** The number of requests in flight at the member. */
   readonly requests?: number | undefined;
@@ -230,7 +230,7 @@ export interface ClusterMember {
   readonly damage?: string | undefined;
   /** Entries that arrived damaged and were dropped, since its object started. */
   readonly corruptEntries?: number | undefined;
-  /** Whether a call to the archive failed within the last minute. */
+  /** Whether an operation on the archive failed within the last minute. */
   readonly archiveFailing?: boolean | undefined;
   /** The member's crashes in the last 40 seconds, and how many had an error. Evictions don't count. */
   readonly crashes?:
@@ -264,7 +264,7 @@ export interface ClusterMember {
   readonly mode?: "probe" | "replicate" | "snapshot" | null | undefined;
   /** The time since the member's last answer to the leader. Null for the leader. */
   readonly silentMs?: number | null | undefined;
-  /** The shortest of the leader's last 16 calls to the member. Missing if the last call got no answer. */
+  /** The shortest of the leader's last 16 RPCs to the member. Missing if the last RPC got no answer. */
   readonly roundTripMs?: number | undefined;
   /** The fraction of recent appends that reached Cloudflare near this member. */
   readonly appendShare?: number | undefined;

@@ -13,7 +13,7 @@ export interface MembersChange {
   /** The ids of the members to remove. @default [] */
   readonly remove?: readonly number[];
   /**
-   * Make the change only if this is still the `configuration.index` from the status. Otherwise the call
+   * Make the change only if this is still the `configuration.index` from the status. Otherwise the request
    * throws `stale-configuration`, which includes the current configuration. Pass it if you can, because the
    * client can't safely retry a change without it.
    * @default no condition

@@ -50,6 +50,7 @@ export interface AttemptHistory {
 
 type DirectAttempt = () => Promise<BufferedResponse>;
 
+/** A request to the HTTP API, and how it may be retried. */
 export interface ApiRequest {
   /** The default is `GET`. */
   readonly method?: string;

@@ -232,7 +232,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
   }
 
   /**
-   * Stops delivering records to the handler. Calls that are already running will finish.
+   * Stops delivering records to the handler. Runs that are already running will finish.
    * @example await client.handler("invoicing").pause();
    */
   async pause(options: Signalled = {}): Promise<void> {

@@ -296,7 +296,8 @@ export class Log<In = unknown, Out = In> {
    * Sets the fencing token. From now on, appends with a different token are refused. The returned `tail` is
    * the position at which the token took effect, even if it was already set.
    * @param token the new token, or null to remove it
-   * @param options With `expected`, the call throws `fenced` unless that is the current token. Pass null to
+   * @param options With `expected`, the request throws `fenced` unless that is the current token. Pass null
+   * to
    *   expect no token.
    * @example await log.fence("writer-2", { expected: "writer-1" });
    */

@@ -3,21 +3,21 @@
 
 import { type StartTimer, startPlainTimer } from "./timers.ts";
 
-/** The controller of a call that ended in time, and how many calls it has served. */
+/** The abort controller of an RPC that ended in time, and how many RPCs it has served. */
 export interface SpareController {
   readonly controller: AbortController;
   readonly uses: number;
 }
 
 /**
- * How many calls may reuse one controller. This bounds whatever the runtime attaches to its signal per call.
+ * How many RPCs may reuse one controller. This bounds whatever the runtime attaches to its signal per RPC.
  */
 const USES_MAX = 100;
 
 /**
- * Runs `use`, whose signal aborts after `timeoutMs`: a call that hangs must end, not pile up with the next
+ * Runs `use`, whose signal aborts after `timeoutMs`: an RPC that hangs must end, not pile up with the next
  * ones. `AbortSignal.timeout` is not used: its timer outlives the answer, and keeps the object in memory.
- * With `spares`, a controller serves many calls, one at a time.
+ * With `spares`, a controller serves many RPCs, one at a time.
  */
 export async function runWithTimeout<T>(
   timeoutMs: number,
@@ -83,7 +83,7 @@ export const isDistant = (env: {
   readonly TIMBERLINE_DISTANT?: string;
 }): boolean => env.TIMBERLINE_LOCAL !== "on" || env.TIMBERLINE_DISTANT === "on";
 
-/** A callback for a call that is taking long. */
+/** A callback for an RPC that is taking long. */
 export interface SlowRpc {
   readonly afterMs: number;
   /** Called after `afterMs`. Returns when to call it again, in ms from now. */
@@ -91,7 +91,7 @@ export interface SlowRpc {
 }
 
 /**
- * An `StartTimer` for the time limit of a call that also reports when the call is slow. It has one timer at a
+ * A `StartTimer` for the time limit of an RPC that also reports when the RPC is slow. It has one timer at a
  * time, because timers are expensive.
  */
 export function timerReportingSlow(
@@ -110,22 +110,22 @@ export function timerReportingSlow(
   };
 }
 
-/** The timestamps of one call, in ms since the epoch. */
+/** The timestamps of one RPC, in ms since the epoch. */
 interface Exchange {
   /** On our clock. */
   readonly sentAt: number;
   readonly answeredAt: number;
-  /** When the call arrived, on the node's clock. */
+  /** When the RPC arrived, on the node's clock. */
   readonly arrivedAt: number;
 }
 
 /**
- * A slower call says too little about the node's clock, because it could have arrived at any time in between.
+ * A slower RPC says too little about the node's clock, because it could have arrived at any time in between.
  */
 const QUICK_MS = 1_000;
 
 /**
- * Estimates the clocks of nodes from the timestamps of quick calls (F. Cristian, 1989). Those clocks need not
+ * Estimates the clocks of nodes from the timestamps of quick RPCs (F. Cristian, 1989). Those clocks need not
  * agree with ours, and may jump.
  */
 export class NodeClocks {
@@ -134,7 +134,7 @@ export class NodeClocks {
 
   /**
    * Converts the time `at` from our clock to a node's clock. The result may be too late, by as much as the
-   * fastest call takes to reach the node. Returns null if the node's clock is unknown.
+   * fastest RPC takes to reach the node. Returns null if the node's clock is unknown.
    */
   there(node: string, at: number): number | null {
     const aheadMs = this.#aheadMs.get(node);
@@ -142,7 +142,7 @@ export class NodeClocks {
   }
 
   /**
-   * Updates the estimate. If the call arrived later than the known bound allows, a clock has jumped, and we
+   * Updates the estimate. If the RPC arrived later than the known bound allows, a clock has jumped, and we
    * start over.
    */
   heard(node: string, { sentAt, answeredAt, arrivedAt }: Exchange): void {

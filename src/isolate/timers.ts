@@ -37,7 +37,7 @@ const setTimer: StartTimer = (ms, run) => {
  */
 const wholeMs = (ms: number): number => Math.max(1, Math.ceil(ms));
 
-/** An `StartTimer` that sets a timer for each call. */
+/** A `StartTimer` that sets a timer for each call. */
 export const startPlainTimer: StartTimer = (ms, run) => setTimer(wholeMs(ms), run);
 
 /** Calls `run` every `ms`, until the returned function is called. */
@@ -95,7 +95,7 @@ export class Deadlines {
   };
 
   /**
-   * Call this first in each event: a request, an alarm, a socket's message, or the answer to a call.
+   * Call this first in each event: a request, an alarm, a socket's message, or the answer to an RPC.
    *
    * Suppose that a long task takes a step of 20 ms, and sets a deadline of 0 ms for the next one. Each timer
    * is set inside the last, so the clock stands still, and the heartbeat's alarm would find nothing due.

@@ -1,5 +1,5 @@
 // The node's side of a backup or a salvage: the stream of changes that `backup/changes.ts` describes.
-// The reader names its position in each call. So any member can continue, and a lost answer costs nothing.
+// The reader names its position in each request. So any member can continue, and a lost answer costs nothing.
 
 import { type CopyPosition, copyStart, encodeChanges, isCopyStart } from "../backup/changes.ts";
 import type { SalvageLoss } from "../backup/sections.ts";

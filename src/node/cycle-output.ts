@@ -3,7 +3,7 @@ import type { Ready } from "../raft/ready.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { PeerRpcs } from "./peer-rpcs.ts";
 
-/** The messages that are returned in the response to a peer's call. */
+/** The messages that are returned in the response to a peer's RPC. */
 export interface MessageReply {
   readonly to: NodeId | null;
   readonly messages: Message[];
@@ -20,7 +20,7 @@ const requestTypes: ReadonlySet<Message["type"]> = new Set([
   "TimeoutNow",
 ]);
 
-/** Collects the output of one cycle, so that each peer gets a single call after all inputs have run. */
+/** Collects the output of one cycle, so that each peer gets a single RPC after all inputs have run. */
 export class CycleOutput {
   readonly #byPeer = new Map<NodeId, Message[]>();
   readonly #replies: MessageReply[] = [];
@@ -38,7 +38,7 @@ export class CycleOutput {
 
   /**
    * Queues Raft's output. Answers to the calling peer go into `reply`, and all other messages need a new
-   * call.
+   * RPC.
    */
   add({ messages, reads }: AfterPersist, reply: MessageReply | null): void {
     this.reads.push(...reads);
@@ -64,7 +64,7 @@ export class CycleOutput {
 }
 
 /**
- * Only answers may travel in a response. If a RequestVote did, the peer would have no call on which to return
+ * Only answers may travel in a response. If a RequestVote did, the peer would have no RPC on which to return
  * its vote.
  */
 function isAnswer({ type }: Message): boolean {

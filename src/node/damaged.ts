@@ -11,7 +11,7 @@ import { nullIfDamaged, type StorageError } from "../store/errors.ts";
 import type { BootState, NodeTables } from "./database/node-tables.ts";
 import type { Host } from "./host.ts";
 
-/** The timeout of the call that wakes another member. */
+/** The timeout of the RPC that wakes another member. */
 const WAKE_MS = 5_000;
 
 type Known = Pick<Identity, "configuration" | "configurationIndex">;

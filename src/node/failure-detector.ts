@@ -31,7 +31,7 @@ interface Ping {
   isAnswered: boolean;
   /**
    * Whether the leader has sent an AppendEntries since the ping began. An answer alone is not enough: a
-   * leader whose outgoing calls hang can still answer, but can't replicate.
+   * leader whose outgoing RPCs hang can still answer, but can't replicate.
    */
   isHeard: boolean;
   readonly cancelTimer: () => void;
@@ -43,7 +43,7 @@ export class FailureDetector {
   readonly #deps: Deps;
   readonly #pingMs: number;
   #ping: Ping | null = null;
-  /** Whether the call of `#checkAsleep` is in flight. */
+  /** Whether the RPC of `#checkAsleep` is in flight. */
   #isChecking = false;
   /** The node that got the last ping. */
   #pinged: NodeId | null = null;

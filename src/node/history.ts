@@ -29,7 +29,7 @@ const ERROR_LENGTH_MAX = 300;
 
 /** All times are on the wall clock, because they are compared across instances. */
 export class NodeHistory {
-  /** When a call to the archive last failed. A quiet shard is evicted seconds after that. */
+  /** When an operation on the archive last failed. A quiet shard is evicted seconds after that. */
   archiveFailedAt = Number.NEGATIVE_INFINITY;
   readonly #refusedSubjects = new RefusedSubjects();
   /** The error of each crash, or null if the platform has restarted the node. */

@@ -73,11 +73,11 @@ export interface Host {
   after(ms: number, run: () => void): () => void;
 }
 
-/** A call of `Host.send`. */
+/** The RPC that `Host.send` has begun. */
 export interface PeerRpc {
   /** False once it is answered, has failed, or was aborted. */
   readonly isOpen: boolean;
-  /** Ends an open call as if its time were up. `Node.unreachable` follows, in a later event. */
+  /** Ends an open RPC as if its time were up. `Node.unreachable` follows, in a later event. */
   abort(): void;
 }
 
@@ -115,7 +115,7 @@ export interface NodeDeps {
 
 /**
  * Stores archived segments as immutable objects in a bucket, such as R2. Each `done` is called exactly once,
- * within a bounded time. A call that has failed may still take effect, even much later.
+ * within a bounded time. An operation that has failed may still take effect, even much later.
  */
 export interface ObjectStore {
   /**

@@ -20,9 +20,10 @@ interface MeasuredRequest {
   readonly answer: (answer: Answer) => void;
 }
 
-/** Counts a member's requests, elections and calls. */
+/** Counts a member's requests, elections and RPCs. */
 export class NodeCounters {
   alarms = 0;
+  /** RPCs to peers, under the name that they have in the status. */
   calls = 0;
   readonly #now: () => number;
   readonly #counts = {
@@ -66,7 +67,7 @@ export class NodeCounters {
     for (const { type } of messages) if (type === "InstallSnapshot") this.#counts.snapshotChunks += 1;
   }
 
-  /** Counts a call that the peer did not answer. */
+  /** Counts an RPC that the peer did not answer. */
   lost(peer: NodeId): void {
     increment(this.#counts.lostCalls, peer);
   }
@@ -166,12 +167,12 @@ class Histogram implements DurationHistogram {
 }
 
 /**
- * The round-trip time to a peer is estimated as the fastest of this many recent calls. The slower ones
+ * The round-trip time to a peer is estimated as the fastest of this many recent RPCs. The slower ones
  * include time spent waiting for a disk or a busy node.
  */
 const RPCS_MAX = 16;
 
-/** Counts what only a node's Durable Object sees: what Cloudflare bills, and how long calls to peers take. */
+/** Counts what only a node's Durable Object sees: what Cloudflare bills, and how long RPCs to peers take. */
 export class ObjectCounters {
   requests = 0;
   socketMessages = 0;
@@ -182,7 +183,7 @@ export class ObjectCounters {
   /** When the object became active, or null while it is idle. */
   #activeSince: number | null = null;
   #activeMs = 0;
-  /** The durations of the most recent calls to each peer. */
+  /** The durations of the most recent RPCs to each peer. */
   readonly #rpcsMs = new Map<NodeId, readonly number[]>();
 
   /** `now` is the wall clock, which may jump. */

@@ -375,7 +375,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
     return hasStarted;
   }
 
-  /** Serves `askBootstrapRecord`. An update must raise `lastId`, so a delayed call can't undo a newer one. */
+  /** Serves `askBootstrapRecord`. An update must raise `lastId`, so a delayed RPC can't undo a newer one. */
   #bootstrapRecord(update: BootstrapRecord | null): BootstrapRecord | null {
     const { kv } = this.ctx.storage;
     const known = kv.get<BootstrapRecord>(BOOTSTRAP_RECORD) ?? null;
@@ -384,7 +384,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
     return update;
   }
 
-  /** Serves `askJurisdiction`. Once a jurisdiction is pinned, later calls can't change it. */
+  /** Serves `askJurisdiction`. Once a jurisdiction is pinned, later RPCs can't change it. */
   #jurisdiction(pin: string | null): string | null {
     // This object is outside all jurisdictions. If a cluster uses it, that cluster has none, written as "".
     if (this.#node.identity !== null || this.#bootstrapRecord(null) !== null) return "";

@@ -220,7 +220,7 @@ export class Node {
   }
 
   /**
-   * Reports a failed call that the host repeats by itself. Clients' requests can't be repeated like that, so
+   * Reports a failed RPC that the host repeats by itself. Clients' requests can't be repeated like that, so
    * a peer whose links keep breaking while the shard is awake counts as sick.
    */
   linkBroke(peer: NodeId): void {
@@ -305,15 +305,15 @@ export class Node {
     this.#member = null;
     this.#damaged = null;
     this.#load();
-    // Its timers and calls in flight would otherwise act on rows that are gone, or write new ones.
+    // Its timers and RPCs in flight would otherwise act on rows that are gone, or write new ones.
     if (wasAtWork) this.#host.restart();
     return this.#emptying === null;
   }
 
   /**
-   * Serves a call from the leader of a shard that is splitting. All new nodes were set up before the `split`
-   * step, so one that is empty after that step has lost its storage. It may already have voted, so it must
-   * not be initialized again.
+   * Serves a request from the leader of a shard that is splitting. All new nodes were set up before the
+   * `split` step, so one that is empty after that step has lost its storage. It may already have voted, so it
+   * must not be initialized again.
    */
   #bootstrap(request: BootstrapRequest, waitMs: number, answer: (answer: BootstrapAnswer) => void): void {
     const report = (): void => {
@@ -325,7 +325,7 @@ export class Node {
     const isWiped = this.#boot === null && request.isSplit;
     if (isWiped) this.#host.storage.assertCurrent();
     // Members skip `prepare`. The identity of a redirector, or of a member that was added later, differs from
-    // the one in the call, but the caller still needs their list of members.
+    // the one in the request, but the caller still needs their list of members.
     if (isWiped || (this.#member === null && !this.prepare(request.identity)))
       answer({ kind: "bootstrap", state: "absent", upTo: 0 });
     else if (this.#bootstrapping === null) report();

@@ -46,7 +46,7 @@ export interface ObjectDeps
 }
 
 interface KeptLink extends NodeLink {
-  /** An alarm begins a new chain of calls, so a link that it has opened is as shallow as can be. */
+  /** An alarm begins a new chain of RPCs, so a link that it has opened is as shallow as can be. */
   readonly isFromAlarm: boolean;
 }
 
@@ -98,7 +98,7 @@ export class ObjectHost implements HostWithLayer {
     }
   }
 
-  /** Awaits a call. Its time is billed, and its end is an event. */
+  /** Awaits an RPC or an operation on the archive. Its time is billed, and its end is an event. */
   async until<T>(work: Promise<T>): Promise<T> {
     try {
       return await this.#deps.counters.until(work);
@@ -140,7 +140,7 @@ export class ObjectHost implements HostWithLayer {
         guard(() => node().receive(answers, () => {}));
       },
       (error: unknown) => {
-        // Each new link may be one call deeper (see `#keptLink`). So a call that we have aborted early does
+        // Each new link may be one RPC deeper (see `#keptLink`). So an RPC that we have aborted early does
         // not cost its link, and the failures of an old link don't cost its successor.
         const wasCutShort = !rpc.isOpen && this.now() - sentAt < messageTimeoutMs;
         if (!wasCutShort && this.#links.get(to) === link) this.#links.delete(to);
@@ -213,15 +213,15 @@ export class ObjectHost implements HostWithLayer {
   }
 
   /**
-   * Returns the link for Raft messages to a peer, which is reused until a call fails.
+   * Returns the link for Raft messages to a peer, which is reused until an RPC fails.
    *
-   * Peers call each other back and forth. With a new link each time, every call would extend the chain of
-   * calls that led to it, and Cloudflare rejects the 16th call in a chain. A reused link stays at its depth,
+   * Peers send RPCs back and forth. With a new link each time, every RPC would extend the chain of
+   * RPCs that led to it, and Cloudflare rejects the 16th RPC in a chain. A reused link stays at its depth,
    * but fails if the peer has restarted in the meantime. Raft messages can simply be resent then. A request
    * would be left with an unknown outcome, so requests always get a new link.
    *
-   * Suppose that calls keep timing out while a follower forwards requests. Each replacement of a link is
-   * opened during such a request, so it is two calls deeper than the last. Once a link has reached the limit,
+   * Suppose that RPCs keep timing out while a follower forwards requests. Each replacement of a link is
+   * opened during such a request, so it is two RPCs deeper than the last. Once a link has reached the limit,
    * the follower can forward nothing, although all else has healed. So the next heartbeat or campaign
    * replaces any link that an alarm did not open.
    */
@@ -246,7 +246,7 @@ export class ObjectHost implements HostWithLayer {
   }
 }
 
-/** Aborts a call by running its timeout early, so that it needs no second abort signal. */
+/** Aborts an RPC by running its timeout early, so that it needs no second abort signal. */
 class MessageRpc implements PeerRpc {
   isOpen = true;
   readonly after: StartTimer;
@@ -257,7 +257,7 @@ class MessageRpc implements PeerRpc {
       const cancel = after(ms, expire);
       this.#expire = expire;
       return () => {
-        // The link now lends the signal to another call.
+        // The link now lends the signal to another RPC.
         this.#expire = null;
         cancel();
       };

@@ -1,13 +1,13 @@
-// Keeps at most two calls open to a peer that has been silent for an election timeout (decision 72).
+// Keeps at most two RPCs open to a peer that has been silent for an election timeout (decision 72).
 //
-// An object has six outgoing connections, and calls to objects may count. Suppose that a follower hangs. Each
-// heartbeat and read round would hold a connection until its timeout, and the calls to the healthy follower
-// would queue behind them. So only two calls stay open:
+// An object has six outgoing connections, and RPCs to objects may count. Suppose that a follower hangs. Each
+// heartbeat and read round would hold a connection until its timeout, and the RPCs to the healthy follower
+// would queue behind them. So only two RPCs stay open:
 //
 // - The oldest, which gets its full time, so that a peer that is merely slow can answer.
-// - The newest, so that a peer that has healed does not wait for the timeout of a call that was lost.
+// - The newest, so that a peer that has healed does not wait for the timeout of an RPC that was lost.
 //
-// Only timing depends on this file, not safety. To Raft, an aborted or skipped call is a lost message.
+// Only timing depends on this file, not safety. To Raft, an aborted or skipped RPC is a lost message.
 
 import type { Message } from "../raft/messages.ts";
 import type { NodeId } from "../raft/types.ts";
@@ -16,12 +16,12 @@ import type { NodeDeps, PeerRpc } from "./host.ts";
 type Deps = Pick<NodeDeps, "host" | "options" | "counters" | "now">;
 
 /**
- * For this share of `heartbeatMs`, no heartbeat replaces the newest call. With 30 read rounds a second, each
- * call would otherwise be aborted before its answer came. Regular heartbeats are further apart.
+ * For this share of `heartbeatMs`, no heartbeat replaces the newest RPC. With 30 read rounds a second, each
+ * RPC would otherwise be aborted before its answer came. Regular heartbeats are further apart.
  */
 const ANSWER_SHARE = 0.75;
 
-/** The calls to a peer since its last answer. Times are on Raft's clock. */
+/** The RPCs to a peer since its last answer. Times are on Raft's clock. */
 interface Unanswered {
   readonly since: number;
   /** Oldest first. */
@@ -52,7 +52,7 @@ export class PeerRpcs {
     peer.rpcs.push({ rpc: host.send(to, messages), sentAt });
   }
 
-  /** The calls that are still open time out before the peer can count as silent again. */
+  /** The RPCs that are still open time out before the peer can count as silent again. */
   answered(peer: NodeId): void {
     this.#unanswered.delete(peer);
   }
@@ -63,7 +63,7 @@ export class PeerRpcs {
     if (peer !== undefined) this.#limit(peer, this.#deps.now());
   }
 
-  /** Returns whether a peer is silent. If it is, only its oldest and its newest open call remain. */
+  /** Returns whether a peer is silent. If it is, only its oldest and its newest open RPC remain. */
   #limit(peer: Unanswered, now: number): boolean {
     const { electionTimeoutMs } = this.#deps.options;
     if (now - peer.since < electionTimeoutMs) return false;

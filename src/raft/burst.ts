@@ -1,9 +1,9 @@
 /**
  * How fast a leader sends chunks, or old entries, to a member that is far behind (decision 54).
  *
- * A *burst* is several messages from one `replicate`, which the host carries in one call. The next burst
- * waits until the member has stored all of this one. Suppose that each message had a call of its own. Large
- * calls overtake each other all the time, and the member would have to refuse or buffer the early ones.
+ * A *burst* is several messages from one `replicate`, which the host carries in one RPC. The next burst
+ * waits until the member has stored all of this one. Suppose that each message had an RPC of its own. Large
+ * RPCs overtake each other all the time, and the member would have to refuse or buffer the early ones.
  * Only speed depends on this: a member still refuses whatever comes out of turn.
  *
  * Bursts begin with one message, double, and begin again after a loss, like TCP's slow start (RFC 5681 §3.1).

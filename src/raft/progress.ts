@@ -80,7 +80,7 @@ interface Backlog {
   sentBytes: number;
 }
 
-/** Whether the peer is far behind, so that the calls to it are large and slow. */
+/** Whether the peer is far behind, so that the RPCs to it are large and slow. */
 export const isCatchingUp = ({ mode, backlog }: Progress): boolean => mode === "snapshot" || backlog !== null;
 
 /**

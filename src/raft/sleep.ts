@@ -111,7 +111,7 @@ export function markAbsent(state: State, leader: Leader, now: number): boolean {
  * A message has reached the leader. If it is the answer of an absent peer, the shard stays awake until that
  * peer has caught up.
  *
- * A request for votes does not count. Suppose that the peer's round trips take longer than a call may last.
+ * A request for votes does not count. Suppose that the peer's round trips take longer than an RPC may last.
  * Its requests arrive, but none of its answers does, so it can't catch up.
  */
 export function markPresent(state: State, leader: Leader, { type, from }: Message, now: number): void {

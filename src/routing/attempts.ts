@@ -94,7 +94,7 @@ export class Attempts {
   #hasMetEmpty = false;
   #hasBootstrapped = false;
   #hasChecked = false;
-  /** Whether these attempts are made because another call is slow. */
+  /** Whether these attempts are made because another RPC is slow. */
   readonly isHedge: boolean;
 
   constructor({ state: { world }, scope, shard, traffic, present }: NodeRpcs, trafficClass: TrafficClass) {
@@ -186,7 +186,7 @@ export class Attempts {
     await this.admit();
   }
 
-  /** Ends a pause early, because a call that was still in flight has brought the answer. */
+  /** Ends a pause early, because an RPC that was still in flight has brought the answer. */
   interrupt(): void {
     this.#throttle.interrupt();
   }

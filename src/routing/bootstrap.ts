@@ -100,7 +100,7 @@ async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number, onNew?: () 
   const isOver = seen.configurationIndex > 0 || present.every(({ id }) => phaseOf(seen, id) === "started");
   if (isOver) return shards;
   // Prepare only the nodes that we found empty. Any other node may have voted by now, and if it then lost its
-  // storage, our call would bring it back without its vote. That includes a node that had an identity at our
+  // storage, our RPC would bring it back without its vote. That includes a node that had an identity at our
   // second look.
   const [first, ...others] = wasPrepared ? [] : empty;
   if (first !== undefined) await prepare(nodes, shard, first);

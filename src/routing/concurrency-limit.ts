@@ -1,6 +1,6 @@
 // Limits the requests that one isolate has in flight at an overloaded shard (decision 40).
 //
-// A leader sheds what it can't serve, but even a refusal costs it a call. So the isolate holds back the
+// A leader sheds what it can't serve, but even a refusal costs it an RPC. So the isolate holds back the
 // excess. The limit works like TCP's congestion window (RFC 5681): it shrinks when the leader sheds a
 // request, and grows with each success. A shard that keeps up has no limit.
 

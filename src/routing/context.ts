@@ -25,7 +25,7 @@ import { firstShard, type Shard } from "./shard.ts";
 import { type LocatedAnswer, type LogQuery, Shards } from "./shards.ts";
 import type { RequestScope, World } from "./world.ts";
 
-/** A request together with its shard. All of its calls to the cluster share one deadline. */
+/** A request together with its shard. All of its RPCs to the cluster share one deadline. */
 export interface RequestContext {
   readonly api: Api;
   readonly scope: RequestScope;
@@ -56,7 +56,7 @@ export async function firstShardFor(api: Api, { env, nodes }: RequestScope): Pro
   return shard;
 }
 
-/** The time that remains until a call's deadline. */
+/** The time that remains until a request's deadline. */
 export const remainingMs = ({ api, scope }: Pick<RequestContext, "api" | "scope">): number =>
   scope.deadline - api.world.now();
 
@@ -128,7 +128,7 @@ export const toQueryRequest = <Q extends Query>(
 /**
  * Runs `work` in every shard concurrently, and returns the results in slot order.
  *
- * `work` must call a node of its shard. That node's answer reveals any shards that have split off, and `work`
+ * `work` must ask a node of its shard. That node's answer reveals any shards that have split off, and `work`
  * then runs in those too. So a concurrent split can't hide a log, but the log may appear in the results of
  * both shards.
  */

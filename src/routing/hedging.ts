@@ -1,13 +1,13 @@
 // Detects nodes that hang (decision 33).
 //
-// A call to a region that hangs gives no error, so waiting for one would use up the request's deadline.
-// Instead, a call that takes unusually long is reported as slow, and the caller hedges: it asks another node
+// An RPC to a region that hangs gives no error, so waiting for one would use up the request's deadline.
+// Instead, an RPC that takes unusually long is reported as slow, and the caller hedges: it asks another node
 // too. The slow node is then "silent" until it answers again, and later requests try it last.
 //
-// A node that is only sick answers most calls, so one isolate would take long to notice. Instead, the answers
+// A node that is only sick answers most RPCs, so one isolate would take long to notice. Instead, the answers
 // of all members name the sick ones (decision 52), and requests avoid those too.
 //
-// Everything here is a heuristic. A wrong guess costs time or extra calls, but never safety.
+// Everything here is a heuristic. A wrong guess costs time or extra RPCs, but never safety.
 
 import { ELECTION_TIMEOUT_MS, isDistant, type SlowRpc } from "../isolate/time.ts";
 import type { Env } from "../protocol/platform/env.ts";
@@ -30,7 +30,7 @@ export const hedgeMsOf = (env: Env): number =>
 export const keepAliveMsOf = (env: Env): number => 2.5 * hedgeMsOf(env);
 
 /**
- * The calls of one request that are in flight, at most one to each node: a hedged request (Dean and Barroso,
+ * The RPCs of one request that are in flight, at most one to each node: a hedged request (Dean and Barroso,
  * "The Tail at Scale").
  */
 export class HedgedRpcs<T> {
@@ -61,7 +61,7 @@ export class HedgedRpcs<T> {
     return this.#events.length > 0;
   }
 
-  /** The result of the next call that ends, or a signal that a call is slow. */
+  /** The result of the next RPC that ends, or a signal that an RPC is slow. */
   async next(): Promise<T | "slow"> {
     for (;;) {
       const event = this.#events.shift();
@@ -91,32 +91,32 @@ interface Liveness {
   /** When the node last served a request that needs a leader. `usualMs` is their average latency. */
   servedAt: number;
   usualMs: number;
-  /** When a slow call last caused a probe of the node. `confirmedAt` is when one last succeeded. */
+  /** When a slow RPC last caused a probe of the node. `confirmedAt` is when one last succeeded. */
   probedAt: number;
   confirmedAt: number;
 }
 
-/** A call whose node is watched. */
+/** An RPC whose node is watched. */
 interface WatchedRpc {
   readonly hedgeMs: number;
-  /** How long the call may legitimately wait for records. This time does not count as slowness. */
+  /** How long the RPC may legitimately wait for records. This time does not count as slowness. */
   readonly waitMs: number;
   /**
    * Whether the answer waits for a handler, which may take any time. A delay then says nothing about the
-   * node, so only an unanswered probe makes the call slow.
+   * node, so only an unanswered probe makes the RPC slow.
    */
   readonly runsHandler?: boolean;
   readonly now: () => number;
   readonly onSlow: () => void;
   /**
    * Asks the node a question that no rate limit delays, and resolves to true if it answers and knows a
-   * leader. It is omitted if no rate limit can delay the watched call either.
+   * leader. It is omitted if no rate limit can delay the watched RPC either.
    */
   readonly probe?: (() => Promise<boolean>) | undefined;
 }
 
 /**
- * Tracks the nodes that did not answer their last call. Their regions are tracked too, so that each shard
+ * Tracks the nodes that did not answer their last RPC. Their regions are tracked too, so that each shard
  * need not discover the same outage. Requests prefer other nodes, and background probes find out when a
  * silent node is back, so no client waits for that.
  */
@@ -176,10 +176,10 @@ export class SilentNodes {
   }
 
   /**
-   * Watches a call, and reports it as slow after the hedge delay or twice the node's usual latency, whichever
-   * is longer. The returned `notify` checks the call, and returns the milliseconds until the next check.
+   * Watches an RPC, and reports it as slow after the hedge delay or twice the node's usual latency, whichever
+   * is longer. The returned `notify` checks the RPC, and returns the milliseconds until the next check.
    *
-   * A call is not slow while its node serves other requests or answers probes. Suppose that a node is only
+   * An RPC is not slow while its node serves other requests or answers probes. Suppose that a node is only
    * busy, or is throttling a tenant. Hedging every waiting request would add to the load, so the node gets
    * one probe at a time instead.
    */
@@ -188,7 +188,7 @@ export class SilentNodes {
     const usualSilenceMs = Math.max(hedgeMs, 2 * liveness.usualMs);
     // `abs` allows for a clock that was set back, and `floor` for timers that round their delay.
     const leftAfter = (at: number, ms: number): number => Math.floor(ms - Math.abs(now() - at));
-    // The node's last sign of life before the call was reported as slow.
+    // The node's last sign of life before the RPC was reported as slow.
     let silentSince: number | null = null;
     const trustedAt = runsHandler && !this.isSuspect(node) ? now() : null;
     const notify = (): number => {
@@ -215,7 +215,7 @@ export class SilentNodes {
       onSlow();
       return silenceMaxMs;
     };
-    // A suspect node will probably not answer this call either, so its first check comes much sooner.
+    // A suspect node will probably not answer this RPC either, so its first check comes much sooner.
     return { afterMs: waitMs + (this.isSuspect(node) ? hedgeMs / 8 : usualSilenceMs), notify };
   }
 
@@ -228,7 +228,7 @@ export class SilentNodes {
     return liveness;
   }
 
-  /** Whether the last call to a node failed, as opposed to being slow. */
+  /** Whether the last RPC to a node failed, as opposed to being slow. */
   hasFailed(node: NodeAddress): boolean {
     return this.#failed.has(nameOf(node));
   }

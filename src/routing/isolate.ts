@@ -83,7 +83,7 @@ export const isolateWorld: World = {
 
 /**
  * Returns a function with which a Durable Object can append to any log of its cluster. Each append needs a
- * producer, because it may be sent twice. The calls stay in the object's own jurisdiction, whatever
+ * producer, because it may be sent twice. The RPCs stay in the object's own jurisdiction, whatever
  * `TIMBERLINE_JURISDICTION` says now.
  */
 export function appenderForObject({ jurisdiction }: DurableObjectId, bindings: Env, timeoutMs: number) {
@@ -98,9 +98,9 @@ export function appenderForObject({ jurisdiction }: DurableObjectId, bindings: E
 }
 
 /**
- * Calls nodes over links (stubs) that are kept until they fail. A new stub is one call deeper than the
- * object's latest event, and Cloudflare refuses the 16th call in a chain. Two leaders that append to each
- * other's logs in turn would soon reach that depth if each call used a new stub.
+ * Sends RPCs over links (stubs) that are kept until they fail. A new stub is one RPC deeper than the
+ * object's latest event, and Cloudflare refuses the 16th RPC in a chain. Two leaders that append to each
+ * other's logs in turn would soon reach that depth if each RPC used a new stub.
  */
 function overKeptLinks(namespace: DurableObjectNamespace): Nodes["ask"] {
   const links = new Map<string, NodeLink>();
@@ -112,7 +112,7 @@ function overKeptLinks(namespace: DurableObjectNamespace): Nodes["ask"] {
     let isReusable = false;
     try {
       const reply = await askNode(timed, request, { timeoutMs, knownIndex, forwarded: !mayForward });
-      // When the platform refuses a call, the stub breaks too, but we see a failure instead of an exception.
+      // When the platform refuses an RPC, the stub breaks too, but we see a failure instead of an exception.
       isReusable = !isFailure(reply.answer);
       return reply;
     } finally {

@@ -10,7 +10,7 @@
 import type { NodeId } from "../raft/types.ts";
 
 /**
- * How many calls may fail or be slow since the last success, before requests have to take turns. The budget
+ * How many RPCs may fail or be slow since the last success, before requests have to take turns. The budget
  * shrinks once an election would be over, because quick retries gain nothing then.
  */
 const RETRY_BUDGET = 64;
@@ -42,7 +42,7 @@ export class LeaderSearch {
     return this.#failures >= budget && Math.abs(now - this.#failedAt) < FORGET_MS;
   }
 
-  /** Records that a call was lost, was slow, or found no leader. */
+  /** Records that an RPC was lost, was slow, or found no leader. */
   failed(now: number): void {
     if (Math.abs(now - this.#failedAt) >= FORGET_MS) this.#failures = 0;
     if (this.#failures === 0) this.#beganAt = now;

@@ -1,4 +1,4 @@
-// The lowest layer of routing: one call to one node, with no retries. Each answer, or the lack of one,
+// The lowest layer of routing: one RPC to one node, with no retries. Each answer, or the lack of one,
 // updates what the isolate knows about members, shards and silent nodes.
 
 import { isDistant } from "../isolate/time.ts";
@@ -41,7 +41,7 @@ export interface RoutingState {
   readonly usedAt: Map<string, number>;
 }
 
-/** Calls the nodes of one shard on behalf of one request. */
+/** Sends RPCs to the nodes of one shard on behalf of one request. */
 export class NodeRpcs {
   readonly state: RoutingState;
   readonly scope: RequestScope;
@@ -91,7 +91,7 @@ export class NodeRpcs {
     const probe = request.kind === "leader" ? undefined : () => this.probe(node);
     const slow = onSlow && silent.watch(node, { ...watched, onSlow: this.whenSlow(onSlow), probe });
     const knownIndex = membership.configurationIndex(shard);
-    // Only a command may go without an abort signal. Other calls need one: an outage causes many probes,
+    // Only a command may go without an abort signal. Other RPCs need one: an outage causes many probes,
     // which would pile up if they were never aborted.
     const endsWithRequest = request.kind === "command" && scope.endsWithRequest;
     const options = { timeoutMs, mayForward, slow, knownIndex, endsWithRequest };

@@ -1,8 +1,8 @@
 // Starts the objects that a request will need side by side (decision 72).
 //
 // Cloudflare evicts idle objects, and a start can take 700 ms. Suppose that a call reaches a quiet shard. The
-// leader would start, then a follower, and then the runner, each only when the one before it calls it. So an
-// isolate that has not used the shard lately sends the others a call that does nothing. Nobody waits for it,
+// leader would start, then a follower, and then the runner, each only when the one before it needs it. So an
+// isolate that has not used the shard lately sends the others an RPC that does nothing. Nobody waits for it,
 // and a node that gets it stays asleep and writes no row.
 
 import { isDistant } from "../isolate/time.ts";

@@ -129,7 +129,7 @@ class Eraser {
 
 /**
  * The addresses of the `length` nodes that follow the id `after`. The original members keep their location
- * hints, because the first call to an object decides where it lives, and ours may be the first.
+ * hints, because the first RPC to an object decides where it lives, and ours may be the first.
  */
 const addressesIn = ({ name, members }: Shard, after: number, length: number): readonly NodeAddress[] =>
   Array.from({ length }, (_, at) => members[after + at] ?? { shard: name, id: after + at + 1, region: "" });

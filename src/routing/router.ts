@@ -3,9 +3,9 @@
 // - shards.ts picks the shard, and retries when the log turns out to be in another one.
 // - `Router` picks the node, and retries when a node does not serve the request. The loop for writes is in
 //   to-leader.ts, and those for reads and sockets are in to-any.ts.
-// - node-rpcs.ts calls one node, and never retries.
+// - node-rpcs.ts sends one RPC to one node, and never retries.
 //
-// throttle.ts decides when each attempt may start, so that failures and overload don't multiply the calls.
+// throttle.ts decides when each attempt may start, so that failures and overload don't multiply the RPCs.
 
 import type { OutcomeOf } from "../log/outcome.ts";
 import type { Command } from "../log/types.ts";
@@ -110,7 +110,7 @@ export class Router {
   }
 
   /**
-   * Asks one particular node, once. The node must already exist, because the call has no location hint.
+   * Asks one particular node, once. The node must already exist, because the RPC has no location hint.
    * Throws the node's failure as a problem, or `no-leader` if it does not answer.
    */
   async toNode<R extends Request>(

@@ -1,4 +1,4 @@
-// Checks the Worker's variables and bindings before the first call to a node. Without this check, a wrong
+// Checks the Worker's variables and bindings before the first RPC to a node. Without this check, a wrong
 // binding would look like an outage, and each request would be retried until its deadline.
 
 import { isolateLocal } from "../isolate/isolate-local.ts";
@@ -69,7 +69,7 @@ async function checkBinding(env: Env, binding: BindingName, exports: object): Pr
     const detail = `The Worker has no Durable Object binding ${binding}. ${howToBind(binding)}`;
     throw new ProblemError("misconfigured", detail);
   }
-  // Usually the binding is the Worker's own export, which we can see without a call.
+  // Usually the binding is the Worker's own export, which we can see without an RPC.
   const ownId = trustsExports ? sampleId(Reflect.get(exports, classByBinding[binding])) : null;
   if (id === ownId) return;
   // With `cf`, every binding names a Worker. A Preview or a renamed copy may still name production, and would
@@ -89,8 +89,8 @@ const notOwn = (binding: BindingName): string =>
 
 /** Returns an object id that identifies the namespace, or null if the binding is not a namespace. */
 function sampleId(objects: DurableObjectNamespace | undefined): string | null {
-  // A service binding seems to have every method, because any name could be an RPC call. Unlike a namespace,
-  // it also has `fetch`.
+  // A service binding seems to have every method, because any name could be an RPC method. Unlike a
+  // namespace, it also has `fetch`.
   if (typeof objects?.idFromName !== "function" || "fetch" in objects) return null;
   return objects.idFromName("").toString();
 }

@@ -40,7 +40,7 @@ export interface ShardStatus {
 }
 
 /**
- * Adds nodes to a running status check by calling `ask`. `asked` resolves when the check's initial calls have
+ * Adds nodes to a running status check by calling `ask`. `asked` resolves when the check's initial RPCs have
  * finished, and `found` fills up as their answers arrive.
  */
 export type NodeDiscovery = (
@@ -258,7 +258,7 @@ const SILENT_MAX = 3;
  *
  * The search first asks the original nodes and all nodes in the bootstrap record. If those are empty, the
  * record may have missed a membership change, so it tries the following ids. It tries them one at a time,
- * because the first call to an object decides where it lives: calling an unused id would put a future member
+ * because the first RPC to an object decides where it lives: asking an unused id would put a future member
  * in the wrong region.
  *
  * @param onStatus receives each status as it arrives

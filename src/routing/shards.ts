@@ -59,7 +59,7 @@ interface Routed<A> {
   readonly location: LogLocation;
 }
 
-/** The size of a page's data, which the request may hold in memory while it waits for another call. */
+/** The size of a page's data, which the request may hold in memory while it waits for another RPC. */
 function recordBytesIn(result: QueryResult): number {
   if (result.kind !== "page" && result.kind !== "exported") return 0;
   const ofSnapshot = result.kind === "page" ? (result.snapshot?.value.length ?? 0) : 0;

@@ -5,7 +5,7 @@
 // - The isolate's limit on requests in flight, if the shard is overloaded (`concurrency-limit.ts`).
 //
 // A waiting request polls with its own timer. Nobody else can be trusted to wake it, because the runtime
-// cancels a request's timers and calls when its client disconnects.
+// cancels a request's timers and RPCs when its client disconnects.
 
 import type { FailureReason } from "../protocol/transport/failures.ts";
 import { failureRules } from "../protocol/transport/failures.ts";
@@ -23,7 +23,7 @@ export interface Traffic {
 /**
  * How a request is throttled:
  * - `ordinary`: a write or a linearizable read. It waits for a leader, and holds a permit.
- * - `hedge`: asks who leads because another call is slow. It needs no permit.
+ * - `hedge`: asks who leads because another RPC is slow. It needs no permit.
  * - `exempt`: a local read, which needs no leader, or an operator's request, which may be the cure for the
  *   trouble. It needs no permit, and tries each member once before it takes turns.
  */
@@ -129,7 +129,7 @@ export class Throttle {
       if (this.#permit !== null) limit.shed(this.#permit, world.now());
     }
     // The next member shows whether the shard is overloaded. If the request queued for a new permit first,
-    // every other waiting request would also call the node that has just refused it.
+    // every other waiting request would also ask the node that has just refused it.
     this.#keepsPermit = !isShed && failureRules[reason].shrinksLimit === "at-leader";
     if (!this.#keepsPermit) this.#release();
   }

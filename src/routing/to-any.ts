@@ -25,7 +25,7 @@ interface Answered<A> {
 const QUIET_HEDGE_DELAYS = 10;
 
 /**
- * Asks the nearest node, and the next one as soon as a call fails or is slow. The first success wins. Throws
+ * Asks the nearest node, and the next one as soon as an RPC fails or is slow. The first success wins. Throws
  * the problem of the last failure, such as `no-leader`, `moved` or `too-many-requests`.
  */
 export async function askAnyNode<R extends QueryRequest | { readonly kind: "leader" }>(
@@ -38,7 +38,7 @@ export async function askAnyNode<R extends QueryRequest | { readonly kind: "lead
   let { present } = rpcs;
   let order = readOrder(rpcs);
   let at = 0;
-  // Set as soon as any call succeeds. The loop may be backing off then, after the failure of another call.
+  // Set as soon as any RPC succeeds. The loop may be backing off then, after the failure of another RPC.
   let isServed = false;
   // Set when a node is at a limit or the archive is down. Retries would only add load then, so each node is
   // asked just once.
@@ -46,7 +46,7 @@ export async function askAnyNode<R extends QueryRequest | { readonly kind: "lead
   // The reason to note for a lost answer. These requests change no log, so they must never end as
   // `outcome-unknown`.
   let ifLost: FailureReason = "timeout";
-  // Until this time, only the end of a call in flight leads to another call.
+  // Until this time, only the end of an RPC in flight leads to another RPC.
   let quietUntil = 0;
 
   const nextIdleNode = (): NodeAddress | null => {
@@ -60,7 +60,7 @@ export async function askAnyNode<R extends QueryRequest | { readonly kind: "lead
   const start = (node: NodeAddress): void => {
     const request = build();
     if (request.kind === "leader") ifLost = "not-leader";
-    // After the deadline `attemptMs` throws, but a call that is in flight may still bring an answer.
+    // After the deadline `attemptMs` throws, but an RPC that is in flight may still bring an answer.
     if (attempts.leftMs() <= 0 && hedged.size > 0) return;
     const ms = attempts.attemptMs(true, waitMsOf(request));
     const isHedge = hedged.size > 0 || attempts.isHedge;

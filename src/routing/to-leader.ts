@@ -171,7 +171,7 @@ export class RequestToLeader<R extends RoutedRequest> {
       if (mayHaveLostLeader) await rpcs.wakeFollower(next.node);
       throw attempts.problem();
     }
-    // Suppose that Cloudflare refuses all calls to a sleeping leader. This request would only ask the others
+    // Suppose that Cloudflare refuses all RPCs to a sleeping leader. This request would only ask the others
     // who leads, which wakes nobody. So they would never replace it.
     if (failureRules[reason].shrinksLimit === "at-leader" && !this.#isRepeatable)
       await rpcs.wakeFollower(next.node);
@@ -193,7 +193,7 @@ export class RequestToLeader<R extends RoutedRequest> {
   }
 
   /**
-   * Asks the members who leads. If our last call to that leader failed, the request goes through the member
+   * Asks the members who leads. If our last RPC to that leader failed, the request goes through the member
    * that answered, which may still be able to reach it.
    */
   async #findLeader(): Promise<Target> {
@@ -221,7 +221,7 @@ export class RequestToLeader<R extends RoutedRequest> {
     // A result comes from the leader, so a follower would only add a hop.
     if (request.call !== undefined) return null;
     if (this.#identity !== null || !this.#isKnownLeader(target)) return null;
-    // A shortcut saves time, but takes two calls. A shard that is behind is short of calls.
+    // A shortcut saves time, but takes two RPCs. A shard that is behind can't afford the second.
     if (this.#rpcs.traffic.limit.isInForce) return null;
     const { silent, hints, world } = this.#rpcs.state;
     const { members } = this.#rpcs.present;
@@ -246,7 +246,7 @@ export class RequestToLeader<R extends RoutedRequest> {
     return best;
   }
 
-  /** Asks a follower, and counts the call as lost as soon as it is slow. */
+  /** Asks a follower, and counts the RPC as lost as soon as it is slow. */
   #askFollower(node: NodeAddress): Promise<AnswerOf<R>> {
     return new Promise((resolve, reject) => {
       this.#ask({ node, mayForward: true }, () => resolve(lostAnswer)).then(resolve, reject);
@@ -254,8 +254,8 @@ export class RequestToLeader<R extends RoutedRequest> {
   }
 
   /**
-   * Asks the presumed leader. If the call is slow, asks the other members who leads, which makes them ping
-   * the leader and replace it if it is down. The call is abandoned only once another node leads, so a leader
+   * Asks the presumed leader. If the RPC is slow, asks the other members who leads, which makes them ping
+   * the leader and replace it if it is down. The RPC is abandoned only once another node leads, so a leader
    * that is merely slow gets no second copy.
    */
   #askLeader(target: Target): Promise<AnswerOf<R>> {
@@ -265,7 +265,7 @@ export class RequestToLeader<R extends RoutedRequest> {
     const isOver = (): boolean => state === "over";
     return new Promise((resolve, reject) => {
       const watch = async (): Promise<void> => {
-        // If the target is a follower that forwards, another node always leads, so we would abandon a call
+        // If the target is a follower that forwards, another node always leads, so we would abandon an RPC
         // that may still succeed. For a request that can't be repeated, that would mean `outcome-unknown`.
         if (state !== "waiting" || (target.mayForward && !this.#isRepeatable)) return;
         state = "watching";
@@ -278,7 +278,7 @@ export class RequestToLeader<R extends RoutedRequest> {
       this.#ask(target, () => void watch().catch(reject)).then((answer) => {
         state = "over";
         hedge?.end();
-        // A follower whose forwarded call was lost still names the leader that did not answer. Drop that
+        // A follower whose forwarded RPC was lost still names the leader that did not answer. Drop that
         // hint, or the retry would go straight there.
         resolve(
           answer.kind === "failure" && answer.reason === "outcome-unknown"

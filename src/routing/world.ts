@@ -32,7 +32,7 @@ export interface World {
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
 }
 
-/** One request of a client, on its way through the router. */
+/** What all RPCs for one request of a client share, such as its deadline and its tenant. */
 export interface RequestScope {
   /** The node that reads and sockets try first. */
   readonly preferred?: NodeId | undefined;
@@ -40,13 +40,13 @@ export interface RequestScope {
   readonly nodes: Nodes;
   /** When to give up, on the clock of `World.now`. */
   readonly deadline: number;
-  /** When the call began, on the same clock. If null, each command uses the time when it is first sent. */
+  /** When the request began, on the same clock. If null, each command uses the time when it is first sent. */
   readonly beganAt: number | null;
   /** The location of the client; null if not known. */
   readonly location: GeoLocation | null;
   /** Fields that are added to each request to a node. */
   readonly header?: RequestHeader;
-  /** Accounts for the memory of the pages that this call receives. */
+  /** Accounts for the memory of the pages that this request receives. */
   readonly workingSet?: { add(bytes: number): void } | undefined;
   /**
    * How long a status check waits for the remaining nodes once a majority agrees (see `shardStatus`). By
@@ -55,7 +55,7 @@ export interface RequestScope {
   readonly graceMs?: number;
   /** Set if an earlier attempt may have taken effect in another shard, before a split. */
   readonly mayHaveHappened?: true;
-  /** Whether the runtime cancels calls soon after the deadline, so that they need no abort signal. */
+  /** Whether the runtime cancels RPCs soon after the deadline, so that they need no abort signal. */
   readonly endsWithRequest?: boolean;
 }
 
@@ -72,7 +72,7 @@ export interface AskOptions {
   readonly endsWithRequest?: boolean | undefined;
 }
 
-/** The calls that routing can make to any node. Each promise can reject with `TransportError`. */
+/** The RPCs that routing can make to any node. Each promise can reject with `TransportError`. */
 export interface Nodes {
   ask<R extends Request>(address: NodeAddress, request: R, options: AskOptions): Promise<Reply<AnswerOf<R>>>;
   /** Brings a node's object into memory, or else its first runner of `handler`. This is best effort. */

@@ -10,7 +10,7 @@ import { doing } from "./splitting.ts";
 const { electionTimeoutMs, heartbeatMs } = nodeOptionsFrom({});
 const ROUND_TRIP_MS = 150;
 
-/** A shard that gets reads and appends at random, and whose network counts the open calls. */
+/** A shard that gets reads and appends at random, and whose network counts the open RPCs. */
 class LoadedShard extends DistantShard {
   readonly #rpcs = new Set<{ readonly from: NodeId; readonly to: NodeId; readonly rpc: PeerRpc }>();
   readonly #random: Random;
@@ -31,7 +31,7 @@ class LoadedShard extends DistantShard {
     }
   }
 
-  openCalls(from: NodeId, to: NodeId): number {
+  openRpcs(from: NodeId, to: NodeId): number {
     return [...this.#rpcs].filter((one) => one.from === from && one.to === to && one.rpc.isOpen).length;
   }
 
@@ -48,24 +48,24 @@ class LoadedShard extends DistantShard {
 }
 
 const cuts = {
-  "all calls": (from: string, to: string) => from !== "main/3" && to !== "main/3",
-  "the calls to it": (_: string, to: string) => to !== "main/3",
+  "all RPCs": (from: string, to: string) => from !== "main/3" && to !== "main/3",
+  "the RPCs to it": (_: string, to: string) => to !== "main/3",
   "its answers": (from: string) => from !== "main/3",
 };
 
 test.each(
   Object.entries(cuts).flatMap(([name, passes]) => [0, 3, 40].map((rate) => ({ name, passes, rate }))),
 )(
-  "at most two calls are open to a silent peer, if $name are lost at $rate requests a second",
+  "at most two RPCs are open to a silent peer, if $name are lost at $rate requests a second",
   ({ passes, rate }) => {
     const shard = new LoadedShard(rate);
     shard.load(1_000);
     shard.network.passes = passes;
     shard.load(heartbeatMs + electionTimeoutMs);
     for (let ms = 0; ms < 12_000; ms += shard.load(50)) {
-      expect(shard.openCalls(1, 3)).toBeLessThanOrEqual(2);
+      expect(shard.openRpcs(1, 3)).toBeLessThanOrEqual(2);
       // The other follower only begins to probe once the leader asks for it.
-      if (ms > 8_000) expect(shard.openCalls(2, 3)).toBeLessThanOrEqual(2);
+      if (ms > 8_000) expect(shard.openRpcs(2, 3)).toBeLessThanOrEqual(2);
     }
     expect(shard.leader()).toBe(1);
   },
@@ -96,7 +96,7 @@ test("a silent peer catches up even if its round trips now take three heartbeats
   expect(shard.serves(3, lastIndex)).toBe(true);
 });
 
-test("a request for votes does not wait for the calls that hang", () => {
+test("a request for votes does not wait for the RPCs that hang", () => {
   const shard = new LoadedShard(0);
   const campaign = (): void => {
     const { raft, enter, write, now } = shard.node(2).deps ?? expect.unreachable();
@@ -111,7 +111,7 @@ test("a request for votes does not wait for the calls that hang", () => {
     campaign();
     shard.pass(100);
   }
-  expect(shard.openCalls(2, 3)).toBe(2);
+  expect(shard.openRpcs(2, 3)).toBe(2);
   shard.heal();
   campaign();
   shard.pass(2 * ROUND_TRIP_MS + 10);

@@ -128,7 +128,7 @@ const countOutput = z
   .meta({ ...z.openApiName("ReplayCount"), example: { records: 600, cursor: null } });
 
 /**
- * The maximum number of steps of a count in one request. Each is a call to a leader, for a few hundred logs.
+ * The maximum number of steps of a count in one request. Each is an RPC to a leader, for a few hundred logs.
  */
 const STEPS_MAX = 20;
 

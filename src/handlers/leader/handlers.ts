@@ -70,7 +70,7 @@ export class Handlers implements LayerTerm {
   }
 
   /**
-   * Releases the retries that are due. They start from an alarm, which begins a new chain of calls, so they
+   * Releases the retries that are due. They start from an alarm, which begins a new chain of RPCs, so they
    * don't run into the platform's limit on its depth (see `turns/object-rpcs.ts`).
    */
   tick(): void {

@@ -17,7 +17,7 @@ import { JobMemory } from "./turns/shares.ts";
 export interface TermHints {
   readonly store: StoreHints;
   readonly postponed: PostponedTimers;
-  /** `wasCalling` says that a long call was in flight. If the object has restarted, its result is lost. */
+  /** `wasCalling` says that a long RPC was in flight. If the object has restarted, its result is lost. */
   readonly declared: readonly (Pick<Declaration, "name" | "pattern" | "hasState"> & {
     wasCalling: boolean;
   })[];
@@ -61,7 +61,7 @@ export class HandlerTerm implements TermContext {
     this.subrequestsLeft = deps.options.pool.subrequestsMax;
     this.#hints = hints?.declared ?? [];
     this.#declared = [...deps.app.declarations];
-    // A deployment during the sleep may have added or changed a handler, or interrupted a call.
+    // A deployment during the sleep may have added or changed a handler, or interrupted an RPC.
     this.hasNewCode = this.#declared.some(({ name, pattern, hasState }) => {
       const known = this.#hints.find((one) => one.name === name);
       return known?.pattern !== pattern || known.hasState !== hasState || known.wasCalling;

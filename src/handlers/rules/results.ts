@@ -220,22 +220,22 @@ export function effectsOfGap(before: Cursor, context: ResultContext): JobEffects
 }
 
 /**
- * After this many lost calls in a row, records are sent one at a time, to find the one that crashes the
- * runner. Two lost calls are normal in a deployment, which restarts both the runner and the leader.
+ * After this many lost RPCs in a row, records are sent one at a time, to find the one that crashes the
+ * runner. Two lost RPCs are normal in a deployment, which restarts both the runner and the leader.
  */
 const LOST_RPCS_SUSPECT = 3;
-/** After this many lost calls in a row, each counts as a failed attempt of the record that it carried. */
+/** After this many lost RPCs in a row, each counts as a failed attempt of the record that it carried. */
 export const LOST_RPCS_MAX = 5;
 export const CRASHED = "The handler was reset during each run. It may have run out of memory or CPU time.";
 
 /**
- * Suppose that a record of another log crashes the isolate. This log's call is lost too, and that repeats for
+ * Suppose that a record of another log crashes the isolate. This log's RPC is lost too, and that repeats for
  * as long as both logs retry at the same time. Jitter needs a few retries to separate them. So a crash gets
  * at least this many retries, whatever `maxRetries` says.
  */
 const CRASH_RETRIES_MIN = 10;
 
-/** Counts a call that may have been lost. `job` has the records that the call probably carried. */
+/** Counts an RPC that may have been lost. `job` has the records that the RPC probably carried. */
 export function afterLostRpc(before: Cursor, job: Job, context: ResultContext): JobEffects {
   const lostCalls = before.lostCalls + 1;
   if (lostCalls < LOST_RPCS_SUSPECT) return cursorOnlyEffects({ ...before, lostCalls });
@@ -248,7 +248,7 @@ export function afterLostRpc(before: Cursor, job: Job, context: ResultContext): 
   const handler = { ...context.handler, maxRetries: Math.max(context.handler.maxRetries, CRASH_RETRIES_MIN) };
   const effects = effectsOfJob(suspect, job, result, { ...context, handler });
   // `effectsOfJob` resets `lostCalls`. Keep the count while we are still at the same record, so that each
-  // further lost call is another failed attempt.
+  // further lost RPC is another failed attempt.
   return effects.cursor.position === before.position
     ? cursorOnlyEffects({ ...effects.cursor, lostCalls })
     : effects;

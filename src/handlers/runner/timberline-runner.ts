@@ -70,7 +70,7 @@ export class TimberlineRunner extends DurableObject<RunnerEnv> {
     return new Response(readable);
   }
 
-  /** After a reset, the leader repeats its call at once. */
+  /** After a reset, the leader repeats its RPC at once. */
   #refusalOf(invocation: Invocation): JobResult | null {
     const refusal = this.#runner.refusalOf(registeredHandler(invocation.handler), invocation);
     if (refusal !== "restart") return refusal;

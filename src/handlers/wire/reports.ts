@@ -35,7 +35,7 @@ export function reportReader(onReport: (report: RunnerReport) => void): (chunk: 
   };
 }
 
-/** Passes on the reports of an invocation, so that each job is reported once however the call ends. */
+/** Passes on the reports of an invocation, so that each job is reported once however the RPC ends. */
 export class PendingJobs {
   readonly #jobs: Set<number>;
   readonly #send: (report: RunnerReport) => void;

@@ -15,13 +15,13 @@ interface BucketDeps {
   until<T>(work: Promise<T>): Promise<T>;
 }
 
-/** Uploading a segment may take longer than any other call. */
+/** Uploading a segment may take longer than any other operation. */
 const PUT_TIMEOUT_MS = 60_000;
 const TIMEOUT_MS = 10_000;
 
 /** The `ObjectStore` on R2. All names get the cluster's prefix, so several clusters can share a bucket. */
 export class Bucket implements ObjectStore {
-  /** The number of calls that have failed or timed out. */
+  /** The number of operations that have failed or timed out. */
   failures = 0;
   readonly #deps: BucketDeps;
 
@@ -29,7 +29,7 @@ export class Bucket implements ObjectStore {
     this.#deps = deps;
   }
 
-  /** Whether a call has failed within the last minute. */
+  /** Whether an operation has failed within the last minute. */
   get isFailing(): boolean {
     return Math.abs(Date.now() - this.#deps.history.archiveFailedAt) < 60_000;
   }
@@ -70,7 +70,7 @@ export class Bucket implements ObjectStore {
     this.#settle(removal, TIMEOUT_MS, (isDone) => done(isDone === true));
   }
 
-  /** Calls `done` once, with null if the call failed or took too long. */
+  /** Operations `done` once, with null if the operation failed or took too long. */
   #settle<T>(operation: Promise<T | null>, ms: number, done: (result: T | null) => void): void {
     const { after, guard, until } = this.#deps;
     let isOver = false;

@@ -42,8 +42,8 @@ export class Reclaimer implements BackgroundTask {
   isBusy = false;
   #dueAt = 0;
   /**
-   * When the next orphan scan starts. A scan costs a billed call, so the first one is at a random time within
-   * the interval, and most short-lived instances never run one.
+   * When the next orphan scan starts. A scan costs a billed operation, so the first one is at a random time
+   * within the interval, and most short-lived instances never run one.
    */
   #orphanScanAt: number;
   /**

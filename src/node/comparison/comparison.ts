@@ -6,7 +6,7 @@
 // arrives no later than the next entry does.
 //
 // Invariants:
-// - Unless a pass is fast, nothing here makes a call, sets a timer or keeps a shard awake. Only a difference
+// - Unless a pass is fast, nothing here makes an RPC, sets a timer or keeps a shard awake. Only a difference
 //   costs a write.
 // - A hash names its range and index. So it stays true if it is late, doubled, or from another term.
 // - A missing hash is no difference.

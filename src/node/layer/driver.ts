@@ -18,8 +18,8 @@ import { Indexes, leaderTerm, type TermDeps } from "./leader-term.ts";
 
 /**
  * How often a sleeping leader needs an event while its layer waits for another object. The platform may evict
- * an object after 70 seconds without one, and the call's result would then be lost. The call's timer rules
- * out hibernation, and the other object needs nothing, because the leader's request to it stays open.
+ * an object after 70 seconds without one, and the RPC's result would then be lost. The RPC's timer rules
+ * out hibernation, and the other object needs nothing, because the leader's RPC to it stays open.
  */
 const KEEP_ALIVE_MS = 30_000;
 

@@ -189,7 +189,7 @@ export interface WaitingCall {
   readonly report: (outcome: CallOutcome | null) => void;
 }
 
-/** What a layer needs from its Durable Object to call other objects. */
+/** What a layer needs from its Durable Object to send RPCs to other objects. */
 export interface LayerObject {
   readonly id: DurableObjectId;
   readonly env: Env;

@@ -1,4 +1,4 @@
-// Deduplicates hedged appends, and keeps the calls of a session in order (decision 33).
+// Deduplicates hedged appends, and keeps the requests of a session in order (decision 33).
 //
 // When an append is slow, the Worker sends a second copy with the same id. The leader remembers ids only in
 // memory, which is not enough on its own: it could run one copy, restart, and then run the other. So a hedged
@@ -17,7 +17,7 @@ import type { ExpectedAnswer, PendingRequest } from "./waiting.ts";
 const WINDOW_SIZE = 2_048;
 
 /**
- * A request in flight, or what is kept of its answer. `stored` means that all appends of a session's call
+ * A request in flight, or what is kept of its answer. `stored` means that all appends of a session's request
  * have succeeded.
  */
 type Remembered =
@@ -69,19 +69,19 @@ export class RecentRequests {
     return false;
   }
 
-  /** Remembers a session's call, so that the next call can name it as its predecessor. */
-  addCall(id: string, pending: PendingRequest): void {
+  /** Remembers a session's request, so that the next request can name it as its predecessor. */
+  addFromSession(id: string, pending: PendingRequest): void {
     this.#remember(id, pending, (answer) => (isStored(answer) ? "stored" : null));
   }
 
   /**
-   * Whether all appends of a call are committed, or were proposed by this leader in `term`. If so, an entry
-   * that is proposed now can't commit without them.
+   * Whether all appends of a request are committed, or were proposed by this leader in `term`. If so, an
+   * entry that is proposed now can't commit without them.
    */
   isInLog(id: string, term: Term): boolean {
-    const call = this.#find(id);
-    if (typeof call !== "object") return call === "stored";
-    return "pending" in call && call.pending.ifCommitted()?.term === term;
+    const request = this.#find(id);
+    if (typeof request !== "object") return request === "stored";
+    return "pending" in request && request.pending.ifCommitted()?.term === term;
   }
 
   #find(id: string): Remembered | undefined {

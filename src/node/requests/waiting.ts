@@ -1,6 +1,6 @@
 // The requests that are waiting at a node: for a read to be confirmed, for a commit, or for a log to change.
 // The drive loop resumes them after each cycle. A request is answered exactly once, at its deadline if not
-// before. Waits live only in memory, because a restart also breaks the calls that they belong to.
+// before. Waits live only in memory, because a restart also breaks the RPCs that they belong to.
 
 import type { Quota } from "../../log/metadata.ts";
 import type { AppendCommand } from "../../log/types.ts";
@@ -236,7 +236,7 @@ interface ReaderDeps extends Pick<NodeDeps, "host" | "raft" | "splits" | "option
 
 /**
  * Makes sure that a follower hears of commits immediately while readers are waiting there. Without readers,
- * the leader saves that call.
+ * the leader saves that RPC.
  *
  * Every reply to the leader says whether the follower has readers. But suppose that the follower acknowledges
  * an entry, and a reader arrives just afterwards. The reader would not see the entry until the next

@@ -188,8 +188,8 @@ function isFirstCopy(deps: ServeDeps, { id, window }: CommandRequest, pending: P
 }
 
 /**
- * A session has several calls in flight, which may overtake each other or get lost. Returns true if this
- * call's predecessor is in the log. Otherwise, refuses the call, and the session sends it again.
+ * A session has several requests in flight, which may overtake each other or get lost. Returns true if this
+ * request's predecessor is in the log. Otherwise, refuses the request, and the session sends it again.
  */
 function isInOrder(deps: ServeDeps, { id, after }: CommandsRequest, pending: PendingRequest): boolean {
   if (after !== undefined) {
@@ -199,11 +199,11 @@ function isInOrder(deps: ServeDeps, { id, after }: CommandsRequest, pending: Pen
       return false;
     }
   }
-  if (id !== undefined) deps.recent.addCall(id, pending);
+  if (id !== undefined) deps.recent.addFromSession(id, pending);
   return true;
 }
 
-/** An upper bound on how long a call can be in transit. The platform gives up on delivery far sooner. */
+/** An upper bound on how long an RPC can be in transit. The platform gives up on delivery far sooner. */
 const TRANSIT_MS_MAX = 60_000;
 
 /**

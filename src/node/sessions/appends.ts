@@ -1,11 +1,11 @@
 /**
  * Pipelines a session's appends, and keeps their order within each log. Waiting appends go to the leader
- * together in one request, which this file calls a "call".
+ * together in one request.
  *
  * Invariants:
- * - Several calls may be in flight, and one can overtake another. So each call names the one before it, and
- *   the leader refuses a call that arrives too early.
- * - Once a failure is seen, no new call starts until all earlier appends have their final answer.
+ * - Several requests may be in flight, and one can overtake another. So each request names the one before it,
+ *   and the leader refuses a request that arrives too early.
+ * - Once a failure is seen, no new request starts until all earlier appends have their final answer.
  * - An append is only sent again if neither it nor a later append may have been stored. Anything else could
  *   duplicate or reorder records.
  */
@@ -58,28 +58,28 @@ interface Waiting {
 }
 
 /**
- * How long the next call waits for more appends. A client that gets many answers at once responds with as
- * many new appends. Without this wait, the first of them would go alone, and a call costs more than the
+ * How long the next request waits for more appends. A client that gets many answers at once responds with as
+ * many new appends. Without this wait, the first of them would go alone, and a request costs more than the
  * appends in it.
  */
 const GATHER_MS = 1;
 
 /**
- * The most bytes in one call, unless its first append alone is larger. A larger call could use up the
+ * The most bytes in one request, unless its first append alone is larger. A larger request could use up the
  * node's limit on queued bytes, which all tenants share (see `Load.bytes`).
  */
 const REQUEST_BYTES_MAX = 2_097_152;
 
-/** The most calls in flight for one log. A leader has no more messages than this in flight to a peer. */
+/** The most requests in flight for one log. A leader has no more messages than this in flight to a peer. */
 const REQUESTS_MAX = 8;
 
 /**
- * The minimum time that appends wait while earlier calls are in flight. Without it, a burst would use up all
- * calls with one append each.
+ * The minimum time that appends wait while earlier requests are in flight. Without it, a burst would use up
+ * all requests with one append each.
  */
 const PIPELINE_MS = 8;
 
-/** Caps the measured duration of a call. A slower call was delayed by something other than distance. */
+/** Caps the measured duration of a request. A slower request was delayed by something other than distance. */
 const REQUEST_MS_MAX = 400;
 
 type Answered = Waiting & { readonly answer: AppendAnswer };
@@ -89,7 +89,7 @@ interface Pipeline {
   readonly log: string;
   /** The appends that have not been sent yet. */
   readonly waiting: Waiting[];
-  /** The calls in flight, oldest first. */
+  /** The requests in flight, oldest first. */
   readonly requests: {
     readonly id: string;
     readonly appends: readonly Waiting[];
@@ -112,13 +112,14 @@ export class AppendQueue {
    * Names can be long, so this holds their checksums. A collision only costs the client a new session.
    */
   readonly #moved = new Set<number>();
-  /** How many appends the last call had. */
+  /** How many appends the last request had. */
   #lastRequestSize = 1;
   readonly #lastRequest: { ms: number };
   #isOver = false;
 
   /**
-   * `lastCall` is the latest round trip of any session at this node. Calls are spaced evenly over that time.
+   * `lastRequest` is the latest round trip of any session at this node. Requests are spaced evenly over that
+   * time.
    */
   constructor(node: AskableNode, lastRequest = { ms: 0 }) {
     this.#lastRequest = lastRequest;
@@ -169,8 +170,8 @@ export class AppendQueue {
   }
 
   /**
-   * Resolves when another call should start while others are in flight. It does not resolve if there are
-   * `CALLS_MAX` calls already, or if all appends together would exceed `CALL_BYTES_MAX`.
+   * Resolves when another request should start while others are in flight. It does not resolve if there are
+   * `REQUESTS_MAX` requests already, or if all appends together would exceed `REQUEST_BYTES_MAX`.
    */
   #nextRequestDue(pipeline: Pipeline): Promise<null> {
     const { waiting, requests } = pipeline;
@@ -189,12 +190,12 @@ export class AppendQueue {
     });
   }
 
-  /** Sends appends in one call. The leader decides them in order. */
+  /** Sends appends in one request. The leader decides them in order. */
   #send({ log, requests, firstBatches }: Pipeline, appends: readonly Waiting[]): void {
     const id = crypto.randomUUID();
     const after = requests.at(-1)?.id;
     const commands = appends.map(({ command }) => command);
-    // The leader refuses a request that a newer change has overtaken. So date the call by its oldest append,
+    // The leader refuses a request that a newer change has overtaken. So date this one by its oldest append,
     // even in a retry.
     const beganAt = appends[0]?.at ?? this.#node.now();
     const request: AppendsRequest = { kind: "commands", commands, beganAt, id, ...(after && { after }) };
@@ -218,8 +219,8 @@ export class AppendQueue {
   }
 
   /**
-   * Recovers from a failure: waits for all calls in flight, and retries what `toSendAgain` selects until each
-   * append has its final answer.
+   * Recovers from a failure: waits for all requests in flight, and retries what `toSendAgain` selects until
+   * each append has its final answer.
    */
   async #settle(pipeline: Pipeline): Promise<void> {
     const node = this.#node;
@@ -234,7 +235,8 @@ export class AppendQueue {
       for (const one of results) if (!open.has(one)) one.resolve(one.answer);
       const [first] = again;
       if (first === undefined) return;
-      // A call that only overtook an earlier one needs no pause, because all earlier calls have ended by now.
+      // A request that only overtook an earlier one needs no pause, because all earlier requests have ended
+      // by now.
       const cameTooEarly = first.answer.kind === "failure" && first.answer.reason === "out-of-order";
       if (!cameTooEarly) await node.leaderWaits.backOff(since);
       this.#send(pipeline, again);
@@ -280,14 +282,14 @@ function toSendAgain<T extends { readonly answer: AppendAnswer }>(results: reado
   return open.slice(first).filter(({ answer }) => isSafeToRetry(answer) || answer.kind === "outcome");
 }
 
-/** The answer to the nth append of a call. If the whole call failed, each append gets that failure. */
+/** The answer to the nth append of a request. If the whole request failed, each append gets that failure. */
 function answerIn(asked: AnswerOf<AppendsRequest>, nth: number): AppendAnswer {
   const answer = asked.kind === "outcomes" ? asked.answers[nth] : asked;
   if (answer === undefined) throw new Error("a command has no answer");
   return answer;
 }
 
-/** How many of the waiting appends go into the next call. */
+/** How many of the waiting appends go into the next request. */
 function countFitting(waiting: readonly Waiting[]): number {
   let bytes = 0;
   const beyond = waiting.findIndex(({ command }) => {

@@ -13,7 +13,7 @@ export class FirstBatches {
   readonly #answeredAt = new Map<string, number>();
 
   /**
-   * Flags the appends of the next call. A retry can put them into one request with the `oldest` unanswered
+   * Flags the appends of the next request. A retry can put them into one request with the `oldest` unanswered
    * append, whose arrival then counts as the start of the request. So a batch 0 is only forgotten if it was
    * answered before that append arrived.
    */
@@ -32,7 +32,7 @@ export class FirstBatches {
     });
   }
 
-  /** Call this when the call with these commands has ended, whether or not it succeeded. */
+  /** Call this when the request with these commands has ended, whether or not it succeeded. */
   answered(commands: readonly AppendCommand[], now: number): void {
     for (const { producer } of commands) if (producer?.seq === 0) this.#answeredAt.set(keyOf(producer), now);
   }

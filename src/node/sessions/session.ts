@@ -59,7 +59,7 @@ export interface SessionSocket {
 /** What a session needs from its node. */
 export interface SessionNode extends ShardNode {
   readonly fanOut: FanOut;
-  /** How long the last call with appends took. */
+  /** How long the last request with appends took. */
   readonly lastRequest: { ms: number };
   /** Limits the number of live readers across all sessions. */
   readonly readerPermits: PermitPool;

@@ -1,4 +1,4 @@
-// Decides which voters are sick: slow, or failing some of their calls (decision 52). The literature calls
+// Decides which voters are sick: slow, or failing some of their RPCs (decision 52). The literature calls
 // this a gray failure (Huang et al., HotOS 2017).
 //
 // There is one rule: a voter is sick if a majority of the other voters does much better without it. Only then
@@ -12,7 +12,7 @@ import type { LinkSummary, Quartiles } from "./samples.ts";
 export interface Measurements {
   /** How long its writes take to become durable. Null if there were too few. */
   readonly writes: Quartiles | null;
-  /** Its calls, by peer. */
+  /** The node's RPCs, by peer. */
   readonly links: Readonly<Record<NodeId, LinkSummary>>;
   /** How often it has seen each peer restart while that peer was awake. */
   readonly restarts: Readonly<Record<NodeId, number>>;
@@ -63,7 +63,7 @@ export function diagnose(evidence: Evidence, node: NodeId, wasSick: boolean): Si
   const heard = voters.filter((id) => id !== node && measured.has(id));
   const majorities = subsetsOf(heard, Math.floor(voters.length / 2) + 1);
   const comparisons = majorities.map((others) => ({ ...evidence, node, others, threshold }));
-  // Slow writes come first, because the output gate makes the node's calls slow too.
+  // Slow writes come first, because the output gate makes the node's RPCs slow too.
   if (comparisons.some(hasSlowWrites)) return "slow-writes";
   if (comparisons.some(keepsRestarting) || comparisons.some(hasFailingRpcs)) return "failing-calls";
   return comparisons.some(hasSlowLinks) ? "slow-links" : null;
@@ -86,13 +86,13 @@ function hasSlowWrites({ measured, node, others, slowMs, threshold }: Comparison
 
 function hasSlowLinks(comparison: Comparison): boolean {
   const { measured, node, others, slowMs, threshold } = comparison;
-  // The faster direction counts, because only the leader's calls carry entries.
+  // The faster direction counts, because only the leader's RPCs carry entries.
   const delayMs = (pair: readonly NodeId[], quartile: keyof Quartiles): number =>
     Math.min(...linksAmong(comparison, pair).map(({ delay }) => delay?.[quartile] ?? Infinity));
   const own = others.map((other) => delayMs([node, other], "low"));
   const usualMs = Math.max(
     ...subsetsOf(others, 2).map((pair) => delayMs(pair, "high")),
-    // A call can wait for a write at each end.
+    // An RPC can wait for a write at each end.
     ...[node, ...others].map((id) => measured.get(id)?.writes?.high ?? 0),
   );
   return own.every((ms) => Number.isFinite(ms) && ms > threshold.slowness * Math.max(slowMs, 2 * usualMs));
@@ -109,8 +109,8 @@ function hasFailingRpcs(comparison: Comparison): boolean {
   )
     return false;
   const usual = linksAmong(comparison, others);
-  // Suppose that a tenth of everybody's calls fail, and the others have only made five so far. They have
-  // probably seen no failure. With one added, they need many calls to count as healthy.
+  // Suppose that a tenth of everybody's RPCs fail, and the others have only made five so far. They have
+  // probably seen no failure. With one added, they need many RPCs to count as healthy.
   const usualShare = (totalOf(usual, "failures") + 1) / totalOf(usual, "answers");
   const shareMin = Math.max(threshold.failureShare, threshold.failureRatio * usualShare);
   const outgoing = others.flatMap((other) => measured.get(node)?.links[other] ?? []);

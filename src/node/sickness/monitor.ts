@@ -1,11 +1,11 @@
 // Collects the evidence for `diagnosis.ts`, and spreads its result (decision 52).
 //
-// Every node times the calls and writes that it makes anyway. Followers add their measurements to their
-// answers, and the leader adds its diagnosis to AppendEntries. A leader whose calls are all slow can't tell
+// Every node times the RPCs and writes that it makes anyway. Followers add their measurements to their
+// answers, and the leader adds its diagnosis to AppendEntries. A leader whose RPCs are all slow can't tell
 // whether that is its own fault, so it then asks the followers to probe each other.
 //
 // Invariants:
-// - Nothing here sets a timer, writes a row or keeps a shard awake. A healthy shard makes no extra call.
+// - Nothing here sets a timer, writes a row or keeps a shard awake. A healthy shard makes no extra RPC.
 // - Only timing depends on this folder, not safety. A sick node still votes, and its copies still count.
 
 import type { RateLimiter } from "../../isolate/rate-limiter.ts";
@@ -99,7 +99,7 @@ export class SicknessMonitor {
     return [...this.#sick.keys()].filter((id) => this.of(id) !== undefined);
   }
 
-  /** Records a call with Raft's messages, or a probe. */
+  /** Records an RPC with Raft's messages, or a probe. */
   answered(peer: NodeId, tookMs: number): void {
     const { id, configuration } = this.#deps.raft.state;
     const distanceMs = roundTripMs(configuration.regions[id] ?? "", configuration.regions[peer] ?? "");
@@ -127,8 +127,8 @@ export class SicknessMonitor {
   }
 
   /**
-   * Called when this node has a reason to ping its leader. Suppose that only calls to the leader stall. Its
-   * own calls succeed, so it would never ask for probes by itself.
+   * Called when this node has a reason to ping its leader. Suppose that only RPCs to the leader stall. Its
+   * own RPCs succeed, so it would never ask for probes by itself.
    */
   doubtLeader(): void {
     const following = this.#following;
@@ -185,7 +185,7 @@ export class SicknessMonitor {
     if (sick !== undefined) this.#sick = new Map(sick.map(([id, sickness]) => [id, { sickness, at }]));
   }
 
-  /** A probe is a call without messages. Only AppendEntries causes probes, so they end with the load. */
+  /** A probe is an RPC without messages. Only AppendEntries causes probes, so they end with the load. */
   #probe(message: AppendEntries): void {
     const { peerRpcs, raft, now } = this.#deps;
     const { id, configuration, sleepState } = raft.state;

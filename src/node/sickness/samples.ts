@@ -1,4 +1,4 @@
-// What a node remembers of its recent calls and writes. Time is counted in intervals, of one second by
+// What a node remembers of its recent RPCs and writes. Time is counted in intervals, of one second by
 // default. Each interval adds one sample at most, so a busy node needs no more memory than a quiet one, and a
 // burst of bad luck counts only once.
 
@@ -9,7 +9,7 @@ const WINDOW_INTERVALS = 30;
 const SAMPLES_MAX = 12;
 const SAMPLES_MIN = 5;
 
-/** A peer that has answered no call in this many intervals with calls is down, rather than sick. */
+/** A peer that has answered no RPC in this many intervals with RPCs is down, rather than sick. */
 const SILENT_INTERVALS = 3;
 
 /** The lower and the upper quartile of some times, in ms. */
@@ -18,14 +18,14 @@ export interface Quartiles {
   readonly high: number;
 }
 
-/** The recent calls of one node to one peer. */
+/** The recent RPCs of one node to one peer. */
 export interface LinkSummary {
   readonly answers: number;
   /** Failures in a row count as one. Otherwise a single short outage would look like a failing link. */
   readonly failures: number;
   /** The number of intervals with such a failure. */
   readonly failingIntervals: number;
-  /** How much longer a call takes than the distance explains. Null if there were too few. */
+  /** How much longer an RPC takes than the distance explains. Null if there were too few. */
   readonly delay: Quartiles | null;
 }
 
@@ -66,11 +66,11 @@ export function quartilesOf(samples: readonly number[]): Quartiles | null {
 interface IntervalRpcs {
   answers: number;
   failures: number;
-  /** The delay of the fastest call. Others may have carried a large batch, or waited in a queue. */
+  /** The delay of the fastest RPC. Others may have carried a large batch, or waited in a queue. */
   delayMs: number;
 }
 
-/** Records the calls to one peer. */
+/** Records the RPCs to one peer. */
 export class LinkSamples {
   readonly #rpcs = new SlidingWindow<IntervalRpcs>();
   #hasFailed = false;

@@ -4,7 +4,7 @@
 //
 // Invariants:
 // - Until it is initialized, it neither votes nor serves requests.
-// - The result depends only on the old shard's log. Late, lost or duplicated calls can only delay it.
+// - The result depends only on the old shard's log. Late, lost or duplicated RPCs can only delay it.
 // - A node that has been abandoned is never initialized.
 
 import { firstSlotsOf } from "../../log/slot.ts";
@@ -26,14 +26,14 @@ import type { Host } from "../host.ts";
 import { Load } from "../requests/load.ts";
 
 /**
- * A node that gets no calls still pulls at this interval, in election timeouts. That is how it finds out that
+ * A node that gets no RPCs still pulls at this interval, in election timeouts. That is how it finds out that
  * its split was cancelled.
  */
 const CHECK_EVERY_TIMEOUTS = 10;
 /** The pause after an empty or failed pull, as a fraction of the heartbeat interval. */
 const RETRY_PAUSE = 1 / 10;
 
-/** A call that waits until the node has the entries up to `index`, or is initialized, or is abandoned. */
+/** An RPC that waits until the node has the entries up to `index`, or is initialized, or is abandoned. */
 interface Wait {
   readonly index: number;
   readonly end: () => void;
@@ -96,7 +96,7 @@ export class BootstrappingNode {
   }
 
   /**
-   * Serves a call from the old shard's leader. Calls `done` once the node has the entries up to `index`, or
+   * Serves an RPC from the old shard's leader. Calls `done` once the node has the entries up to `index`, or
    * after `timeoutMs`.
    */
   called({ members, index }: BootstrapRequest, timeoutMs: number, done: () => void): void {
@@ -139,7 +139,7 @@ export class BootstrappingNode {
   }
 
   alarm(): void {
-    // The members that the last call listed may all be gone, and no leader may call again. Also try the
+    // The members that the last RPC listed may all be gone, and no leader may ask again. Also try the
     // original members, since one of them may know the current ones.
     this.#addSources(this.#origin.members);
     this.#missesAtAlarm = this.#misses;
@@ -196,12 +196,12 @@ export class BootstrappingNode {
   #handlePulled(answer: Answer | null): boolean {
     if (this.state !== "pulling") return false;
     const part = answer?.kind === "result" && answer.result.kind === "pulled" ? answer.result.part : null;
-    // Keep up with the old shard's members. After a cancellation no leader calls, and all the members that
-    // this node knows might be replaced before it finds out.
+    // Keep up with the old shard's members. After a cancellation no leader sends RPCs, and all the members
+    // that this node knows might be replaced before it finds out.
     this.#addSources(answer?.voters ?? []);
     this.#unknownAnswers =
       answer?.kind === "failure" && answer.reason === "no-such-cluster" ? this.#unknownAnswers + 1 : 0;
-    // If no source belongs to a shard, a delayed call has set up this node after its cluster was erased.
+    // If no source belongs to a shard, a delayed RPC has set up this node after its cluster was erased.
     // Giving up is safe until the scan has ended, because no split can depend on the node yet.
     const isOrphan = this.upTo === 0 && this.#unknownAnswers >= this.#sources.length;
     if (isOrphan || part?.kind === "over") this.#abandon();

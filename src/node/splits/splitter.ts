@@ -52,9 +52,9 @@ const CLEARED_MAX = 100;
 interface Target {
   readonly id: NodeId;
   hasOpenRpc: boolean;
-  /** The answer to the last call. Null if that call failed, or if none has finished yet. */
+  /** The answer to the last RPC. Null if that RPC failed, or if none has finished yet. */
   answer: BootstrapAnswer | null;
-  /** The start of the latest call in which the node caught up with the commit index. */
+  /** The start of the latest RPC in which the node caught up with the commit index. */
   readyAt: number;
   /** The furthest key and the highest index that the node has reported, and when either last grew. */
   scannedTo: string;
@@ -159,8 +159,8 @@ export class Splitter implements BackgroundTask {
   }
 
   /**
-   * Drives the split forward. Called in each cycle, but calls to the new nodes are only repeated on an alarm.
-   * If each answer triggered the next call, the chain of calls would reach Cloudflare's depth limit.
+   * Drives the split forward. Called in each cycle, but RPCs to the new nodes are only repeated on an alarm.
+   * If each answer triggered the next RPC, the chain of RPCs would reach Cloudflare's depth limit.
    */
   review(isAlarm: boolean): void {
     const { raft, splits, now } = this.#deps;
@@ -260,9 +260,9 @@ export class Splitter implements BackgroundTask {
   }
 
   /**
-   * The nodes to call, including members that the new shard has added. A removed node stops hearing of
+   * The nodes to ask, including members that the new shard has added. A removed node stops hearing of
    * membership changes, so an added member may be the only one to know that an original node was replaced.
-   * Added members are called only after the `split` step, when a call can no longer set up an empty node.
+   * Added members are asked only after the `split` step, when an RPC can no longer set up an empty node.
    */
   #toAsk({ steps, regions }: Split): readonly Target[] {
     if (steps.split === NEVER) return this.#targets;

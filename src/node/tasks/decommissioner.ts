@@ -1,7 +1,7 @@
 // Makes former members delete their rows (decision 30). They get no entries, so no erasure would reach them.
 //
 // The leader has to ask, because a former member may be asleep or damaged, and never learn of its removal.
-// Ids are not reused, so the configuration shows all former members. Each leader calls them until they report
+// Ids are not reused, so the configuration shows all former members. Each leader asks them until they report
 // that they are empty, and needs nothing from the leader before it.
 
 import { isMember } from "../../raft/configuration.ts";
@@ -12,7 +12,7 @@ import type { BackgroundTask } from "./task.ts";
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "identity" | "write" | "enter" | "now">;
 
-/** The pause before the next calls, in election timeouts: if a node is at work, and if none has answered. */
+/** The pause before the next RPCs, in election timeouts: if a node is at work, and if none has answered. */
 const PAUSE_TIMEOUTS = 5;
 const SILENT_PAUSE_TIMEOUTS = 30;
 
@@ -23,7 +23,7 @@ interface Hints {
 export class Decommissioner implements BackgroundTask {
   readonly #deps: Deps;
   readonly #done: Set<NodeId>;
-  /** When the next calls are due, on Raft's clock. */
+  /** When the next RPCs are due, on Raft's clock. */
   #dueAt: number;
 
   constructor(deps: Deps, hints: Hints) {
@@ -32,7 +32,7 @@ export class Decommissioner implements BackgroundTask {
     this.#dueAt = deps.now();
   }
 
-  /** An unreachable node doesn't keep the shard awake. The leader calls it in its sleep. */
+  /** An unreachable node doesn't keep the shard awake. The leader asks it in its sleep. */
   get tickAt(): number | null {
     return this.#pending.length > 0 ? this.#dueAt : null;
   }

@@ -100,7 +100,7 @@ export class Replacer implements BackgroundTask {
   }
 
   /**
-   * Gives an object its identity, using the two calls that `JoinRequest` describes. `done` is not called if
+   * Gives an object its identity, using the two RPCs that `JoinRequest` describes. `done` is not called if
    * the object doesn't answer, or if `isWanted` has become false in the meantime.
    */
   #join(identity: Identity, isWanted: () => boolean, done?: (isJoined: boolean) => void): void {

@@ -308,7 +308,7 @@ export interface SicknessOptions {
   readonly isDetected: boolean;
   /** Nodes take one sample of each kind in this time, in ms. */
   readonly intervalMs: number;
-  /** A slow call takes this much longer than its distance explains, in ms. A slow write takes twice this. */
+  /** A slow RPC takes this much longer than its distance explains, in ms. A slow write takes twice this. */
   readonly slowMs: number;
 }
 
@@ -337,7 +337,7 @@ export interface PoolOptions {
   readonly jobsMax: number;
   /**
    * The subrequests that all handlers may use for each request or alarm of the node. This is a fifth of the
-   * platform's limit, because each result may need a commit, and so calls to every follower.
+   * platform's limit, because each result may need a commit, and so RPCs to every follower.
    */
   readonly subrequestsMax: number;
 }

@@ -21,7 +21,7 @@ export const howToBind = (binding: BindingName): string =>
   `{ "name": "${binding}", "class_name": "${classByBinding[binding]}" }. ` +
   "For a cloudflare.config.ts, run `timberline init`.";
 
-/** A node without SQLite throws this instead of starting. So no call to it can have had an effect. */
+/** A node without SQLite throws this instead of starting. So no RPC to it can have had an effect. */
 export const NO_SQLITE =
   "TimberlineNode has no SQLite storage. In your Wrangler configuration, migrations needs " +
   '{ "tag": "timberline", "new_sqlite_classes": ["TimberlineNode", "TimberlineRunner"] }, ' +
@@ -36,10 +36,10 @@ export const OTHER_FORMAT =
 export const BAD_BUILD =
   "This build of Timberline would misread its storage. Nothing was changed. Roll the deployment back.";
 
-/** A call has reached a node that can't start, so it had no effect. */
+/** An RPC has reached a node that can't start, so it had no effect. */
 export class UnusableStorageError extends Error {}
 
-/** Null unless a call has failed because its node can't start. */
+/** Null unless an RPC has failed because its node can't start. */
 export function unusableStorageIn(error: unknown): UnusableStorageError | null {
   const text = String(error);
   const reason = [NO_SQLITE, OTHER_FORMAT, BAD_BUILD].find((one) => text.includes(one));

@@ -37,7 +37,7 @@ export async function askWithStartTime<R extends Request, A extends Answer>(
     if (!("arrivedAt" in reply)) return reply;
     clocks.heard(node, { sentAt, arrivedAt: reply.arrivedAt, answeredAt: now() });
     if (beganAt === null || leftMs === 0 || !isAboutTime(reply.answer)) return reply;
-    // What counts is the time that this call stated, not whether its answer taught us anything. Suppose that
+    // What counts is the time that this RPC stated, not whether its answer taught us anything. Suppose that
     // two appends leave for the leader of a new shard, both without a time. The first answer shows its clock,
     // and the second only confirms it. Unless we repeat that append too, the routing takes its refusal for a
     // lost leader, and tries the other regions.

@@ -83,7 +83,7 @@ const table = {
     repeatedBy: "session",
   },
   /**
-   * Cloudflare has refused the call with "Durable Object is overloaded". The node may be a follower. No node
+   * Cloudflare has refused the RPC with "Durable Object is overloaded". The node may be a follower. No node
    * sends this reason: a follower whose leader is refused answers `overloaded`.
    */
   "platform-overloaded": {
@@ -181,7 +181,7 @@ const table = {
   undated: elsewhere,
   /** The command names a window that this leader does not have. */
   "unknown-window": elsewhere,
-  /** The call of a session that should precede this one is not in the leader's log. */
+  /** The request of a session that should precede this one is not in the leader's log. */
   "out-of-order": { ...elsewhere, repeatedBy: "session" },
   /** The proposal may be committed, now or later. */
   "outcome-unknown": {

@@ -2,7 +2,7 @@
 // log, and only the leader decides them. Queries read, and any node can answer them.
 //
 // These types are the wire format. Two versions run side by side during a deployment, so renaming a field
-// breaks calls between them.
+// breaks RPCs between them.
 
 import type { Quota, StoredAppSnapshot, TenantLimits, Usage } from "../../log/metadata.ts";
 import type { Outcome } from "../../log/outcome.ts";
@@ -148,11 +148,11 @@ export interface CommandsRequest<C extends Command = Command> extends Dated {
   readonly kind: "commands";
   /** At least one. */
   readonly commands: readonly C[];
-  /** Set by a session, so that its next call can name this one. */
+  /** Set by a session, so that its next request can name this one. */
   readonly id?: string;
   /**
-   * The id of the session's previous call. Unless its appends are already in the leader's log, this call
-   * fails as `out-of-order`.
+   * The id of the session's previous request. Unless its appends are already in the leader's log, this
+   * request fails as `out-of-order`.
    */
   readonly after?: string;
   readonly near?: NodeId;
@@ -183,8 +183,8 @@ export interface SplitRequest {
 }
 
 /**
- * The leader of a shard that splits calls a node of the new shard. The node answers once it has the entries
- * up to `index`.
+ * The leader of a shard that splits sends this to a node of the new shard. The node answers once it has the
+ * entries up to `index`.
  */
 export interface BootstrapRequest {
   readonly kind: "bootstrap";

@@ -1,4 +1,4 @@
-// All calls to a node's Durable Object, from the Worker or from a peer. Each call is a `fetch` with a time
+// All RPCs to a node's Durable Object, from the Worker or from a peer. Each RPC is a `fetch` with a time
 // limit.
 //
 // A `TransportError` does not mean that nothing happened: the node may have executed the request, and only
@@ -26,10 +26,10 @@ import { nullIfUnreachable, type RpcLimits, reach, TransportError } from "./tran
 /** How much longer than the node's own time limit the caller waits for an answer, in ms. */
 const GRACE_MS = 500;
 
-/** The time limit of a control call, such as one for a node's status, in ms. */
+/** The time limit of a control RPC, such as one for a node's status, in ms. */
 const CONTROL_TIMEOUT_MS = 5_000;
 
-/** The paths that a node's object serves. Only our own calls reach them (see `boundary.ts`). */
+/** The paths that a node's object serves. Only our own RPCs reach them (see `boundary.ts`). */
 export const nodePaths = {
   messages: "/messages",
   request: "/call",
@@ -43,7 +43,7 @@ export const nodePaths = {
   socket: "/socket",
 } as const;
 
-/** What it takes to call one of our objects. */
+/** What it takes to send an RPC to one of our objects. */
 export interface ObjectLink {
   readonly stub: DurableObjectStub;
   /** The object refuses a URL with any other origin. */
@@ -98,7 +98,7 @@ export function linkToRunner(runners: DurableObjectNamespace, node: NodeAddress,
   return linkToObject(runners, `${node.shard}/${node.id}/${name}`, node.region);
 }
 
-/** Starts an object with a call that has no effect. If it fails, the next real call finds out why. */
+/** Starts an object with an RPC that has no effect. If it fails, the next real RPC finds out why. */
 export function prestartObject({ stub, origin }: ObjectLink): void {
   const ask = async (signal: AbortSignal) => (await stub.fetch(origin + CLASS_PATH, { signal })).text();
   runWithTimeout(CONTROL_TIMEOUT_MS, ask).catch(() => {});
@@ -148,7 +148,7 @@ export function askNode<R extends Request>(
   );
 }
 
-/** Sends a request once. The reply has no `arrivedAt` if Cloudflare or an HTTP status refused the call. */
+/** Sends a request once. The reply has no `arrivedAt` if Cloudflare or an HTTP status refused the RPC. */
 async function askOnce<R extends Request>(
   link: NodeLink,
   request: R,
@@ -223,7 +223,7 @@ export function askJurisdiction(
 }
 
 /**
- * Erases all that an object holds. The first call restarts a node, so only the second call gets an answer.
+ * Erases all that an object holds. The first RPC restarts a node, so only the second RPC gets an answer.
  * Throws `TransportError`.
  */
 export async function eraseNode(nodes: DurableObjectNamespace, address: NodeAddress): Promise<void> {
@@ -268,7 +268,7 @@ export async function requestAbort(
   await post(openLink(nodes, address), path, { body: "" }, GRACE_MS, parse).catch(nullIfUnreachable);
 }
 
-/** Makes a control call, which is not a `Request`. Its body and its answer are JSON, or empty. */
+/** Makes a control RPC, which is not a `Request`. Its body and its answer are JSON, or empty. */
 async function control<T>(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
@@ -288,7 +288,7 @@ function post<T>(
 ): Promise<T> {
   const { name, stub, origin } = link;
   const use = async (signal: AbortSignal | null): Promise<T> => {
-    // Not GET: that would promise that the call changes nothing and can be sent twice (RFC 9110 §9.2).
+    // Not GET: that would promise that the RPC changes nothing and can be sent twice (RFC 9110 §9.2).
     const response = await stub.fetch(origin + path, { method: "POST", ...init, signal });
     const body = decodeBodyFromHeaders(response) ?? new Uint8Array(await response.arrayBuffer());
     if (response.ok) return decode(body);
@@ -303,7 +303,7 @@ const parse = <T>(bytes: Uint8Array): T => JSON.parse(new TextDecoder().decode(b
 
 /**
  * A body of up to this many bytes travels in a header, because streaming a body in each direction costs more
- * than the rest of the call.
+ * than the rest of the RPC.
  */
 const BYTES_MAX = 2_048;
 

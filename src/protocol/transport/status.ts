@@ -148,7 +148,7 @@ export interface PeerStatus {
   readonly catchUp?: CatchUpStatus;
 }
 
-/** How a member does much worse than the others (decision 52). Frequent restarts count as failing calls. */
+/** How a member does much worse than the others (decision 52). Frequent restarts count as failing RPCs. */
 export type Sickness = "failing-calls" | "slow-links" | "slow-writes";
 
 /** A transfer of leadership that has begun. It may have failed. */
@@ -197,7 +197,7 @@ export interface LoadStatus {
 /** The work of a node since its object started. None of these numbers grows while the shard sleeps. */
 export interface Counters {
   readonly alarms: number;
-  /** Calls to peers: messages, and requests that were forwarded. */
+  /** RPCs to peers: messages, and requests that were forwarded. */
   readonly calls: number;
   /** Raft's writes, which usually take one row each. Checkpoints and alarms are not counted. */
   readonly rows: number;
@@ -228,6 +228,7 @@ export interface MemberMeasures {
   /** The number of terms whose leader the member has heard of, not counting the first. */
   readonly leaderChanges: number;
   readonly leaderlessMs: number;
+  /** RPCs without an answer, by peer. */
   readonly lostCalls: Counts;
   readonly snapshotChunks: number;
   readonly brokenInvariants: number;
@@ -244,7 +245,7 @@ export interface ObjectMeasures {
   readonly startedAt: number;
   readonly storageBytes: number;
   /**
-   * The shortest of the last calls, by peer. It includes the time of a disk write only if all of these calls
+   * The shortest of the last RPCs, by peer. It includes the time of a disk write only if all of these RPCs
    * carried entries.
    */
   readonly roundTripsMs: Counts;

@@ -1,4 +1,4 @@
-// Classifies the errors of a call to a Durable Object. What matters is whether the object may have begun the
+// Classifies the errors of an RPC to a Durable Object. What matters is whether the object may have begun the
 // request. An error only counts as a refusal if it certainly did not, because callers repeat a refused write.
 
 import { logRarely } from "../../isolate/logging.ts";
@@ -18,7 +18,7 @@ export class TransportError extends Error {
   /** Why the node did not accept the request. If this is set, nothing has happened. */
   readonly refusal: FailureReason | null;
   /**
-   * The object was reset, or the connection was lost: maybe before the call. A new link may reach the object
+   * The object was reset, or the connection was lost: maybe before the RPC. A new link may reach the object
    * immediately.
    */
   readonly linkBroke: boolean;
@@ -55,15 +55,15 @@ interface StubError {
   readonly remote?: boolean;
 }
 
-/** How a call that hangs is ended. */
+/** How an RPC that hangs is ended. */
 export interface RpcLimits {
-  /** Sets the time limits. Without it, each call has a timer of its own. */
+  /** Sets the time limits. Without it, each RPC has a timer of its own. */
   readonly after?: StartTimer | undefined;
-  /** Lets a link that is kept for many calls use its abort signals again: see `runWithTimeout`. */
+  /** Lets a link that is kept for many RPCs use its abort signals again: see `runWithTimeout`. */
   readonly spares?: SpareController[];
   /**
-   * The call belongs to a request of the Worker that ends soon after the time limit. The runtime then cancels
-   * the call, so it needs no abort signal.
+   * The RPC belongs to a request of the Worker that ends soon after the time limit. The runtime then cancels
+   * the RPC, so it needs no abort signal.
    */
   readonly endsWithRequest?: boolean | undefined;
 }
@@ -71,7 +71,7 @@ export interface RpcLimits {
 const timedOut = (): Error => new DOMException("The time is over.", "AbortError");
 
 /**
- * Makes a call to an object, as `runWithTimeout` does. Throws `TransportError`, or `UnusableStorageError` if
+ * Makes an RPC to an object, as `runWithTimeout` does. Throws `TransportError`, or `UnusableStorageError` if
  * the node can't start. `callee` names the object in messages, such as "node main/1".
  */
 export async function reach<T>(
@@ -100,7 +100,7 @@ function toTransportError(error: unknown, callee: string): TransportError {
 }
 
 /**
- * Why Cloudflare rejected a call before delivering it. Null if the object may have begun to handle the call.
+ * Why Cloudflare rejected an RPC before delivering it. Null if the object may have begun to handle the RPC.
  */
 function refusalIn(error: unknown): FailureReason | null {
   const { overloaded, remote, durableObjectReset } = (error ?? {}) as StubError;

@@ -39,7 +39,7 @@ export interface Workload {
   readonly otherWritesPerS?: number;
 }
 
-/** How long an object spends on a request, not counting the calls that it waits for. */
+/** How long an object spends on a request, not counting the RPCs that it waits for. */
 const HANDLED_S = 0.002;
 
 const { heartbeatMs, sleepAfterMs, electionTimeoutMs } = nodeOptionsFrom({});
@@ -89,7 +89,7 @@ export function billedWorkOf(load: Workload): BilledWork {
   const regionPerS = writes / forwardMs.length;
   const forwarded = forwards.length * regionPerS;
   const requests = base.requests + forwarded + invocations + rounds * (nodes - 1);
-  // Concurrent calls overlap, so a node is active for at most one second in each second.
+  // Concurrent RPCs overlap, so a node is active for at most one second in each second.
   const waitedS = (rpcs: number, events: number): number =>
     Math.min(1, (rpcs * roundTripMs) / 1_000 + events * LINGER_S);
   const waitingJobs = (appendsPerS * (load.waitMs ?? 0)) / 1_000;
@@ -108,7 +108,7 @@ export function billedWorkOf(load: Workload): BilledWork {
 const runnersFor = (jobs: number): number =>
   Math.min(jobs, Math.ceil(jobs / runnerPoolsByPlan.paid.connections));
 
-/** Work per second, excluding the rows of entries. `calls` counts the leader's rounds of messages. */
+/** Work per second, excluding the rows of entries. `rpcs` counts the leader's rounds of messages. */
 type Rates = Omit<BilledWork, "activeS"> & { readonly rpcs: number };
 
 /**

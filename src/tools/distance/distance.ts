@@ -1,6 +1,6 @@
 /**
  * Simulates the distance between regions on one machine. It wraps a Worker and its objects, adds realistic
- * latency to their calls and sockets, and can make regions fail. It sits outside the strict runtime, and is
+ * latency to their RPCs and sockets, and can make regions fail. It sits outside the strict runtime, and is
  * never deployed. See docs/guides/local.md.
  */
 import type { DurableObject, WorkerEntrypoint } from "cloudflare:workers";
@@ -34,7 +34,7 @@ function endpointOf(id: DurableObjectId): ObjectEndpoint {
   return end;
 }
 
-/** Wraps the Durable Object bindings, so that their calls travel the simulated network from `here`. */
+/** Wraps the Durable Object bindings, so that their RPCs travel the simulated network from `here`. */
 function seenFrom(here: Endpoint, env: Env, wait = waitWithOwnTimer): Env {
   const distant = (name: string, namespace: DurableObjectNamespace): DurableObjectNamespace => {
     const get: DurableObjectNamespace["get"] = (id, options) => {
@@ -73,7 +73,7 @@ type ObjectClass = new (
 export function distantObject(Near: ObjectClass): ObjectClass {
   return class extends Near {
     readonly #wait: Wait;
-    /** Undefined until the first call arrives, and null if starts took no time then. */
+    /** Undefined until the first RPC arrives, and null if starts took no time then. */
     #started: Promise<void> | null | undefined;
 
     constructor(ctx: DurableObjectState, env: Env) {

@@ -1,13 +1,13 @@
-/** The simulated network. It delays calls and WebSocket messages, and holds or fails them during a fault. */
+/** The simulated network. It delays RPCs and WebSocket messages, and holds or fails them during a fault. */
 
 import { roundTripMs } from "../../protocol/platform/round-trips.ts";
 import { machineNow } from "../strict/account.ts";
 import type { RegionFault } from "./protocol.ts";
 import type { Wait } from "./timers.ts";
 
-/** One end of a call. */
+/** One end of an RPC. */
 export interface Endpoint {
-  /** Empty until a call gives the object a location hint. Until then it has no latency and no faults. */
+  /** Empty until an RPC gives the object a location hint. Until then it has no latency and no faults. */
   region: string;
   /** Faults hit only objects. */
   readonly isObject: boolean;
@@ -20,14 +20,14 @@ export const network = {
   scale: 1,
   /** Each delay is multiplied by a random factor from 1 up to this one. */
   jitter: 1,
-  /** How long a new instance of an object holds its calls, from the arrival of the first. */
+  /** How long a new instance of an object holds its RPCs, from the arrival of the first. */
   startMs: 0,
   /**
    * Whether new sockets without a delay skip the relay, which only exposes them to faults. A relay polls, so
    * a few hundred of them would take the whole thread.
    */
   hasDirectSockets: false,
-  /** The calls to objects so far, by the path of their URL. */
+  /** The RPCs to objects so far, by the path of their URL. */
   calls: {} as Record<string, number>,
 };
 
@@ -40,7 +40,7 @@ const POLL_MS = 50;
 /** What the fault `slow` adds to a round trip. */
 const SLOW_MS = 150;
 
-/** The chance that the fault `flaky` loses a call, and the same again for its response. */
+/** The chance that the fault `flaky` loses an RPC, and the same again for its response. */
 const FLAKY_SHARE = 0.165;
 
 /** One direction between two ends. */
@@ -109,12 +109,12 @@ const connectionLost = (): Error => Object.assign(new Error("Network connection 
 
 const faultAt = ({ region, isObject }: Endpoint) => (isObject ? network.faults.get(region) : undefined);
 
-/** Tells the receiving object how many milliseconds to wait before it handles a call. */
+/** Tells the receiving object how many milliseconds to wait before it handles an RPC. */
 export const DELAY_HEADER = "Local-Delay";
 
 /**
- * Delivers a call and its response. The receiver waits out the request's delay, and the sender waits out the
- * response's. If the sender slept before sending, its output gate would also hold the call for writes made in
+ * Delivers an RPC and its response. The receiver waits out the request's delay, and the sender waits out the
+ * response's. If the sender slept before sending, its output gate would also hold the RPC for writes made in
  * the meantime. A leader sends entries before it writes them, so its disk would then delay replication in a
  * way that it doesn't in production.
  */

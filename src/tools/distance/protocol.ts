@@ -15,12 +15,12 @@ export const ISOLATE_HEADER = "Local-Isolate";
 /**
  * The faults of a region's objects:
  *
- * - `hang-in`: nothing reaches them, not even the responses to their own calls.
- * - `hang-out`: nothing leaves them, so they execute calls but the responses never arrive.
+ * - `hang-in`: nothing reaches them, not even the responses to their own RPCs.
+ * - `hang-out`: nothing leaves them, so they execute RPCs but the responses never arrive.
  * - `hang`: both of the above.
- * - `fail`: calls in both directions fail immediately, and sockets break.
+ * - `fail`: RPCs in both directions fail immediately, and sockets break.
  * - `slow`: each round trip takes 150 ms longer.
- * - `flaky`: three calls in ten fail, some after they were executed. Open sockets stay.
+ * - `flaky`: three RPCs in ten fail, some after they were executed. Open sockets stay.
  */
 export const regionFaults = ["hang", "hang-in", "hang-out", "fail", "slow", "flaky"] as const;
 

@@ -1,5 +1,5 @@
 /**
- * Plain HTTP calls that control a local cluster: its nodes, the strict runtime and the simulated distance.
+ * Plain HTTP requests that control a local cluster: its nodes, the strict runtime and the simulated distance.
  */
 import { setTimeout } from "node:timers/promises";
 import type { Leadership } from "../../client/cluster.ts";
@@ -115,7 +115,7 @@ abstract class Control<State> {
   }
 }
 
-/** Controls the strict runtime under a local cluster. Its calls are not billed, and wake no object. */
+/** Controls the strict runtime under a local cluster. Its requests are not billed, and wake no object. */
 export class Platform extends Control<BilledUsage> {
   protected readonly path = CONTROL_PATH;
 
@@ -186,7 +186,7 @@ export class Distance extends Control<{ readonly calls: Record<string, number> }
     await this.ask("PUT", "direct-sockets");
   }
 
-  /** The calls to objects so far, by the path of their URL. */
+  /** The RPCs to objects so far, by the path of their URL. */
   async calls(): Promise<Record<string, number>> {
     return (await this.ask("GET", "")).calls;
   }

@@ -11,7 +11,7 @@ import { type HandledOrder, longHandler, orderHandler, slowHandler, trialPaths }
 const POLL_MS = 2_000;
 
 export function declareHandlers(): void {
-  // Each call holds a real connection: it asks a probe to run `holdRun`, at the Worker's public address.
+  // Each run holds a real connection: it asks a probe to run `holdRun`, at the Worker's public address.
   handle<{ url: string; region: string }, Env>(
     slowHandler.name,
     { logs: `${slowHandler.prefix}*` },
@@ -43,7 +43,7 @@ export function declareHandlers(): void {
   });
 }
 
-/** Says that a call has begun, and returns once it is released. */
+/** Says that a run has begun, and returns once it is released. */
 export async function holdRun(id: string, signal: AbortSignal): Promise<void> {
   await client.log(slowHandler.begun).append({ data: "x" }, { id, signal });
   do await pause(POLL_MS, signal);

@@ -1,5 +1,5 @@
 /**
- * Small programs that show how a runtime treats clocks, alarms and calls. `assumptions.ts` says what each
+ * Small programs that show how a runtime treats clocks, alarms and RPCs. `assumptions.ts` says what each
  * returns under the strict runtime, and a rehearsal runs them on Cloudflare.
  */
 import { DurableObject } from "cloudflare:workers";
@@ -90,7 +90,7 @@ export class PlatformProbe extends DurableObject<PlatformProbeEnv> {
     return Math.max(...(await Promise.all(Array.from({ length: SLOW_RPCS }, hold))));
   }
 
-  /** Holds a call until all have arrived. Returns how many were open when this one arrived. */
+  /** Holds an RPC until all have arrived. Returns how many were open when this one arrived. */
   async #hold(): Promise<number> {
     const open = ++this.#openRpcs;
     if (open === SLOW_RPCS) this.#allRpcsOpen.resolve();

@@ -23,16 +23,16 @@ export const PROBED_LOG = "latency";
 /** The handler of the step "slow handlers", and its logs. */
 export const slowHandler = {
   name: "slow",
-  /** Twice the six connections that Cloudflare allows. Each call is for one log below the prefix. */
+  /** Twice the six connections that Cloudflare allows. Each run is for one log below the prefix. */
   runs: 12,
   prefix: "slow/",
   begun: "slow-begun",
-  /** A record in this log ends the calls. */
+  /** A record in this log ends the runs. */
   release: "slow-release",
   outputs: "slow-outputs",
 } as const;
 
-/** The logs of the step "a long run". A record says how many milliseconds its call takes. */
+/** The logs of the step "a long run". A record says how many milliseconds its run takes. */
 export const longHandler = { log: "long", begun: "long-begun", outputs: "long-outputs" } as const;
 
 /** The logs of the step "a deployment under load". */
@@ -49,7 +49,7 @@ export interface HandledOrder {
 /** A request of a client, whose latency is measured. */
 export type TimedOperation = "append" | "first" | "linearizable" | "local";
 
-/** For a while, all calls to a node and from it hang, or fail immediately. */
+/** For a while, all RPCs to a node and from it hang, or fail immediately. */
 export interface Outage {
   readonly node: number;
   readonly fault: "hang" | "fail";

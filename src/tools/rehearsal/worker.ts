@@ -77,7 +77,7 @@ class Uplink {
   }
 
   /**
-   * Sends a call through the connection. Without an outage it goes out synchronously, because after an
+   * Sends an RPC through the connection. Without an outage it goes out synchronously, because after an
    * `await` the output gate would also hold it for the caller's later writes.
    */
   async pass(send: () => Promise<Response>, signal?: AbortSignal | null): Promise<Response> {
@@ -124,7 +124,7 @@ const OWN_URL = "https://timberline";
 /** The data centre from which a request leaves answers this path itself. */
 const traceAt = async (origin: string): Promise<string> => (await fetch(`${origin}/cdn-cgi/trace`)).text();
 
-/** A client in a region. Each call does one thing, so that no invocation comes near the platform's limits. */
+/** A client in a region. Each RPC does one thing, so that no invocation comes near the platform's limits. */
 export class Probe extends DurableObject<TrialEnv> {
   override async fetch(request: Request): Promise<Response> {
     if (internalPathOf(request, internalOriginOf(this.ctx.id)) === null) return refuseOutsider();

@@ -1,7 +1,7 @@
-/** Wraps the bindings of R2, KV, D1 and other Workers, so that each of their calls counts as a subrequest. */
+/** Wraps the bindings of R2, KV, D1 and other Workers, so that each operation counts as a subrequest. */
 import { overlay } from "./account.ts";
 
-/** The methods that make a call, by the name of their class. */
+/** The methods that make a subrequest, by the name of their class. */
 const calling: Readonly<Record<string, readonly string[]>> = {
   R2Bucket: ["head", "get", "put", "delete", "list"],
   KvNamespace: ["get", "getWithMetadata", "put", "delete", "list"],

@@ -1,5 +1,5 @@
 /**
- * Enforces Cloudflare's limits on subrequests, connections and call depth, by wrapping bindings and `fetch`.
+ * Enforces Cloudflare's limits on subrequests, connections and RPC depth, by wrapping bindings and `fetch`.
  */
 
 import { env as currentEnv, withEnv } from "cloudflare:workers";
@@ -9,7 +9,7 @@ import { meterBinding } from "./bindings.ts";
 import { clearTimer, StrictClock } from "./clock.ts";
 import { failureMessages, limits } from "./rules.ts";
 
-/** Tells an object the depth of the call that it receives. */
+/** Tells an object the depth of the RPC that it receives. */
 export const DEPTH_HEADER = "Strict-Depth";
 
 const IO_CONTEXT = Symbol("io");
@@ -28,7 +28,7 @@ export class IoContext<E extends object = object> {
   readonly env: E;
   /** Null for the Worker, whose time is not billed. */
   readonly activity: Activity | null;
-  /** Once this is true, no call is sent, and no timer fires. */
+  /** Once this is true, no subrequest is sent, and no timer fires. */
   isStopped = false;
   readonly clock = new StrictClock();
   #depth = 0;
@@ -169,7 +169,7 @@ export function withPlacementFields(id: DurableObjectId): DurableObjectId {
 }
 
 /**
- * Delivers a call to its object. Without faults it goes out synchronously, because after an `await` the
+ * Delivers an RPC to its object. Without faults it goes out synchronously, because after an `await` the
  * output gate would also hold it for the caller's later writes.
  */
 async function travel(stub: DurableObjectStub, request: Request, options?: StubOptions): Promise<Response> {

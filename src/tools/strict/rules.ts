@@ -11,7 +11,7 @@ export interface BilledAmounts {
   readonly rowsRead: number;
   /** This includes index rows, and each alarm that was set. */
   readonly rowsWritten: number;
-  /** Seconds in which an object had an event, a call or a timer in progress, summed over all objects. */
+  /** Seconds in which an object had an event, an RPC or a timer in progress, summed over all objects. */
   readonly activeS: number;
 }
 
@@ -19,13 +19,13 @@ export interface BilledAmounts {
 export interface BilledUsage extends BilledAmounts {
   /** The written rows that are new. */
   readonly rowsInserted: number;
-  /** The longest chain of calls. The Worker's call to an object has depth 1. */
+  /** The longest chain of RPCs. The Worker's RPC to an object has depth 1. */
   readonly depth: number;
   /** The highest number of subrequests made by one invocation. */
   readonly subrequests: number;
   /** Connections that had to wait, because six others were open. */
   readonly queued: number;
-  /** How often a call to an object was sent again. */
+  /** How often an RPC to an object was sent again. */
   readonly retries: number;
   /** How often each rule refused something. */
   readonly refused: Readonly<Partial<Record<Rule, number>>>;
@@ -41,10 +41,10 @@ export interface Conditions {
   readonly objectBytes?: number;
   /** The size of all databases together at which every one of them is full. */
   readonly accountBytes?: number;
-  /** How long a call travels to an object. The answer takes the same time. */
+  /** How long an RPC travels to an object. The answer takes the same time. */
   readonly oneWayMs?: number;
   readonly alarmLateMs?: number;
-  /** The share of attempts to call an object that never arrive, from 0 to 1. The runtime retries them. */
+  /** The share of attempts to reach an object that never arrive, from 0 to 1. The runtime retries them. */
   readonly dropShare?: number;
 }
 
@@ -74,7 +74,7 @@ export const plans: Readonly<Record<"free" | "paid", CloudflarePlan>> = {
 };
 
 export const limits = {
-  /** A chain has 16 Workers or objects, so 15 calls. */
+  /** A chain has 16 Workers or objects, so 15 RPCs. */
   depth: 15,
   connections: 6,
   urlBytes: 16_384,

@@ -61,7 +61,7 @@ export function* nodeVerdicts(shard: ShardSummary, ofShard: ShardWording): Gener
   );
 }
 
-/** A sick or busy node may miss the call for its status. It is not down while its leader hears from it. */
+/** A sick or busy node may miss the RPC for its status. It is not down while its leader hears from it. */
 const takesPart = (member: ClusterMember): boolean =>
   !member.cutOff && (isUp(member) || (member.sickness ?? member.catchUp) !== undefined);
 

@@ -66,7 +66,7 @@ interface Checked<Params, Query, Headers, Body> {
   readonly query: z.output<Query>;
   readonly headers: z.output<Headers>;
   readonly body: z.output<Body>;
-  /** A new context for calls to the cluster. By default it ends within `timeout_ms`. */
+  /** A new context for RPCs to the cluster. By default it ends within `timeout_ms`. */
   context(timeoutMs?: number): Promise<RequestContext>;
 }
 

@@ -50,7 +50,7 @@ export async function readBody(request: Request, bytesMax: number): Promise<Uint
 export const encodingOf = ({ headers }: Request): string =>
   headers.get("Content-Encoding")?.toLowerCase() ?? "identity";
 
-/** The size of two more copies, which exist while a request waits for a node: the batch, and its call. */
+/** The size of two more copies, which exist while a request waits for a node: the batch, and its RPC. */
 export const bytesInFlight = (body: Uint8Array): number => 2 * Math.min(body.length, BATCH_BYTES_MAX);
 
 /** Like `readBody`, but ignores the body's encoding, and does not count `bytesInFlight`. */

@@ -60,9 +60,9 @@ export function executionContextOf(c: Pick<RequestSource, "executionCtx">): Exec
 }
 
 /**
- * Begins a call with a deadline in `timeoutMs`.
+ * Makes a scope for the request, with a deadline in `timeoutMs`.
  *
- * Only a request's first call has `views`. Suppose that an event stream outlives the rollback of its code.
+ * Only a request's first scope has `views`. Suppose that an event stream outlives the rollback of its code.
  * Its next renewal would tell the shard that this code is in use, and so expose a hidden field again.
  */
 export function scopeOf(
@@ -116,10 +116,10 @@ export async function createRequestContext(
 }
 
 /**
- * Marks the context of a route that responds right after its only command. Its calls need no abort signal,
+ * Marks the context of a route that responds right after its only command. Its RPCs need no abort signal,
  * because the runtime cancels them when the request ends: see `RpcLimits`.
  *
- * That is not true when the Worker's `client` runs inside a Durable Object, where a hanging call would keep
+ * That is not true when the Worker's `client` runs inside a Durable Object, where a hanging RPC would keep
  * the object billed. So we check for the runtime's own `ExecutionContext`, which no object has.
  */
 export function endingWithRequest(c: Context, { api, scope, shard }: RequestContext): RequestContext {

@@ -1,5 +1,5 @@
 // The list of refused users comes from the nodes, but an isolate refuses requests that never reach one. So it
-// tells a node with that user's next request, which costs no call.
+// tells a node with that user's next request, which costs no RPC.
 
 import { memoize } from "../../isolate/memoize.ts";
 import { keyOfSender, type Sender } from "../../isolate/sender.ts";

@@ -1,4 +1,4 @@
-// Reads a log through Cloudflare's cache, so that many readers share one call to a node (decision 26).
+// Reads a log through Cloudflare's cache, so that many readers share one RPC to a node (decision 26).
 // Readers only share a page if they ask for the same URL, so this file keeps their cache keys alike.
 //
 // A cached read never shows a state older than `FRESH_S`. Immutable pages are cached for much longer, so each
@@ -36,16 +36,17 @@ type Options = Pick<CacheKey, "limit" | "max_bytes" | "until" | "allowMissing"> 
 };
 
 /**
- * The maximum number of calls of one request to the cache. Cloudflare allows a request 32 Worker invocations.
+ * How many subrequests one request may make to the cache. Cloudflare allows a request 32 Worker
+ * invocations.
  */
 const SUBREQUESTS_MAX = 28;
 
 /**
- * Limits on the cost of an anonymous event stream. A page takes up to three calls, so a request makes at
- * most eight.
+ * Limits on the cost of an anonymous event stream. A page takes up to three subrequests, so a request makes
+ * at most eight.
  */
 const anonymous = {
-  /** No page begins after this many calls. */
+  /** No page begins after this many subrequests. */
   subrequestsMax: 6,
   /** Each poll of a quiet log wakes its nodes. */
   emptyPollsMax: 2,
@@ -126,7 +127,7 @@ export class CachedReader implements PageSource {
     return { page, index: this.#scope.tenant === ANONYMOUS ? 0 : index };
   }
 
-  /** Like `PageReader.follow`. It also returns null once the request has used up its calls. */
+  /** Like `PageReader.follow`. It also returns null once the request has used up its subrequests. */
   async follow(seq: number, waitMs: number): Promise<PageResult | null> {
     const isAnonymous = this.#scope.tenant === ANONYMOUS;
     const isSpent = isAnonymous

@@ -62,7 +62,7 @@ export type OpenWatch = (ctx: RequestContext, log: string, after: FoundPage) => 
 const BRIEF_MS = 1_000;
 
 /**
- * Reads pages of one log, for one request. A node is billed while a call waits in it, so the reader of a
+ * Reads pages of one log, for one request. A node is billed while an RPC waits in it, so the reader of a
  * quiet log waits on a watch instead, whose socket lets the node hibernate.
  */
 export class PageReader {
@@ -138,8 +138,8 @@ export class PageReader {
   }
 
   /**
-   * Makes a call try the node of the last page first. A nearer node that failed to serve that page may be cut
-   * off from the shard, and would then hear of no new records.
+   * Makes a request try the node of the last page first. A nearer node that failed to serve that page may be
+   * cut off from the shard, and would then hear of no new records.
    */
   atSameNode(scope: RequestScope): RequestScope {
     return { ...scope, preferred: this.#node };
@@ -217,7 +217,7 @@ export class PageReader {
   }
 
   /**
-   * Asks for a page. However many nodes are asked, the wait ends `timeout_ms` before the deadline of `call`,
+   * Asks for a page. However many nodes are asked, the wait ends `timeout_ms` before the deadline of `scope`,
    * or earlier.
    */
   async #ask(

@@ -7,7 +7,7 @@ import type { Env } from "../../../src/protocol/platform/env.ts";
 import { refusalMessages } from "../../../src/tools/strict/rules.ts";
 import { eachRecord, jobOf, runner } from "../runner/invoking.ts";
 
-const callsOf = (shard: string, env: object) =>
+const rpcsOf = (shard: string, env: object) =>
   new ObjectRpcs({
     id: {} as DurableObjectId,
     env: env as Env,
@@ -20,12 +20,11 @@ it("the nodes of an earlier TIMBERLINE_CLUSTER run no handlers", () => {
   const handler = eachRecord(() => {});
   declarations().push(handler);
   onTestFinished(() => void declarations().pop());
-  const runs = (shard: string) =>
-    callsOf(shard, { TIMBERLINE_CLUSTER: "new" }).declarations.includes(handler);
+  const runs = (shard: string) => rpcsOf(shard, { TIMBERLINE_CLUSTER: "new" }).declarations.includes(handler);
   expect(["main", "main~8", "new", "new~8"].filter(runs)).toEqual(["new", "new~8"]);
 });
 
-describe("a call to a runner", () => {
+describe("an RPC to a runner", () => {
   const expected = { pattern: "in/*", hasState: false, version: 0, knownForMs: 0 };
   const first: RunnerReport = [[1, { kind: "declined" }]];
   const second: RunnerReport = [[0, { kind: "declined" }]];
@@ -35,10 +34,10 @@ describe("a call to a runner", () => {
     fetch: () => Promise<Response>,
     idFromName = (name: string) => name,
   ): Promise<RunnerReport[]> {
-    const calls = callsOf("main", { TIMBERLINE_RUNNERS: { idFromName, get: () => ({ fetch }) } });
+    const rpcs = rpcsOf("main", { TIMBERLINE_RUNNERS: { idFromName, get: () => ({ fetch }) } });
     const reports: RunnerReport[] = [];
     return new Promise((resolve) =>
-      calls.invoke(
+      rpcs.invoke(
         { handler: "bill", runner: 3, expected, jobs: [jobOf([0]), jobOf([1])] },
         60_000,
         (report) => {
@@ -84,9 +83,9 @@ describe("a call to a runner", () => {
     const get = vi.fn(() => ({
       fetch: async () => new Response(Buffer.from(encodeReportFrame([[0, result]]))),
     }));
-    const calls = callsOf("main", { TIMBERLINE_RUNNERS: { idFromName: String, get } });
+    const rpcs = rpcsOf("main", { TIMBERLINE_RUNNERS: { idFromName: String, get } });
     const invocation = { handler: "bill", runner: 0, expected, jobs: [job] };
-    const invoke = () => new Promise((resolve) => calls.invoke(invocation, 60_000, resolve));
+    const invoke = () => new Promise((resolve) => rpcs.invoke(invocation, 60_000, resolve));
     await invoke().then(invoke);
     expect(get).toHaveBeenCalledTimes(stubs);
   });

@@ -1,10 +1,10 @@
 /**
- * The calls to other Durable Objects that a node makes for its handlers: invocations of runners, and appends
+ * The RPCs to other Durable Objects that a node makes for its handlers: invocations of runners, and appends
  * to other shards.
  *
- * Stubs are cached to avoid Cloudflare's limit on the depth of a chain of calls. A handler may append a
+ * Stubs are cached to avoid Cloudflare's limit on the depth of a chain of RPCs. A handler may append a
  * record, which causes the next invocation, and so on without end. A new stub is one level deeper than the
- * object's latest event, so the chain would grow until its 16th call was refused. A cached stub keeps its
+ * object's latest event, so the chain would grow until its 16th RPC was refused. A cached stub keeps its
  * depth.
  */
 
@@ -110,7 +110,7 @@ export class ObjectRpcs implements HandlerHost {
     } catch (error) {
       if (hasBegun() || request.signal?.aborted) return { kind: "lost" };
       this.#runners.delete(runner);
-      // A cached stub fails if its runner was reset since the last call, so try once more with a new one.
+      // A cached stub fails if its runner was reset since the last RPC, so try once more with a new one.
       const wasReset = error instanceof TransportError && error.linkBroke;
       if (wasReset && mayRepeat) return this.#invoke(request, deadline - Date.now(), false);
       return { kind: "unavailable", error: messageOf(error) };
@@ -145,9 +145,10 @@ export class ObjectRpcs implements HandlerHost {
 }
 
 /**
- * Whether the stub may be broken, or so deep that the handler's own calls fail. A record's first failure
- * usually says nothing about that. Suppose that a handler appends with the client, and sometimes fails. The
- * node's latest event is then one of those appends, so each new stub would be two calls deeper than the last.
+ * Whether the stub may be broken, or so deep that the handler's own subrequests fail. A record's first
+ * failure usually says nothing about that. Suppose that a handler appends with the client, and sometimes
+ * fails. The node's latest event is then one of those appends, so each new stub would be two RPCs deeper than
+ * the last.
  */
 function mayBeBadStub(result: JobResult, attempts: number): boolean {
   if (result.kind !== "handled") return result.kind !== "declined";

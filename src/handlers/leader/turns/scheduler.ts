@@ -54,14 +54,14 @@ export class Scheduler implements HandlerParts {
   readonly #pacer: Pacer;
   /** The last entries of the transactions in flight. */
   #inFlight: readonly number[] = [];
-  /** The logs that have had a turn, until discovery has caught up with the calls that may have been lost. */
+  /** The logs that have had a turn, until discovery has caught up with the RPCs that may have been lost. */
   #suspected: Set<string> | null;
   /** Whether an alarm has found cursors that are due, and some are still to be loaded. */
   #isLoadingDue = true;
   /** Why the handler was blocked at the last run, if it was. */
   #blockedBy: string | null = null;
 
-  /** `mayHaveLostCalls` says that an earlier leader, or an earlier instance of this one, was making calls. */
+  /** `mayHaveLostRpcs` says that an earlier leader, or an earlier instance of this one, had open RPCs. */
   constructor(term: TermContext, handler: Declaration, mayHaveLostRpcs: boolean) {
     this.term = term;
     this.#pacer = new Pacer(term);

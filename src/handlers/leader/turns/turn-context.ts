@@ -1,5 +1,5 @@
 /**
- * A turn is one round of a handler's work on one log. This file lets it wait for a write, a commit, or a call
+ * A turn is one round of a handler's work on one log. This file lets it wait for a write, a commit, or an RPC
  * to another object.
  *
  * A node runs in synchronous cycles, so a turn is a generator instead of an async function. As with `await`,
@@ -37,13 +37,13 @@ export interface HandlerParts {
   readonly pool: RunnerPool;
   /** The steps that wait for the next transaction. */
   readonly finished: Set<FinishedStep>;
-  /** The logs in which an earlier leader may have lost a call without counting it: see `run`. */
+  /** The logs in which an earlier leader may have lost an RPC without counting it: see `run`. */
   readonly inDoubt: Set<string>;
   /** The tenants whose last job has hung, oldest first. */
   readonly hungTenants: Set<string>;
 }
 
-/** A call keeps its shard awake for this long. If it takes longer, the shard may sleep while it waits. */
+/** An RPC keeps its shard awake for this long. If it takes longer, the shard may sleep while it waits. */
 const SHORT_RPC_MS = 2_000;
 
 /** The share of `maxBatchSize` that a log may have handled without a write. A crash repeats these records. */
@@ -80,7 +80,7 @@ export class TurnContext {
   /** The budget that pays for its job and its effects, and how much they hold. */
   #budget: MemoryBudget;
   readonly #heldBytes = { job: 0, effects: 0 };
-  /** The calls in flight. `beganAt` is on Raft's clock, and `endsAt` is in ms since the epoch. */
+  /** The RPCs in flight. `beganAt` is on Raft's clock, and `endsAt` is in ms since the epoch. */
   #rpcs: { readonly beganAt: number; readonly endsAt: number } | null = null;
 
   constructor(parts: HandlerParts, item: LoadedCursor) {
@@ -153,7 +153,7 @@ export class TurnContext {
 
   /**
    * Whether the log's next job needs a record after `tail`, whose commit proves that this node still led. A
-   * changed count of lost calls must be committed first, because the next job may crash this node.
+   * changed count of lost RPCs must be committed first, because the next job may crash this node.
    */
   #hasCaughtUp({ cursor }: JobEffects, tail: number): boolean {
     return cursor.position >= tail && cursor.lostCalls === this.item.cursor.lostCalls;
@@ -187,11 +187,11 @@ export class TurnContext {
   }
 
   /**
-   * Gives a job to a runner, unless an earlier call may have been lost without being counted.
+   * Gives a job to a runner, unless an earlier RPC may have been lost without being counted.
    *
    * A runner may share its isolate with the leader. A record that exhausts the memory then restarts both, and
-   * nobody is left to count the lost call, so the record would crash them forever. That is why a new leader
-   * counts one lost call for each of the first logs in which it finds work.
+   * nobody is left to count the lost RPC, so the record would crash them forever. That is why a new leader
+   * counts one lost RPC for each of the first logs in which it finds work.
    */
   *run(job: Job): Coroutine<JobResult> {
     if (this.#parts.inDoubt.delete(job.log)) return { kind: "lost" };
@@ -275,7 +275,7 @@ export class TurnContext {
     this.#budget.add(this.#claim, -this.#heldBytes.effects, "effects");
   }
 
-  /** Waits for calls that end within `timeoutMs`, and that then resume the term. */
+  /** Waits for RPCs that end within `timeoutMs`, and that then resume the term. */
   *until(isDone: () => boolean, timeoutMs: number): Coroutine<void> {
     this.#rpcs = { beganAt: this.deps.now(), endsAt: this.deps.host.now() + timeoutMs };
     while (!isDone()) yield;

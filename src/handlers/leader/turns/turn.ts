@@ -234,7 +234,7 @@ function* redrive(turn: TurnContext, source: HandlerSource): Coroutine<Delay | n
   yield* turn.finish((latest) => {
     const lostCalls = latest.lostCalls + 1;
     if (result === "lost" && lostCalls < LOST_RPCS_MAX) return cursorOnlyEffects({ ...latest, lostCalls });
-    // An operator dismissed the letter during the call, so discard the result.
+    // An operator dismissed the letter during the run, so discard the result.
     if (!hasDeadLetter(cursors, letterId(letter))) return null;
     return effectsOfRedrive(latest, letter, result === "lost" ? { error: CRASHED } : result, deps.host.now());
   });

@@ -153,7 +153,7 @@ export class CloudflareApi {
     return this.#ask(`accounts/${this.#id}/workers/${path}`, {});
   }
 
-  /** The result of a call; null if Cloudflare says that the thing does not exist. */
+  /** The result of a request; null if Cloudflare says that the thing does not exist. */
   async #ask<T>(path: string, init: RequestInit): Promise<T | null> {
     // Wrangler reads the same variable.
     const base = process.env.CLOUDFLARE_API_BASE_URL ?? "https://api.cloudflare.com/client/v4";

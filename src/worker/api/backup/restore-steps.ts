@@ -11,7 +11,7 @@ import { failureProblem } from "../../../routing/attempts.ts";
 import { executeCommand, inEachShard, type RequestContext, remainingMs } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
 
-/** Limits on the rounds of a request and the calls of a round, because a Worker may make only 1,000 calls. */
+/** Limits on the rounds of a request and the RPCs of a round, because a Worker may make only 1,000 RPCs. */
 const ROUNDS_MAX = 32;
 const RPCS_MAX = 16;
 
@@ -75,7 +75,7 @@ const needsAlias = ({ step }: RestoreCommand): boolean => step.kind === "begin" 
 
 /**
  * Sends each step to the shard that holds its log, as far as this isolate knows. Returns the steps that are
- * not done, in order. A call carries one slot, which must be correct for all its logs: the shard checks only
+ * not done, in order. An RPC carries one slot, which must be correct for all its logs: the shard checks only
  * that slot, and may create the logs there.
  */
 async function sendToHolders(
@@ -127,7 +127,7 @@ async function sendToShard(
   return [];
 }
 
-/** How many pages of forgotten names one call can change. */
+/** How many pages of forgotten names one RPC can change. */
 const PAGES_PER_RPC = 8;
 
 /** Restores forgotten names, each in its shard. Throws the problems of `Router.toLeader`. */

@@ -45,10 +45,10 @@ function askMembers(
 }
 
 /**
- * Asks the members of the context's shard for their status until the call's time is over. It begins with the
- * members that this isolate knows. If a majority sleeps and its leader does not answer, one member is woken.
- * Otherwise the status and the metrics would say "no leader" until the next append. `heard` is called after
- * each answer.
+ * Asks the members of the context's shard for their status until the request's time is over. It begins with
+ * the members that this isolate knows. If a majority sleeps and its leader does not answer, one member is
+ * woken. Otherwise the status and the metrics would say "no leader" until the next append. `heard` is called
+ * after each answer.
  */
 export async function statusOfShard(ctx: RequestContext, heard?: () => void): Promise<ShardStatus> {
   const { api, shard } = ctx;
@@ -68,7 +68,7 @@ export async function statusOfShard(ctx: RequestContext, heard?: () => void): Pr
   return status;
 }
 
-/** It has no deadline: a leader that hangs may have used up the time of this call. */
+/** Waking has no deadline: a leader that hangs may have used up the time of this request. */
 function wake({ api, scope, shard }: RequestContext, node: NodeAddress, waitMs?: number): Promise<boolean> {
   return api.router.wake({ ...scope, deadline: Number.POSITIVE_INFINITY }, shard, node, waitMs);
 }

@@ -110,7 +110,7 @@ export const memberFacts = {
   ),
   counters: fact(
     z.object({ alarms: z.int(), calls: z.int(), rows: z.int() }),
-    "The number of alarms, calls to peers and writes to the Raft log since the member's object started.",
+    "The number of alarms, RPCs to peers and writes to the Raft log since the member's object started.",
     ({ own }) => own?.counters,
   ),
 
@@ -159,7 +159,7 @@ export const memberFacts = {
   ),
   archive_failing: fact(
     z.boolean(),
-    "Whether a call to the archive failed within the last minute.",
+    "Whether an operation on the archive failed within the last minute.",
     ({ own }) => own?.measures?.archiveIsFailing,
   ),
 
@@ -240,7 +240,7 @@ export const memberFacts = {
   ),
   round_trip_ms: fact(
     z.number(),
-    "The shortest of the leader's last 16 calls to the member. Missing if the last call got no answer.",
+    "The shortest of the leader's last 16 RPCs to the member. Missing if the last RPC got no answer.",
     ({ peer, leader }) => peer && leader?.measures?.roundTripsMs?.[peer.id],
   ),
   append_share: fact(

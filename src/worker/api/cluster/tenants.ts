@@ -254,8 +254,8 @@ function sumBySubject(refused: readonly RefusedSubject[]): TenantOutput["refused
 export type TenantUsage = Omit<TenantOutput, "activity" | "refused_subjects">;
 
 /**
- * The budget of calls for counting logs in one request. A Worker may make only 1,000 calls on the free plan.
- * This allows one call per tenant and shard, for a full page and 16 shards. Each shard is asked at least
+ * The budget of RPCs for counting logs in one request. A Worker may make only 1,000 RPCs on the free plan.
+ * This allows one RPC per tenant and shard, for a full page and 16 shards. Each shard is asked at least
  * once, even if the budget is used up.
  */
 const RPCS_MAX = 400;
@@ -300,7 +300,7 @@ async function counted(
 
 /**
  * Counts a prefix in one shard, and returns the splits that were known when the count began. All shards share
- * the `calls` that are left.
+ * the `rpcs` that are left.
  */
 async function usedIn(there: RequestContext, prefix: string, rpcs: { left: number }, first: Freshness) {
   let logs = 0;

@@ -132,7 +132,7 @@ export const alertz = (layer: LayerStatus) =>
     },
   });
 
-/** One look can find these in any deployment or election, or because a call was lost. */
+/** One look can find these in any deployment or election, or because an RPC was lost. */
 const fleeting: readonly VerdictKind[] = ["no-leader", "no-majority"];
 
 async function needsOperator(
