@@ -8,9 +8,9 @@ const admitting = [
 ] as const;
 
 /** The variables that turn authorization on. An empty one counts as unset. */
-export type AuthVars = { readonly [Name in (typeof admitting)[number]]?: string };
+export type AdmittingVars = { readonly [Name in (typeof admitting)[number]]?: string };
 
 /** Whether requests need a token. */
-export function requiresToken(vars: AuthVars): boolean {
+export function requiresToken(vars: AdmittingVars): boolean {
   return admitting.some((name) => Boolean(vars[name]));
 }

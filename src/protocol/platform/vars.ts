@@ -1,7 +1,7 @@
-import type { AuthVars } from "../auth/asks-for-token.ts";
+import type { AdmittingVars } from "../auth/asks-for-token.ts";
 
 /** The variables and secrets. This file uses no Cloudflare types, so the command line can check them too. */
-export interface Vars extends AuthVars {
+export interface Vars extends AdmittingVars {
   /** The name of this Worker's cluster; `main` by default. */
   readonly TIMBERLINE_CLUSTER?: string;
   /** A comma-separated list of location hints. The first node runs in the first region, and so on. */

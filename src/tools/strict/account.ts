@@ -1,6 +1,6 @@
 /** The simulated Cloudflare account: its plan, its usage so far, and the objects that it runs. */
 import {
-  type BilledAmounts,
+  type Billed,
   type BilledUsage,
   type Conditions,
   limits,
@@ -77,13 +77,13 @@ class SimulatedAccount {
     this.#activeObjects += change;
   }
 
-  isSpent(item: keyof BilledAmounts): boolean {
+  isSpent(item: keyof Billed): boolean {
     const budget = this.conditions.budget?.[item] ?? this.plan.budget[item];
     return budget !== undefined && this.usage()[item] >= budget;
   }
 
   /** Throws if the budget of one of these items is spent. */
-  assertBudget(...items: readonly (keyof BilledAmounts)[]): void {
+  assertBudget(...items: readonly (keyof Billed)[]): void {
     for (const item of items) if (this.isSpent(item)) throw this.refuse(item);
   }
 

@@ -4,7 +4,7 @@
  */
 
 /** What Cloudflare bills an account for. */
-export interface BilledAmounts {
+export interface Billed {
   readonly workerRequests: number;
   /** Requests to objects, and alarms. 20 WebSocket messages count as one request. */
   readonly requests: number;
@@ -16,7 +16,7 @@ export interface BilledAmounts {
 }
 
 /** What has happened since the runtime started, or since its day began. */
-export interface BilledUsage extends BilledAmounts {
+export interface BilledUsage extends Billed {
   /** The written rows that are new. */
   readonly rowsInserted: number;
   /** The longest chain of RPCs. The Worker's RPC to an object has depth 1. */
@@ -36,7 +36,7 @@ export interface Conditions {
   /** The default is `paid`. */
   readonly plan?: "free" | "paid";
   /** Replaces amounts of the plan's daily budget. */
-  readonly budget?: Partial<BilledAmounts>;
+  readonly budget?: Partial<Billed>;
   /** The size at which the database of an object is full. */
   readonly objectBytes?: number;
   /** The size of all databases together at which every one of them is full. */
@@ -51,7 +51,7 @@ export interface Conditions {
 /** The memory that is billed for an object. */
 export const OBJECT_GB = 0.128;
 
-export const freeDailyLimits: BilledAmounts = {
+export const freeDailyLimits: Billed = {
   workerRequests: 100_000,
   requests: 100_000,
   rowsRead: 5_000_000,
@@ -60,7 +60,7 @@ export const freeDailyLimits: BilledAmounts = {
 };
 
 export interface CloudflarePlan {
-  readonly budget: Partial<BilledAmounts>;
+  readonly budget: Partial<Billed>;
   /** Subrequests of one invocation to the internet. */
   readonly fetches: number;
   /** Subrequests of one invocation to objects, R2, KV, D1 and other Workers. */

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
 import { IDLE_AFTER_MS, IDLE_POLL_MS, statusPollMs } from "../../../src/dashboard/intervals.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../src/isolate/time.ts";
-import { type BilledAmounts, type BilledUsage, freeDailyLimits } from "../../../src/tools/strict/rules.ts";
+import { type Billed, type BilledUsage, freeDailyLimits } from "../../../src/tools/strict/rules.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 
 const cluster = useCluster({
@@ -54,7 +54,7 @@ test("the day of a small site takes less than half of the free plan", async ({ a
 
   // Each append and each read starts the nodes too, which costs less than a look.
   const looks = IDLE_AFTER_MS / statusPollMs.nodes + 86_400_000 / IDLE_POLL_MS + 200;
-  for (const item of Object.keys(freeDailyLimits) as (keyof BilledAmounts)[]) {
+  for (const item of Object.keys(freeDailyLimits) as (keyof Billed)[]) {
     const day = looks * look[item] + 100 * (append[item] + read[item]);
     await annotate(`${item}: ${Math.round(day)} of ${Math.round(freeDailyLimits[item])}`);
     expect(day, item).toBeGreaterThan(0);
