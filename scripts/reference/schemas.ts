@@ -4,7 +4,7 @@ import { table, withLinks } from "./table.ts";
 const prefix = "#/components/schemas/";
 
 /** The name of the schema that this one refers to. */
-function referredBy({ $ref, allOf }: Schema): string | undefined {
+export function referredBy({ $ref, allOf }: Schema): string | undefined {
   return ($ref ?? allOf?.find((part) => part.$ref)?.$ref)?.slice(prefix.length);
 }
 

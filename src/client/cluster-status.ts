@@ -1,4 +1,4 @@
-// The types that `Cluster.status` returns. They mirror `GET /v1/cluster`, with names in camel case.
+// Do not edit: `npm run reference` generates this file from the schemas of the HTTP API.
 
 import type { HandlerSummary } from "./handler-status.ts";
 import type { ClusterVerdict } from "./verdict.ts";
@@ -9,74 +9,95 @@ export interface ClusterStatus {
   readonly name: string;
   /** All that is wrong, the worst first. Empty if all is well. */
   readonly verdicts: readonly ClusterVerdict[];
-  /** The jurisdiction in which the cluster's Durable Objects run and store their data, if it has one. */
+  /**
+   * The jurisdiction in which the cluster's Durable Objects run and store their data, if one is
+   * set.
+   */
   readonly jurisdiction?: "eu" | "us" | undefined;
-  /** The id of the shard that this status describes. Present only if there are several shards. */
+  /** The shard that this status describes, if the cluster has several. */
   readonly shard?: string | undefined;
-  /** The id of the leader in the newest term, or null if no node reports being that leader. */
+  /** The leader of the newest term, or null if no node reports that it leads. */
   readonly leader: number | null;
-  /** The newest term that a member knows. */
+  /** The newest term that a node knows. */
   readonly term: number;
-  /** The highest commit index that a member knows. */
+  /** The highest commit index that a node knows. */
   readonly commitIndex: number;
-  /** Whether all members are asleep, so that they send and write nothing. */
+  /** Whether the leader and all reachable members are asleep and have the same log. */
   readonly asleep: boolean;
-  /** Whether the leader refuses new records and logs because a member has no room for them. */
+  /** Whether the leader refuses records and logs, because a member has no room for them. */
   readonly storageFull: boolean;
-  /** Set if all nodes have lost their storage. The shard will never serve again. */
+  /** Present if all nodes have lost their storage. The shard can never serve requests again. */
   readonly storageLost?: true | undefined;
-  /** Set while the leader holds all writes back. A `copy` is a snapshot, a split or a backup. */
+  /** Present while the leader holds all writes back. */
   readonly writes?:
-    | { readonly state: "slowed" | "refused"; readonly reason: "copy" | "checkpoint" | "storage-full" }
+    | {
+        /** What happens to appends. */
+        readonly state: "slowed" | "refused";
+        /** A `copy` is a snapshot, a split or a backup. */
+        readonly reason: "copy" | "checkpoint" | "storage-full";
+      }
     | undefined;
-  /** Set while erased data stays in the Raft log for members that are down, `until` a time in ms. */
-  readonly erasure?: { readonly waitsFor: readonly number[]; readonly until: number } | undefined;
-  /** The split that is in progress, if any. */
+  /** Present while erased data stays in the Raft log for members that are down. */
+  readonly erasure?:
+    | {
+        /** The members that still need the entries. */
+        readonly waitsFor: readonly number[];
+        /** When the others stop waiting, in ms since the epoch. */
+        readonly until: number;
+      }
+    | undefined;
+  /** Present while a split is in progress. */
   readonly split?: ShardSplit | undefined;
-  /** Set if the shard has been over a threshold for minutes, but does not split automatically. */
+  /** Present if the shard has been over a threshold for minutes, but does not split automatically. */
   readonly overload?: ShardOverload | undefined;
-  /** The Cloudflare account limit that keeps nodes from answering, if any. */
+  /** The limit of the Cloudflare account that keeps nodes from answering. */
   readonly accountLimit?: AccountLimit | undefined;
-  /** The newest known configuration; null if no node can be reached. */
+  /** The newest known configuration, or null if no node can be reached. */
   readonly configuration: ClusterConfiguration | null;
   /** How far the nodes have compared their data. Absent without a leader, or with one node. */
   readonly comparison?: ReplicaComparison | undefined;
   /** Whether leadership moves to the region where most appends enter. */
   readonly followsWriters: boolean;
-  /**
-   * The last leadership transfer, which may have failed. `at` is when it began, in milliseconds since the
-   * epoch. `cause` is `writers` if most appends arrived near that node, or `request` if someone asked for it.
-   */
+  /** The last transfer of leadership that a running node remembers. It may have failed. */
   readonly lastTransfer: {
+    /** The target of the transfer. */
     readonly to: number;
+    /**
+     * `writers`: most appends entered near that node. `sickness`: the leader was slow or failing.
+     * `divergence`: its data differed from the others'. `request`: someone asked for it.
+     */
     readonly cause: "writers" | "sickness" | "divergence" | "request";
+    /** When the transfer began, in ms since the epoch. */
     readonly at: number;
   } | null;
   /** The state of each member. */
   readonly members: readonly ClusterMember[];
-  /** A summary of each shard. Present if there are several, and you did not ask for a particular one. */
+  /** A summary of each shard. Present if there are several, and the request did not select one. */
   readonly shards?: readonly ShardSummary[] | undefined;
-  /** The progress of each handler in the shards that this status covers. Absent without handlers. */
-  readonly handlers?: readonly HandlerSummary[] | undefined;
   /** How the scheduled backups are doing. Absent if the Worker has no bucket for them. */
   readonly backup?: BackupStatus | undefined;
+  /**
+   * The progress of each handler in the shards that this status covers. Absent if there are no
+   * handlers.
+   */
+  readonly handlers?: readonly HandlerSummary[] | undefined;
 }
 
-/** The nodes of a shard compare all their data, in one pass after another. */
+/** The nodes of a shard compare all their data, in passes. */
 export interface ReplicaComparison {
-  /** The number of the running pass. */
+  /** The number of the running pass over all data. */
   readonly pass: number;
-  /** Whether it runs at full speed: after a snapshot, or after `Cluster.compare`. */
+  /** Whether it runs at full speed: after a snapshot, or on request. */
   readonly fast: boolean;
   /** How much it has compared. */
   readonly doneBytes: number;
-  /**
-   * The last pass that has ended, if any. `endedAt` is in ms since the epoch. `missed` lists the members that
-   * were down or behind for a part of it.
-   */
+  /** The last pass that has ended, if any. */
   readonly last: {
+    /** Its number. */
     readonly pass: number;
+    /** When it ended, in ms since the epoch. */
     readonly endedAt: number;
+    /** The members that were down or behind for a part of it. */
     readonly missed: readonly number[];
   } | null;
 }
@@ -91,98 +112,123 @@ export interface BackupStatus {
   readonly error: string | null;
 }
 
-/** The valid writes that a member has refused for one reason, in the last 40 seconds. */
+/** The valid writes that a member has refused for one reason. */
 export interface RefusedWrites {
   /** The incident guide explains each reason. */
   readonly reason:
-    | "overloaded"
     | "busy"
-    | "timeout"
-    | "outcome-unknown"
-    | "too-many-requests"
-    | "too-many-calls"
+    | "waits-for-copy"
+    | "waits-for-checkpoint"
+    | "overloaded"
+    | "storage-full"
     | "appends-limit"
     | "bytes-limit"
     | "logs-limit"
-    | "storage-full"
-    | "waits-for-copy"
-    | "waits-for-checkpoint"
     | "upgrade-in-progress"
+    | "too-many-requests"
+    | "too-many-calls"
+    | "timeout"
+    | "outcome-unknown"
     | "handler-behind"
     | "handler-blocked"
     | "log-incomplete";
-  /** The log of one of the last. */
+  /** The log of one of the last refused writes. */
   readonly log: string;
   /** At least how long the refusals went on, in steps of five seconds. */
   readonly forMs: number;
 }
 
-/** One of the shards of a cluster. Each shard has its own leader and its own nodes. */
-export interface ShardSummary
-  extends Pick<
-    ClusterStatus,
-    | "leader"
-    | "term"
-    | "commitIndex"
-    | "asleep"
-    | "storageFull"
-    | "storageLost"
-    | "writes"
-    | "erasure"
-    | "split"
-    | "overload"
-    | "configuration"
-  > {
-  /** The shard's id: one to four hexadecimal digits, such as `8` or `c`. The first shard is `0`. */
+/** One of the shards of a cluster. Each has its own leader and nodes. */
+export interface ShardSummary {
+  /** The shard's id in hexadecimal, such as `8` or `c`. The first shard is `0`. */
   readonly id: string;
-  /** The shard's members, with only the fields that can indicate a problem. */
+  /** The leader of the newest term, or null if no node reports that it leads. */
+  readonly leader: number | null;
+  /** The newest term that a node knows. */
+  readonly term: number;
+  /** The highest commit index that a node knows. */
+  readonly commitIndex: number;
+  /** Whether the leader and all reachable members are asleep and have the same log. */
+  readonly asleep: boolean;
+  /** Whether the leader refuses records and logs, because a member has no room for them. */
+  readonly storageFull: boolean;
+  /** Present if all nodes have lost their storage. The shard can never serve requests again. */
+  readonly storageLost?: true | undefined;
+  /** Present while the leader holds all writes back. */
+  readonly writes?:
+    | {
+        /** What happens to appends. */
+        readonly state: "slowed" | "refused";
+        /** A `copy` is a snapshot, a split or a backup. */
+        readonly reason: "copy" | "checkpoint" | "storage-full";
+      }
+    | undefined;
+  /** Present while erased data stays in the Raft log for members that are down. */
+  readonly erasure?:
+    | {
+        /** The members that still need the entries. */
+        readonly waitsFor: readonly number[];
+        /** When the others stop waiting, in ms since the epoch. */
+        readonly until: number;
+      }
+    | undefined;
+  /** Present while a split is in progress. */
+  readonly split?: ShardSplit | undefined;
+  /** Present if the shard has been over a threshold for minutes, but does not split automatically. */
+  readonly overload?: ShardOverload | undefined;
+  /** The newest known configuration, or null if no node can be reached. */
+  readonly configuration: ClusterConfiguration | null;
+  /** The shard's members, with only the fields about their health. */
   readonly members: readonly ClusterMember[];
 }
 
 /** A split that is in progress. */
 export interface ShardSplit {
-  /** The id of the new shard. During `clearing`, the new shard reports the split too. */
+  /** The id of the new shard. That shard shows its own `clearing` too. */
   readonly into: string;
   /**
-   * `copying`: the new nodes copy logs. `bootstrapping`: the logs have moved, and not all new nodes have
-   * started. `clearing`: the shard deletes its copies of the other shard's logs.
+   * `copying`: the new nodes copy logs. `bootstrapping`: the logs have moved, and not all new nodes
+   * have started. `clearing`: the shard deletes its copies of the other shard's logs.
    */
   readonly step: "copying" | "bootstrapping" | "clearing";
-  /** Milliseconds since the split's last step. */
+  /** The time since the split's last step. */
   readonly stepMs: number;
   /** The nodes of the new shard that the leader waits for. */
-  readonly waitsFor: readonly { readonly id: number; readonly region: string }[];
+  readonly waitsFor: readonly {
+    readonly id: number;
+    readonly region: string;
+  }[];
 }
 
 /** Why an overloaded shard does not split automatically. */
 export interface ShardOverload {
-  /** `load` means more than 300 writes a second, and `storage` that half of the storage is used. */
+  /** `load`: more than 300 writes a second. `storage`: half of the storage is used. */
   readonly threshold: "load" | "storage";
   /**
-   * `uneven`: a split would not help, as with one busy log. `shards-max`: the shard is as small as a shard
-   * can be.
+   * `uneven`: a split would not help, as with one busy log. `shards-max`: the shard is as small as
+   * a shard can be.
    */
   readonly reason: "uneven" | "shards-max";
 }
 
-/** The state of a member, as reported by itself and by the leader. Unknown fields are omitted. */
+/** A member, as it and its leader report it. Unknown fields are omitted. */
 export interface ClusterMember {
   /** The member's id, which is never reused within its shard. */
   readonly id: number;
   /** The member's location hint. */
   readonly region: string;
   /**
-   * A `learner` receives the log but does not vote yet. An `outgoing` member votes until the membership
+   * A `learner` receives the log, but does not vote yet. An `outgoing` member votes until the
    * change is complete.
    */
   readonly suffrage: "voter" | "learner" | "outgoing";
   /**
-   * A `prepared` member is waiting for the bootstrap or a split to start it. An `absent` one has no storage,
-   * or belongs to a split that will never start it. A `damaged` one has found a bad checksum, and takes no
-   * further part. The leader replaces `absent` and `damaged` members.
+   * A `prepared` member is waiting for the bootstrap or a split to start it. An `absent` member has
+   * no storage, or belongs to a split that will never start it. A `damaged` member has found a bad
+   * checksum and stopped participating. The leader replaces `absent` and `damaged` members.
    */
   readonly state: "started" | "prepared" | "absent" | "damaged" | "unreachable";
-  /** The platform's error message, if the member is `unreachable`. */
+  /** Why the member is `unreachable`, with the platform's message. */
   readonly error?: string | undefined;
   /** The member's Raft role. */
   readonly role?: "follower" | "pre-candidate" | "candidate" | "leader" | undefined;
@@ -195,8 +241,8 @@ export interface ClusterMember {
   /** The index of the member's last entry. */
   readonly lastIndex?: number | undefined;
   /**
-   * The term of the member's last entry. The newest log has the highest last term, and then the highest last
-   * index.
+   * The term of the member's last entry. The newest log has the highest last term, and then the
+   * highest last index.
    */
   readonly lastTerm?: number | undefined;
   /** The member's log is compacted up to this entry. */
@@ -204,12 +250,21 @@ export interface ClusterMember {
   /** The newest entry format that the member understands. Older versions report a lower number. */
   readonly format?: number | undefined;
   /**
-   * The member's clock when it answered, in ms since the epoch. Timestamps, leases and times to live follow
-   * the leader's clock.
+   * The member's clock when it answered, in ms since the epoch. Timestamps, leases and times to
+   * live follow the leader's clock.
    */
   readonly clock?: number | undefined;
-  /** The number of alarms, RPCs to peers and writes to the Raft log since the member's object started. */
-  readonly counters?: { readonly alarms: number; readonly calls: number; readonly rows: number } | undefined;
+  /**
+   * The number of alarms, RPCs to peers and writes to the Raft log since the member's object
+   * started.
+   */
+  readonly counters?:
+    | {
+        readonly alarms: number;
+        readonly calls: number;
+        readonly rows: number;
+      }
+    | undefined;
   /** The number of requests in flight at the member. */
   readonly requests?: number | undefined;
   /** The number of reads that are waiting for a majority, a commit, or the next record. */
@@ -234,7 +289,11 @@ export interface ClusterMember {
   readonly archiveFailing?: boolean | undefined;
   /** The member's crashes in the last 40 seconds, and how many had an error. Evictions don't count. */
   readonly crashes?:
-    | { readonly count: number; readonly errors: number; readonly lastError: string | null }
+    | {
+        readonly count: number;
+        readonly errors: number;
+        readonly lastError: string | null;
+      }
     | undefined;
   /** The new leaders that the member has seen in the last 40 seconds. */
   readonly recentElections?: number | undefined;
@@ -252,7 +311,11 @@ export interface ClusterMember {
   readonly diverged?: boolean | undefined;
   /** The estimated progress of a member that is far behind. The log follows each snapshot. */
   readonly catchUp?:
-    | { readonly by: "snapshot" | "log"; readonly doneBytes: number; readonly leftBytes: number }
+    | {
+        readonly by: "snapshot" | "log";
+        readonly doneBytes: number;
+        readonly leftBytes: number;
+      }
     | undefined;
   /** The member's log matches the leader's up to this entry. */
   readonly matchIndex?: number | undefined;
@@ -272,25 +335,31 @@ export interface ClusterMember {
 
 /** The membership of a shard, as recorded in its Raft log. */
 export interface ClusterConfiguration {
-  /** Pass this as `expectedIndex` with the next membership change. */
+  /** The index of the configuration's entry. Pass it as `expectedIndex` in the next change. */
   readonly index: number;
-  /** During `learning`, new members catch up. During `joint`, the old and new voters decide together. */
+  /**
+   * `stable`: no change is in progress; `learning`: new members receive the log; `joint`: the old
+   * and the new voters decide together.
+   */
   readonly state: "stable" | "learning" | "joint";
-  /** Voters elect the leader, and a majority of them stores each record. */
+  /** Voters elect the leader and commit entries. While `joint`, the new voters. */
   readonly voters: readonly number[];
-  /** The old voters, while the state is `joint`. */
+  /** While `joint`: the old voters. A majority of them is needed too. */
   readonly outgoing: readonly number[];
-  /** Learners become voters automatically once they have caught up. */
+  /** Learners are promoted to voters automatically, once all of them have caught up. */
   readonly learners: readonly number[];
   /** Voters that leave when the learners become voters. */
   readonly leaving: readonly number[];
-  /** How many voters may fail while the others continue to serve, if all are healthy now. */
+  /**
+   * How many voters may fail while the others continue to serve. An even number adds nothing: four
+   * voters tolerate one failure, just like three.
+   */
   readonly faultTolerance: number;
   /** The last automatic replacement of a member, if there has been one. */
   readonly lastReplacement?: MemberReplacement | undefined;
 }
 
-/** A member that was damaged or had lost its storage, and the node that the leader has put in its place. */
+/** A faulty member, and the node that replaces it. */
 export interface MemberReplacement {
   /** The faulty member. */
   readonly node: number;
@@ -300,17 +369,17 @@ export interface MemberReplacement {
   readonly by: number;
   /** After `failed`, the leader tries again. */
   readonly state: "running" | "done" | "failed";
-  /** When it began, in milliseconds since the epoch. */
+  /** When the replacement began, in ms since the epoch. */
   readonly at: number;
 }
 
 /** A limit that the Cloudflare account has reached. */
 export interface AccountLimit {
-  /** The spending limit, or one of the free plan's daily limits. */
+  /** `spending`, or a daily limit of the free plan. */
   readonly name: "requests" | "duration" | "rows-read" | "rows-written" | "spending";
-  /** When the limit resets, in milliseconds since the epoch, or null if that is unknown. */
+  /** When the limit resets, in ms since the epoch, or null if that is unknown. */
   readonly until: number | null;
-  /** A human-readable description of the limit. */
+  /** A human-readable explanation. */
   readonly detail: string;
 }
 

@@ -1,23 +1,32 @@
+// Do not edit: `npm run reference` generates this file from the schemas of the HTTP API.
+
 /** A handler's progress across all its logs. */
-export interface HandlerSummary extends Pick<HandlerLog, "lag" | "lagAgeMs" | "lastError"> {
-  /** The name under which the handler is declared. */
+export interface HandlerSummary {
+  /** The name in the handler's declaration. */
   readonly name: string;
-  /** The pattern that selects the handler's logs, or null if the handler has been removed. */
+  /** The pattern that selects the handler's logs, or null if the handler was removed. */
   readonly pattern: string | null;
-  /** Whether the handler keeps a state for each log. A replay can then only skip a failing record. */
+  /** Whether the handler keeps a state for each log. */
   readonly hasState: boolean;
   /**
-   * `removed` if the handler is no longer in the code, and `missing` if the code of a shard's leader lacks
-   * it, as during a deployment. Otherwise `blocked`, `paused`, or the status of its worst log.
+   * `removed` if the handler is no longer in the code. `missing` if the code of a shard's leader
+   * lacks it, as during a deployment. Otherwise `blocked`, `paused`, or the status of its worst
+   * log.
    */
-  readonly status: HandlerLog["status"] | "paused" | "blocked" | "missing" | "removed";
+  readonly status: "active" | "failing" | "stopped" | "paused" | "blocked" | "missing" | "removed";
+  /** How many records are not handled yet. */
+  readonly lag: number;
+  /** How long the oldest unhandled record or undelivered output has waited, or 0 if there is none. */
+  readonly lagAgeMs: number;
+  /** The newest failure that still blocks a log. */
+  readonly lastError: HandlerError | null;
   /** Why a `blocked` handler gets no records, as after a rename, and what to do. */
   readonly blockedBy: string | null;
   /** Which states or records the deployed code can't serve, as after a rollback, and what to do. */
   readonly stranded: string | null;
   /** One of the logs whose retention waits for the handler. */
   readonly heldBack: HeldBack | null;
-  /** The newest call that the handler gave up on. It is shown for a day, or until its log is deleted. */
+  /** The newest call that the handler gave up on, for a day. It has no dead letter. */
   readonly lastFailedCall: FailedCall | null;
   /** How many dead letters are open. */
   readonly deadLetters: number;
@@ -31,13 +40,53 @@ export interface HandlerSummary extends Pick<HandlerLog, "lag" | "lagAgeMs" | "l
   readonly failingLogs: number;
   /** How many logs wait for an operator. */
   readonly stoppedLogs: number;
-  /** False if the numbers may be too low, because a shard has no leader or has not counted all its logs. */
+  /** False if the numbers may be too low. A shard has no leader, or has not counted all its logs. */
   readonly complete: boolean;
 }
 
-/** The status of a handler that the Worker has declared with `handle` or `handleBatch`. */
-export interface HandlerStatus extends HandlerSummary {
-  /** Up to 10 logs with pending work, worst first. */
+/** A handler's summary, and the logs in which it has work. */
+export interface HandlerStatus {
+  /** The name in the handler's declaration. */
+  readonly name: string;
+  /** The pattern that selects the handler's logs, or null if the handler was removed. */
+  readonly pattern: string | null;
+  /** Whether the handler keeps a state for each log. */
+  readonly hasState: boolean;
+  /**
+   * `removed` if the handler is no longer in the code. `missing` if the code of a shard's leader
+   * lacks it, as during a deployment. Otherwise `blocked`, `paused`, or the status of its worst
+   * log.
+   */
+  readonly status: "active" | "failing" | "stopped" | "paused" | "blocked" | "missing" | "removed";
+  /** How many records are not handled yet. */
+  readonly lag: number;
+  /** How long the oldest unhandled record or undelivered output has waited, or 0 if there is none. */
+  readonly lagAgeMs: number;
+  /** The newest failure that still blocks a log. */
+  readonly lastError: HandlerError | null;
+  /** Why a `blocked` handler gets no records, as after a rename, and what to do. */
+  readonly blockedBy: string | null;
+  /** Which states or records the deployed code can't serve, as after a rollback, and what to do. */
+  readonly stranded: string | null;
+  /** One of the logs whose retention waits for the handler. */
+  readonly heldBack: HeldBack | null;
+  /** The newest call that the handler gave up on, for a day. It has no dead letter. */
+  readonly lastFailedCall: FailedCall | null;
+  /** How many dead letters are open. */
+  readonly deadLetters: number;
+  /** How many timers are waiting. They don't count as lag. */
+  readonly timers: number;
+  /** The oldest known timer that is at least 20 seconds late. */
+  readonly overdueTimer: OverdueTimer | null;
+  /** The healthy log whose backlog will take longest, if that is at least ten seconds. */
+  readonly slowLog: SlowLog | null;
+  /** How many logs wait for a retry. */
+  readonly failingLogs: number;
+  /** How many logs wait for an operator. */
+  readonly stoppedLogs: number;
+  /** False if the numbers may be too low. A shard has no leader, or has not counted all its logs. */
+  readonly complete: boolean;
+  /** Up to 10 of the logs that have work, the worst first. */
   readonly logs: readonly HandlerLog[];
 }
 
@@ -45,15 +94,15 @@ export interface HandlerStatus extends HandlerSummary {
 export interface HandlerLog {
   /** The log's name. */
   readonly name: string;
-  /** A `failing` log is tried again. A `stopped` one waits for `resume` or `replay`. */
+  /** A `failing` log is tried again. A `stopped` one waits for a resume or a replay. */
   readonly status: "active" | "failing" | "stopped";
-  /** The sequence number of the next record to handle. */
+  /** The next record that the handler gets. */
   readonly position: number;
   /** How many records are not handled yet. */
   readonly lag: number;
-  /** The age of the oldest unhandled record or undelivered output in milliseconds, or 0 if there is none. */
+  /** How long the oldest unhandled record or undelivered output has waited, or 0 if there is none. */
   readonly lagAgeMs: number;
-  /** The newest failure that still holds up a log. */
+  /** The newest failure that still blocks a log. */
   readonly lastError: HandlerError | null;
 }
 
@@ -67,7 +116,7 @@ export interface OverdueTimer {
   readonly lateMs: number;
 }
 
-/** A log that keeps records beyond its retention, because a handler still needs them. */
+/** A log that keeps records beyond its retention, because a handler needs them. */
 export interface HeldBack {
   /** The log's name. */
   readonly log: string;
@@ -77,33 +126,43 @@ export interface HeldBack {
   readonly refusesAppends: boolean;
 }
 
-/** A log that is behind because its records are handled in order, and each takes time. */
-export interface SlowLog extends Pick<HandlerLog, "name" | "lag"> {
-  /** How long the handler recently took for each record, in milliseconds. */
+/** A log that is behind: its records are handled in order, and each takes time. */
+export interface SlowLog {
+  /** The log's name. */
+  readonly name: string;
+  /** How many records are not handled yet. */
+  readonly lag: number;
+  /** How long the handler recently took for each record of this log. */
   readonly recordMs: number;
 }
 
-/** A call that ended with `call-failed`. It blocks nothing, and has no dead letter. */
-export interface FailedCall extends Pick<HandlerError, "log" | "message" | "at"> {
-  /** The sequence number of the call's record. */
+/** A call that ended with `call-failed`. It blocks nothing. */
+export interface FailedCall {
+  /** The log that was called. */
+  readonly log: string;
+  /** The call's record. */
   readonly seq: number;
+  /** The error. Its first line is a summary, and the stack follows. */
+  readonly message: string;
+  /** When the error happened, in ms since the epoch. */
+  readonly at: number;
 }
 
 /** The failure that blocks a handler in a log. */
 export interface HandlerError {
-  /** The log's name. */
+  /** The log that is blocked. */
   readonly log: string;
-  /** The sequence number of the record at which the handler is blocked. */
+  /** The record at which the log is blocked. */
   readonly seq: number;
-  /** A one-line summary of the error, followed by the stack trace. */
+  /** The error. Its first line is a summary, and the stack follows. */
   readonly message: string;
-  /** When it happened, in milliseconds since the epoch. */
+  /** When the error happened, in ms since the epoch. */
   readonly at: number;
-  /** The number of failed attempts that count against the record. */
+  /** The failures that count against the record. */
   readonly attempts: number;
-  /** The time of the next attempt in milliseconds since the epoch, or null if the log has stopped. */
+  /** The next attempt, in ms since the epoch. Null if the log has stopped. */
   readonly retryAt: number | null;
-  /** The `from` with which `replay` skips this failure. Null unless a record or a gap causes it. */
+  /** Where a replay must begin to skip this failure. Null unless a record or a gap causes it. */
   readonly skipTo: number | null;
 }
 
@@ -113,7 +172,7 @@ export interface RecordActivity {
   readonly seq: number;
   /** The handler that emitted the record, or that it calls. */
   readonly handler: string;
-  /** `"emitted"` for an output or a timer, or else a call's outcome. `"gone"` is no longer known. */
+  /** `emitted` for an output or a timer, or else a call's outcome. `gone` is no longer known. */
   readonly status: "emitted" | "returned" | "failed" | "pending" | "gone";
   /** The result as JSON text, the error, or what holds up a pending call. Null if there is none. */
   readonly detail: string | null;
@@ -121,7 +180,7 @@ export interface RecordActivity {
 
 /** The calls and emitted records in a part of a log. */
 export interface HandlerActivity {
-  /** Those before `next`, in order. There may be none, even before the end of the log. */
+  /** The calls and emitted records before `next`, in order. Any page may be empty. */
   readonly records: readonly RecordActivity[];
   /** Where the next page begins. It equals `from` at the end of the log. */
   readonly next: number;

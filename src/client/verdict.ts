@@ -1,24 +1,24 @@
-// The verdicts in a cluster's status: what is wrong, where, and what to do.
+// Do not edit: `npm run reference` generates this file from the schemas of the HTTP API.
 
 /** What a verdict is about. The incident guide has a section for each. */
 export type VerdictKind =
   | "account-limit"
   | "majority-lost"
   | "no-majority"
-  | "no-leader"
   | "storage-full"
-  | "storage-nearly-full"
-  | "writes-refused"
-  | "writes-slowed"
   | "replicas-differ"
   | "node-crashing"
+  | "no-leader"
+  | "storage-nearly-full"
+  | "node-faulty"
   | "node-down"
   | "node-cut-off"
   | "node-sick"
-  | "node-faulty"
   | "node-catching-up"
-  | "leader-changing"
   | "members-changing"
+  | "leader-changing"
+  | "writes-refused"
+  | "writes-slowed"
   | "too-few-nodes"
   | "damaged-entries"
   | "archive-failing"
@@ -31,8 +31,8 @@ export type VerdictKind =
   | "handler-failing"
   | "handler-behind"
   | "retention-held"
-  | "dead-letters"
   | "timers-overdue"
+  | "dead-letters"
   | "backup-failed"
   | "backup-overdue"
   | "backup-unknown";
@@ -48,7 +48,7 @@ export interface ClusterVerdict {
   readonly kind: VerdictKind;
   /** At `down`, a shard takes no appends. At `warning`, the cluster is up. */
   readonly level: "warning" | "down";
-  /** Whether it needs an operator, if it lasts more than a few seconds. Otherwise the cluster copes. */
+  /** Whether it needs an operator, if it lasts more than a few seconds. */
   readonly mustAct: boolean;
   /** The id of the shard. Absent if the verdict is about the account, a handler or the backups. */
   readonly shard?: string | undefined;
@@ -58,7 +58,7 @@ export interface ClusterVerdict {
   readonly handler?: string | undefined;
   /** One of the logs that it affects. */
   readonly log?: string | undefined;
-  /** Why writes are refused or slowed, or how a node is sick, such as `overloaded` or `slow-writes`. */
+  /** Why writes are refused or slowed, or how a node is sick. */
   readonly reason?: string | undefined;
   /** What is wrong, for people to read. */
   readonly text: string;

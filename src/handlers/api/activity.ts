@@ -36,7 +36,9 @@ const recordActivity = z
 
 export const activityOutput = z
   .object({
-    records: z.array(recordActivity).describe("The calls and emitted records before `next`, in order."),
+    records: z
+      .array(recordActivity)
+      .describe("The calls and emitted records before `next`, in order. Any page may be empty."),
     next: z.int().min(0).describe("Where the next page begins. It equals `from` at the end of the log."),
   })
   .meta({ ...z.openApiName("HandlerActivity"), example: { records: [example], next: 8 } });

@@ -81,7 +81,9 @@ const heldBackOutput = z
   .object({
     log: z.string().describe("The log's name."),
     records: z.int().min(1).describe("How many of its records are past their retention."),
-    refuses_appends: z.boolean().describe("Whether that is so much that the log refuses appends."),
+    refuses_appends: z
+      .boolean()
+      .describe("Whether that is so much that the log refuses appends, with `handler-behind`."),
   })
   .meta(z.openApiName("HeldBack"));
 

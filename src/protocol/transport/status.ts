@@ -6,8 +6,8 @@ import { reasonsInStatus } from "./failures.ts";
 
 /**
  * What a node reports about itself. The fields that users see are explained once, where they get their public
- * names: in `memberFacts` (worker/api/cluster/member-status.ts) and `nodeMetrics`
- * (worker/api/service/member-metrics.ts). The comments here only add what is missing there.
+ * names: in the schemas of worker/api/cluster/, and in worker/api/service/member-metrics.ts. The comments
+ * here only add what is missing there.
  */
 export interface Status {
   readonly identity: Identity;
@@ -108,11 +108,6 @@ export interface CatchUpStatus {
 
 /** A split that is in progress. */
 export interface SplitStatus extends Pick<SplitPoint, "at" | "regions"> {
-  /**
-   * `copying`: the new shard's nodes copy keys, and the old shard serves all logs. `bootstrapping`: the logs
-   * have moved, and not all new nodes have started. `clearing`: the shard deletes its copies of the other
-   * shard's logs.
-   */
   readonly step: "copying" | "bootstrapping" | "clearing";
   /** When the last step was written, in ms since the epoch. */
   readonly since: number;
@@ -123,10 +118,6 @@ export interface SplitStatus extends Pick<SplitPoint, "at" | "regions"> {
 /** Why a shard does not split by itself, although its load or its storage is over the threshold. */
 export interface Overload {
   readonly threshold: "load" | "storage";
-  /**
-   * `uneven` means that one half of the slots has most of the load or data, as with one busy log.
-   * `shards-max` means that the shard can't get any smaller.
-   */
   readonly reason: "uneven" | "shards-max";
 }
 

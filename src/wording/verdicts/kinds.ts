@@ -1,4 +1,4 @@
-import type { ClusterVerdict, VerdictKind } from "../../client/verdict.ts";
+import type { ClusterVerdict } from "../../client/verdict.ts";
 
 /** What a check finds. Unless it says otherwise, that is a warning about no node, which needs no operator. */
 export type VerdictDraft = Pick<ClusterVerdict, "kind" | "text" | "advice"> & Partial<ClusterVerdict>;
@@ -9,7 +9,7 @@ export const outageFields = { level: "down", mustAct: true } as const;
 export const SEE_LOG = "Check the Worker's log in the Cloudflare dashboard.";
 
 /** Each kind with its section of docs/guides/incidents.md. Causes come before their effects. */
-export const runbooks: Readonly<Record<VerdictKind, string>> = {
+export const runbooks = {
   "account-limit": "the-account-has-reached-a-limit",
   "majority-lost": "when-a-majority-is-lost",
   "no-majority": "no-leader",
@@ -46,4 +46,4 @@ export const runbooks: Readonly<Record<VerdictKind, string>> = {
   "backup-unknown": "a-scheduled-backup-is-missing",
 };
 
-export const verdictKinds = Object.keys(runbooks) as readonly VerdictKind[];
+export const verdictKinds = Object.keys(runbooks) as readonly (keyof typeof runbooks)[];

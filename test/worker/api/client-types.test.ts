@@ -1,11 +1,12 @@
 import { readFileSync } from "node:fs";
 import { expect, expectTypeOf, it } from "vitest";
 import type { z } from "zod";
+import { statusTypeFiles } from "../../../scripts/reference/status-types.ts";
 import type { Appended } from "../../../src/client/appending.ts";
 import type { Leadership, MembersChanged, Purged, SplitPlanned } from "../../../src/client/cluster.ts";
 import type { ClusterConfiguration, ClusterStatus, Region } from "../../../src/client/cluster-status.ts";
 import type { ConsumerState } from "../../../src/client/consumer.ts";
-import { camelCased, type Problem, parseProblem } from "../../../src/client/errors.ts";
+import { type Problem, parseProblem } from "../../../src/client/errors.ts";
 import type { DeadLetter, WaitingTimer } from "../../../src/client/handler.ts";
 import type { HandlerActivity, HandlerStatus } from "../../../src/client/handler-status.ts";
 import type { LogChanged } from "../../../src/client/log.ts";
@@ -25,7 +26,6 @@ import type { appendOutput } from "../../../src/protocol/records/schemas.ts";
 import { refusalProblem } from "../../../src/routing/refusal.ts";
 import type { configurationOutput } from "../../../src/worker/api/cluster/configuration-output.ts";
 import type { leaderOutput } from "../../../src/worker/api/cluster/leadership.ts";
-import { memberFacts } from "../../../src/worker/api/cluster/member-status.ts";
 import type { membersOutput } from "../../../src/worker/api/cluster/members.ts";
 import type { purgeOutput } from "../../../src/worker/api/cluster/purge.ts";
 import type { splitOutput } from "../../../src/worker/api/cluster/splits.ts";
@@ -70,12 +70,8 @@ it("the client's types are those of the API's schemas", () => {
   expectTypeOf<Region>().toEqualTypeOf<ServedRegion>();
 });
 
-it("the client explains each field of a member in the API's words", () => {
-  // Long comments are wrapped, so join their lines first.
-  const source = readFileSync("src/client/cluster-status.ts", "utf8").replace(/\n +(\* |(?=\*\/))/g, " ");
-  const helps = Object.entries(memberFacts).map(([name, { help }]) => [name, help] as const);
-  for (const [name, help] of Object.entries(camelCased<object>(Object.fromEntries(helps))))
-    expect(source).toContain(`/** ${help} */\n  readonly ${name}?:`);
+it("the client's status types are up to date; otherwise `npm run reference` renews them", () => {
+  for (const [path, text] of statusTypeFiles()) expect(readFileSync(path, "utf8"), path).toBe(text);
 });
 
 type Reason = Refusal["reason"];

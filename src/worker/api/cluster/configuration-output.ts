@@ -44,7 +44,7 @@ export const configurationOutput = z
         at: z.int().describe("When the replacement began, in ms since the epoch."),
       })
       .optional()
-      .describe("The maximum number of recent automatic replacement of a member, if there has been one."),
+      .describe("The last automatic replacement of a member, if there has been one."),
   })
   .meta({ ...z.openApiName("Configuration"), example: configurationExample });
 

@@ -69,8 +69,7 @@ const known = (peer: PeerStatus | undefined): PeerStatus | undefined =>
 
 /**
  * The type, description and source of each field in a member's status. This table generates the
- * JSON, its schema and its documentation, and the help of the metrics. A test keeps the client's
- * `ClusterMember` equal to it.
+ * JSON, its schema and its documentation, the help of the metrics, and the client's `ClusterMember`.
  */
 export const memberFacts = {
   role: fact(
@@ -182,7 +181,13 @@ export const memberFacts = {
     ({ own }) => own?.recent?.receivedDamage,
   ),
   refused_writes: fact(
-    z.array(z.object({ reason: z.enum(refusalReasons), log: z.string(), for_ms: z.int() })),
+    z.array(
+      z.object({
+        reason: z.enum(refusalReasons).describe("The incident guide explains each reason."),
+        log: z.string().describe("The log of one of the last refused writes."),
+        for_ms: z.int().describe("At least how long the refusals went on, in steps of five seconds."),
+      }),
+    ),
     "The valid writes that the member has refused in the last 40 seconds, by reason.",
     ({ own }) => own?.recent?.refusals.map(({ reason, log, forMs }) => ({ reason, log, for_ms: forMs })),
   ),
@@ -256,7 +261,7 @@ const factSchemas = Object.fromEntries(
 
 export const memberOutput = z
   .object({
-    id: z.int().describe("The member's number. It is never used again."),
+    id: z.int().describe("The member's id, which is never reused within its shard."),
     region: z.string().describe("The member's location hint."),
     suffrage: z
       .enum(["voter", "learner", "outgoing"])

@@ -164,7 +164,7 @@ export function assertBootstrapped(reports: Reports): void {
 
 const shardOutput = z
   .object({
-    id: z.string().describe("The shard's id."),
+    id: z.string().describe("The shard's id in hexadecimal, such as `8` or `c`. The first shard is `0`."),
     leader: z
       .int()
       .nullable()
@@ -197,7 +197,7 @@ type ShardOutput = z.infer<typeof shardOutput>;
 
 /** Without the fields of the layer. */
 export const statusOutput = z.object({
-  name: z.string().describe("The cluster's name."),
+  name: z.string().describe("The cluster's name: the variable `TIMBERLINE_CLUSTER` of its Worker."),
   verdicts: z.array(verdictOutput).describe("All that is wrong, the worst first. Empty if all is well."),
   jurisdiction: z
     .enum(["eu", "us"])

@@ -10,7 +10,10 @@ export const verdictOutput = z
       .enum(["warning", "down"])
       .describe("At `down`, a shard takes no appends. At `warning`, the cluster is up."),
     must_act: z.boolean().describe("Whether it needs an operator, if it lasts more than a few seconds."),
-    shard: z.string().optional().describe("The id of the shard that it is about."),
+    shard: z
+      .string()
+      .optional()
+      .describe("The id of the shard. Absent if the verdict is about the account, a handler or the backups."),
     nodes: z.array(z.int()).describe("The ids of the nodes of that shard that it is about, if any."),
     handler: z.string().optional().describe("The handler that it is about."),
     log: z.string().optional().describe("One of the logs that it affects."),
