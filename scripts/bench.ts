@@ -4,12 +4,9 @@ import { choiceOf, contenderNames, workloadNames } from "./bench/choice.ts";
 import { printCheck } from "./bench/commands/check.ts";
 import { printCold } from "./bench/commands/cold.ts";
 import { printComparison } from "./bench/commands/compare.ts";
-import { printMemory } from "./bench/commands/memory.ts";
-import { PROFILE_FILE, printProfile } from "./bench/commands/profile.ts";
 import { printAgedBill, printReference, scenarioNames } from "./bench/commands/reference.ts";
 import { handlerRowNames, kindNames, printRegions, rowNames, setupNames } from "./bench/commands/regions.ts";
 import { printRetention } from "./bench/commands/retention.ts";
-import { printShards } from "./bench/commands/shards.ts";
 import { printStorage, storageNames } from "./bench/commands/storage.ts";
 import { printTransfer, transferNames } from "./bench/commands/transfer.ts";
 import { storageDirectory, TMPFS, warnIfBusy } from "./bench/machine.ts";
@@ -26,18 +23,14 @@ same writes and calls without Raft. Other load on the machine affects both, but 
   --seconds N         Length of one measurement (default 2)
   --quick             One round, with measurements of one second
   --disk              Storage on disk instead of ${TMPFS}
-  --json FILE         Also writes the results into a file
   --check             Compares only the processor times with those that "npm run figures" has kept; exits with 1 if one is higher
   --regions           Measures latencies, pauses and handlers between distant regions instead: see below
   --reference         Measures the reference application under open load and faults instead: see below
   --bill              Measures the reference application's bill on a live cluster instead, in 40 minutes
-  --shards COUNTS     Measures instead how shards divide the work of appends to 1,000 logs: --shards 1,4,16
   --retention         Measures instead how late retention is among 30,000 logs
   --storage           Measures bills in simulated time, and the store of one node instead: see below
   --cold              Measures new isolates instead: their start, their first request, and waking evicted nodes
   --transfer          Measures long reads, ingestion, a backup and a restore instead: see below
-  --memory            Measures memory instead, while a log grows to a million records
-  --profile WORKLOAD  Records a CPU profile of this workload, in ${PROFILE_FILE}; 64 means append-64
   --help              Shows this help
 
 Contenders: ${contenderNames.join(", ")}
@@ -89,7 +82,6 @@ await runProgram(USAGE, async () => {
       seconds: { type: "string" },
       quick: { type: "boolean", default: false },
       disk: { type: "boolean", default: false },
-      json: { type: "string" },
       check: { type: "boolean", default: false },
       regions: { type: "boolean", default: false },
       kinds: { type: "string", default: "" },
@@ -102,14 +94,11 @@ await runProgram(USAGE, async () => {
       "no-handlers": { type: "boolean", default: false },
       capacity: { type: "string" },
       client: { type: "boolean", default: false },
-      shards: { type: "string" },
       retention: { type: "boolean", default: false },
       storage: { type: "boolean", default: false },
       cold: { type: "boolean", default: false },
       transfer: { type: "boolean", default: false },
       against: { type: "string" },
-      memory: { type: "boolean", default: false },
-      profile: { type: "string" },
     },
   });
   if (values.reference) return printReference(values);
@@ -122,12 +111,9 @@ await runProgram(USAGE, async () => {
   if (values.regions) return printRegions({ ...values, seconds: asked });
   const seconds = values.quick ? 1 : (asked ?? 2);
   if (values.retention) return printRetention();
-  if (values.memory) return printMemory();
-  if (values.shards !== undefined) return printShards(values.shards.split(","), seconds);
-  if (values.profile !== undefined) return printProfile(values.profile, seconds);
   const choice = choiceOf(values.only);
   warnIfBusy();
   const options = { directory: storageDirectory(values.disk), rounds, seconds };
   if (values.check) return printCheck(options, choice.workloads);
-  await printComparison({ ...options, ...choice }, values.json);
+  await printComparison({ ...options, ...choice });
 });

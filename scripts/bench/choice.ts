@@ -31,16 +31,14 @@ export function choiceOf(text: string): Choice {
 
 /** What a check measures for these workloads: Timberline, and their yardsticks. */
 export function withYardsticks(names: readonly WorkloadName[]): Choice {
-  const yardsticks = names.map(yardstickOf).filter((yardstick) => yardstick !== null);
+  const yardsticks = names.map(yardstickOf);
   const contenders = new Set(yardsticks.map(({ contender }) => contender));
   const units = new Set(yardsticks.map(({ workload }) => workload));
   return {
     contenders: contenderNames.filter(
       (name) => name === "timberline" || new Set<string>(contenders).has(name),
     ),
-    workloads: workloadNames.filter(
-      (name) => yardstickOf(name) !== null && (names.includes(name) || units.has(name)),
-    ),
+    workloads: workloadNames.filter((name) => names.includes(name) || units.has(name)),
   };
 }
 

@@ -17,7 +17,7 @@ export async function untilAsleep(url: string): Promise<void> {
   while (!(await status()).asleep) await setTimeout(POLL_MS);
 }
 
-type TimberlineOptions = Pick<ClusterOptions, "entryPoint" | "inspect" | "vars">;
+type TimberlineOptions = Pick<ClusterOptions, "vars">;
 
 /** Three nodes in one workerd process, with the log. */
 export async function startTimberline(data: string, options: TimberlineOptions = {}): Promise<Runtime> {

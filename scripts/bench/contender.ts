@@ -18,11 +18,9 @@ interface Program {
 
 export interface Server {
   readonly url: string;
-  /** Its processes at this moment. */
+  /** Its processes. */
   pids(): readonly number[];
   stop(): Promise<void>;
-  /** Crashes the leader, and starts it again. Resolves when another server can be asked for it, at `url`. */
-  crashLeader?(): Promise<void>;
 }
 
 /** The workloads that a contender can do. */

@@ -1,7 +1,6 @@
 import type { Contender } from "./contender.ts";
 import { durableStreams } from "./contenders/durable-streams.ts";
 import { etcd } from "./contenders/etcd.ts";
-import { floor } from "./contenders/floor.ts";
 import { naive } from "./contenders/naive.ts";
 import { nats } from "./contenders/nats.ts";
 import { skeleton } from "./contenders/skeleton.ts";
@@ -9,7 +8,6 @@ import { timberline } from "./contenders/timberline.ts";
 
 /** In the order of the tables. */
 export const contenders = {
-  floor,
   naive,
   skeleton,
   timberline,

@@ -30,14 +30,6 @@ export async function measureMemory(): Promise<readonly MemorySample[]> {
   });
 }
 
-/** The growth after the heap has settled. */
-export function growthLine(samples: readonly MemorySample[]): string {
-  const settled = samples.find(({ records }) => records === SETTLED_RECORDS);
-  const last = samples.at(-1);
-  if (settled === undefined || last === undefined) throw new Error("Too few samples");
-  return `From ${settled.records} to ${last.records} records: ${last.residentMiB - settled.residentMiB} MiB`;
-}
-
 async function append(url: string, records: number): Promise<void> {
   const body = ndjsonBatch(BATCH_RECORDS);
   const headers = { "content-type": "application/x-ndjson" };

@@ -7,7 +7,7 @@ import { yardstickOf } from "./workloads.ts";
 export function ratiosOf({ workload, rounds }: Measured, all: readonly Measured[]): readonly Round[] | null {
   const yardstick = yardstickOf(workload);
   const unit = all.find(
-    (each) => each.contender === yardstick?.contender && each.workload === yardstick.workload,
+    (each) => each.contender === yardstick.contender && each.workload === yardstick.workload,
   );
   if (unit === undefined) return null;
   return rounds.map((round, at) => roundOf((key) => round[key] / (unit.rounds[at]?.[key] ?? Number.NaN)));

@@ -42,7 +42,6 @@ export function printResults(results: readonly Result[]): void {
 
 function rowOf({ workload, contender, medians, ratios }: Result): Readonly<Record<string, string>> {
   const yardstick = yardstickOf(workload);
-  if (yardstick === null) return { contender, "p50 ms": medians.p50Ms.toFixed(0) };
   const row = {
     contender,
     "records/s": medians.recordsPerSecond.toFixed(0),

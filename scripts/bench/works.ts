@@ -1,5 +1,4 @@
 import type { Work, Works } from "./contender.ts";
-import { framed } from "./framed.ts";
 import { applyLoad, type LoadRequest } from "./load.ts";
 
 /** The record that all workloads append and read. */
@@ -20,9 +19,7 @@ const same = (request: LoadRequest) => () => () => request;
 export function singleAppends(request: LoadRequest): Works {
   return {
     "append-1": overHttp(1, 1, same(request)),
-    "append-16": overHttp(16, 1, same(request)),
     "append-64": overHttp(64, 1, same(request)),
-    "append-256": overHttp(256, 1, same(request)),
   };
 }
 
@@ -30,10 +27,10 @@ export function singleAppends(request: LoadRequest): Works {
  * Requests that read one record, over one connection: with all that was acknowledged before, or what the
  * server has.
  */
-export function singleReads(linearizable: LoadRequest, local: LoadRequest, prepare?: Prepare): Works {
+export function singleReads(linearizable: LoadRequest, local: LoadRequest, prepare: Prepare): Works {
   return {
-    "get-linearizable": { ...overHttp(1, 1, same(linearizable)), ...(prepare && { prepare }) },
-    "get-local": { ...overHttp(1, 1, same(local)), ...(prepare && { prepare }) },
+    "get-linearizable": { ...overHttp(1, 1, same(linearizable)), prepare },
+    "get-local": { ...overHttp(1, 1, same(local)), prepare },
   };
 }
 
@@ -44,18 +41,10 @@ export function readsInTurn(pathOf: (seq: number) => string, prepare: Prepare): 
   return { ...overHttp(1, 1, () => next), prepare };
 }
 
-/** Batches in all formats. A contender that does not know records takes the body as one. */
+/** A contender that does not know records takes the body as one. */
 export function batches(path: string): Works {
-  const batch = (records: number, contentType: string, body: string | Uint8Array): Work =>
-    overHttp(BATCH_CONNECTIONS, records, same({ method: "POST", path, contentType, body }));
-  return {
-    "batch-100-json": batch(100, "application/json", jsonBatch(100)),
-    "batch-100-ndjson": batch(100, "application/x-ndjson", ndjsonBatch(100)),
-    "batch-100-framed": batch(100, "application/vnd.timberline.records", framedBatch(100)),
-    "batch-1000-json": batch(1_000, "application/json", jsonBatch(1_000)),
-    "batch-1000-ndjson": batch(1_000, "application/x-ndjson", ndjsonBatch(1_000)),
-    "batch-1000-framed": batch(1_000, "application/vnd.timberline.records", framedBatch(1_000)),
-  };
+  const request = { method: "POST", path, contentType: "application/json", body: jsonBatch(1_000) } as const;
+  return { "batch-1000-json": overHttp(BATCH_CONNECTIONS, 1_000, same(request)) };
 }
 
 /** Reads a log page by page, and begins again at its end. */
@@ -81,6 +70,3 @@ const jsonBatch = (records: number): string =>
 
 export const ndjsonBatch = (records: number): string =>
   `${JSON.stringify({ data: RECORD })}\n`.repeat(records);
-
-const framedBatch = (records: number): Uint8Array =>
-  framed(Array(records).fill(new TextEncoder().encode(RECORD)));

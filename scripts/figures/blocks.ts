@@ -155,7 +155,7 @@ const ratioText = (result: Result | undefined): string =>
 function processor({ processor: part }: Figures): readonly string[] {
   const rows = timedWorkloads.map((workload) => [
     `\`${workload}\``,
-    yardstickOf(workload)?.contender ?? "–",
+    yardstickOf(workload).contender,
     ratioText(resultIn(part, workload)),
   ]);
   return [table(["workload", "yardstick", "processor time"], rows), comparedText(part)];

@@ -3,9 +3,8 @@ import { setTimeout } from "node:timers/promises";
 import getPort from "get-port";
 import { fetchUntilOk } from "../../../src/tools/local/requests.ts";
 import type { Contender, Server } from "../contender.ts";
-import { failover } from "../failover.ts";
-import { RECORD, singleAppends, singleReads } from "../works.ts";
-import { type RunningProgram, startProgram } from "./program.ts";
+import { RECORD, singleAppends } from "../works.ts";
+import { startProgram } from "./program.ts";
 
 const POLL_MS = 5;
 
@@ -20,46 +19,27 @@ const put = request("/v3/kv/put", { key: KEY, value: base64(RECORD) });
 export const etcd: Contender = {
   program: { command: "etcd", package: "etcd-server" },
   start: startEtcd,
-  works: {
-    ...singleAppends(put),
-    ...singleReads(
-      request("/v3/kv/range", { key: KEY }),
-      request("/v3/kv/range", { key: KEY, serializable: true }),
-    ),
-    failover: failover(put),
-  },
+  works: singleAppends(put),
 };
 
 interface Member {
   readonly url: string;
   readonly parameters: readonly string[];
-  program: RunningProgram;
 }
 
 async function startEtcd(data: string): Promise<Server> {
-  const members = (await parametersOf(data)).map(
-    ({ url, parameters }): Member => ({ url, parameters, program: startProgram("etcd", parameters) }),
-  );
-  let leader = await leaderOf(members);
+  const members = await membersIn(data);
+  const programs = members.map(({ parameters }) => startProgram("etcd", parameters));
   return {
-    get url() {
-      return leader.url;
-    },
-    pids: () => members.map(({ program }) => program.pid),
+    url: (await leaderOf(members)).url,
+    pids: () => programs.map(({ pid }) => pid),
     async stop() {
-      await Promise.all(members.map(({ program }) => program.end("SIGKILL")));
-    },
-    async crashLeader() {
-      const crashed = leader;
-      await crashed.program.end("SIGKILL");
-      crashed.program = startProgram("etcd", crashed.parameters);
-      // It may be the same one again.
-      leader = await leaderOf(members);
+      await Promise.all(programs.map((program) => program.end("SIGKILL")));
     },
   };
 }
 
-async function parametersOf(data: string): Promise<readonly Omit<Member, "program">[]> {
+async function membersIn(data: string): Promise<readonly Member[]> {
   const local = (port: number): string => `http://127.0.0.1:${port}`;
   const addresses = [];
   for (const name of ["a", "b", "c"])

@@ -1,5 +1,4 @@
 import type { Contender, Server } from "../contender.ts";
-import { following } from "../live-readers.ts";
 import {
   batches,
   pages,
@@ -24,10 +23,8 @@ export const naive: Contender = {
     ...singleAppends({ method: "POST", path: "/append", body: RECORD, contentType: "text/plain" }),
     ...batches("/append"),
     ...singleReads(readOne, readOne, fill),
-    "get-rows": readsInTurn(pathOf, fill),
     "get-batch": readsInTurn(pathOf, fill),
     "read-json": pages(READ_PATH, "application/json", fill),
-    ...following(async (_server, name) => `/${name}/records`),
   },
 };
 

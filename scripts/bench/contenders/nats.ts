@@ -20,9 +20,7 @@ export const nats: Contender = {
   start: startNats,
   works: {
     "append-1": publish(1),
-    "append-16": publish(16),
     "append-64": publish(64),
-    "append-256": publish(256),
   },
 };
 

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 
 /** A server that runs as a process of its own. */
-export interface RunningProgram {
+interface RunningProgram {
   readonly pid: number;
   /** Ends it with a signal, and resolves when it has ended. */
   end(signal: "SIGTERM" | "SIGKILL"): Promise<void>;

@@ -17,24 +17,12 @@ export class Naive extends DurableObject {
   }
 
   override async fetch(request: Request): Promise<Response> {
-    if (request.headers.get("Upgrade") === "websocket") return this.#follow();
     const query = new URL(request.url).searchParams;
     if (request.method === "GET") return this.#page(query);
     const body = await request.text();
     if (request.method === "PUT") return this.#fill(body, Number(query.get("count")));
     const { seq } = this.#sql.exec("INSERT INTO records (body) VALUES (?) RETURNING seq", body).one();
-    const message = JSON.stringify({ kind: "records", records: [{ seq, data: body }] });
-    for (const socket of this.ctx.getWebSockets()) socket.send(message);
     return Response.json({ seq });
-  }
-
-  /** A socket that gets what is appended from now on. */
-  #follow(): Response {
-    const { 0: client, 1: server } = new WebSocketPair();
-    this.ctx.acceptWebSocket(server);
-    server.send(JSON.stringify({ kind: "following" }));
-    const headers = { "Sec-WebSocket-Protocol": "timberline.v1" };
-    return new Response(null, { status: 101, webSocket: client, headers });
   }
 
   #page(query: URLSearchParams): Response {
@@ -61,10 +49,8 @@ export class Naive extends DurableObject {
 
 // biome-ignore lint/style/noDefaultExport: the entry point of a Worker is its default export.
 export default {
-  /** Every path is a log of its own. A socket names its log in the query, as a session does. */
+  /** Every path is a log of its own. */
   fetch(request: Request, env: Env): Promise<Response> {
-    const { pathname, searchParams } = new URL(request.url);
-    const name = pathname === "/v1/sessions" ? `/${searchParams.get("log")}/records` : pathname;
-    return env.TIMBERLINE_NODES.getByName(name).fetch(request);
+    return env.TIMBERLINE_NODES.getByName(new URL(request.url).pathname).fetch(request);
   },
 };
