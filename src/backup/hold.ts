@@ -20,7 +20,7 @@ type HoldLease = Pick<Lease, "until" | "ms">;
 
 export const holdCodec = objectCodec<HoldLease>({ until: toNumber, ms: toNumber });
 
-/** Null if the shard is not held. */
+/** The lease with which a backup holds back this shard's outputs, or null if there is none. */
 export function readBackupHold(view: LogView): HoldLease | null {
   const log = view.incarnation(BACKUPS_LOG);
   const stored = log && view.metadata(log.id, HOLD_KEY);
@@ -36,7 +36,7 @@ export function holdCommand(now: number, ms: number): MetadataCommand {
   return { ...entry, value: encodeWith(holdCodec, { until: now + ms, ms }), expectedVersion: null };
 }
 
-/** Is refused unless the hold still has the version that `holdCommand` returned. */
+/** Ends a hold. The leader refuses it unless the hold still has the version that `holdCommand` got. */
 export function releaseCommand(version: number): MetadataCommand {
   return { ...entry, value: null, expectedVersion: version };
 }

@@ -12,7 +12,10 @@ export interface MapPut {
   readonly value: Uint8Array;
 }
 
-/** A change does not depend on what the map has. So applying a sequence of them again is harmless. */
+/**
+ * A write to the ordered map. It does not depend on the map's content, so it is harmless to apply a sequence
+ * of changes again.
+ */
 export type MapChange =
   | MapPut
   | { readonly kind: "delete"; readonly key: string }

@@ -32,7 +32,7 @@ import { backoffMs, pause } from "./pause.ts";
 const silenceMs = { backup: 30_000, salvage: 60_000 };
 /** The download gives up after this many consecutive attempts without progress. */
 const ATTEMPTS_MAX = 10;
-/** It also gives up if the nodes drop their logs this often before it has read them. */
+/** How often a download may start over because the nodes have compacted entries that it had yet to read. */
 const RESTARTS_MAX = 3;
 
 /** When the first hold expires. Each further attempt gets twice as long. */

@@ -17,7 +17,7 @@ const clientApp = createApp(api, handlerApi);
 const mount = { prefix: "", isOwn: true, authorize: async () => adminGrant };
 const execution = () => ({ exports, waitUntil }) as ExecutionContext;
 
-/** The runtime's `env` is a proxy. A spread would ask it for each binding twice. */
+/** Copies the bindings, and adds `mount`. A spread would read each binding twice from the runtime's proxy. */
 function withMount(bindings: object): Env {
   const env = {} as Env;
   for (const name of Reflect.ownKeys(bindings)) Reflect.set(env, name, Reflect.get(bindings, name));

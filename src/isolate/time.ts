@@ -37,8 +37,9 @@ export async function runWithTimeout<T>(
 }
 
 /**
- * Each request of a Worker has its own clock, which lags inside a late timer (decision 70). If a shared
- * `Clock` took that for a jump back, it would count the same time again with the next request.
+ * How far the time may seem to go back between two requests without counting as a jump. Each request of a
+ * Worker has its own clock, which lags inside a late timer (decision 70). If a shared `Clock` took that for a
+ * jump back, it would count the same time again with the next request.
  */
 export const REQUEST_LAG_MS_MAX = 1_000;
 

@@ -26,13 +26,19 @@ export function branchEpochsAt(history: EpochHistory, start: Seq, id: number): r
   return [...epochsOf(history).filter((epoch) => epoch.start < start), { id, start }];
 }
 
-/** An import begins with an empty epoch, which stands for the history that its file lacks. */
+/**
+ * The epochs of an imported log. An import begins with an empty epoch, which stands for the history that its
+ * file lacks.
+ */
 export const importedEpochs = (id: number): readonly Epoch[] => [
   { id: 0, start: toSeq(0) },
   { id, start: toSeq(0) },
 ];
 
-/** No other log has an empty first epoch. Unlike `LogState.restored`, epochs outlast a later restore. */
+/**
+ * Whether a log was created by an import, which alone leaves an empty first epoch. Unlike
+ * `LogState.restored`, epochs outlast a later restore.
+ */
 export const isImported = ({ epochs, fork }: LogState): boolean => fork === null && epochs?.[1]?.start === 0;
 
 /** Like `branchEpochsAt`, for a restore. An imported log stays one, even if it shares no records. */

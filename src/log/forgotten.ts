@@ -41,8 +41,9 @@ const TIME_KEY = "#time";
 export const CLEANUP_KEY = "#cleanup";
 
 /**
- * With `from`, the digest stands for the logs that were restored under this name from that file. Its `end` is
- * then the end of those restores: see `nextRestoreAt`.
+ * The hash under which a forgotten name is stored. It ends with the name's slot. With `from`, the digest
+ * stands for the logs that were restored under this name from that file. Its `end` is then the end of those
+ * restores: see `nextRestoreAt`.
  */
 export function nameDigest(name: string, from?: string): Uint8Array {
   const text = from === undefined ? name : `${name} ${from}`;

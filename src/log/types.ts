@@ -387,7 +387,7 @@ export interface BatchStep extends StoredBatch {
   readonly producer: ProducerTuple | null;
 }
 
-/** There are no records up to `to`, because they were trimmed. */
+/** Moves the tail of a restored log up to `to`, past records that were trimmed. */
 export interface SkipStep {
   readonly kind: "skip";
   readonly to: Seq;

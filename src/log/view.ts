@@ -109,7 +109,7 @@ export function isNeededByFork(log: LogId, view: LogView, known = new Map<LogId,
   return held;
 }
 
-/** It stops at the first fork that matches, because a log may have very many. */
+/** Whether any fork of a log matches. It stops at the first, because a log may have very many. */
 export function hasFork(log: LogId, view: LogView, matches: (fork: LogId) => boolean): boolean {
   for (const fork of view.forksOf(log)) if (matches(fork)) return true;
   return false;

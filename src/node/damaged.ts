@@ -50,7 +50,10 @@ export class DamagedNode {
       if (id !== boot.identity.id) this.#host.forward(id, { kind: "read-index" }, WAKE_MS, () => {});
   }
 
-  /** No salvage reads a split's unfinished copy. If that split is cancelled, nobody would ever delete it. */
+  /**
+   * Deletes the unfinished copy of a split. No salvage reads it, and if the split were cancelled, nobody else
+   * would delete it.
+   */
   #deleteCopy({ identity, damage = "" }: BootState): void {
     const { storage } = this.#host;
     const isDone = storage.transaction(() => {

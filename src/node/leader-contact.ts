@@ -6,7 +6,10 @@ import type { NodeDeps } from "./host.ts";
 
 type Deps = Pick<NodeDeps, "raft" | "options" | "now">;
 
-/** An ordinary election is over sooner than this many election timeouts, so it moves no reader. */
+/**
+ * A member counts as cut off after this many election timeouts. An ordinary election ends sooner, so it makes
+ * no reader change nodes.
+ */
 const CUT_OFF_TIMEOUTS = 2.5;
 
 /** All times in this class are on Raft's clock (`NodeDeps.now`). */

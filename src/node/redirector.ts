@@ -12,7 +12,7 @@ import type { Host } from "./host.ts";
 export const isRedirector = ({ id, configuration }: Identity): boolean =>
   id < configuration.nextId && !isMember(configuration, id);
 
-/** A removed node takes no part in consensus. It only tells other removed nodes to stop. */
+/** Marks a node's stored state as removed, so that the node takes no part in consensus. */
 export const bootStateAsRemoved = (boot: BootState): BootState => ({
   ...boot,
   hardState: { ...boot.hardState, isRemoved: true },

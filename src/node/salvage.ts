@@ -20,7 +20,7 @@ const failure = (reason: Failure["reason"]): Failure => ({ kind: "failure", reas
 
 export const isSalvage = (request: Request): request is SalvageRequest => request.kind.startsWith("salvage");
 
-/** The node must have started. */
+/** Answers a request of a salvage straight from storage, without consensus. The node must have started. */
 export function salvage(host: Host, request: SalvageRequest, answer: (answer: Answer) => void): void {
   if (request.kind === "salvage-block") {
     salvageBlock(host, request, answer);

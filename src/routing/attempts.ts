@@ -61,7 +61,7 @@ export function failureProblem(
   return withAccountLimit(new ProblemError(problem, text + advice, options), limit);
 }
 
-/** It names no log, because that may belong to another tenant. */
+/** Advice for a full shard. It names no log, because the log may belong to another tenant. */
 function howToMakeRoom(holder: SpaceHolder | undefined): string {
   if (holder === undefined) return "Trim or delete logs.";
   const day = "until" in holder ? new Date(holder.until).toISOString().slice(0, 10) : "";

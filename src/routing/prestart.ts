@@ -11,8 +11,9 @@ import type { NodeAddress } from "../protocol/transport/requests.ts";
 import type { NodeRpcs } from "./node-rpcs.ts";
 
 /**
- * Must precede each request that needs a majority. `first` returns the node that the request itself starts.
- * If it calls a `handler`, the leader's runner is started too.
+ * Starts the objects of a quiet shard in parallel. Call it before each request that needs a majority. `first`
+ * returns the node that the request itself starts. If it calls a `handler`, the leader's runner is started
+ * too.
  */
 export function prestart(rpcs: NodeRpcs, first: () => NodeAddress | undefined, handler?: string): void {
   const { state, scope, shard } = rpcs;

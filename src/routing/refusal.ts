@@ -8,7 +8,7 @@ import { isMissingLogPage } from "../protocol/transport/answers.ts";
 import type { PageResult, PageStart } from "../protocol/transport/requests.ts";
 import type { NodeId } from "../raft/types.ts";
 
-/** The problem is named after the refusal's reason, except that `batch-too-large` becomes `too-large`. */
+/** Turns a log's refusal into the problem of the same name. Only `batch-too-large` becomes `too-large`. */
 export function refusalProblem(refusal: Refusal, log: string): ProblemError {
   const { reason } = refusal;
   const detail = (details[reason] as Detail<Refusal>)(refusal, log);

@@ -34,7 +34,10 @@ const probed = isolateLocal(() => new Set<string>());
 
 let trustsExports = true;
 
-/** Vitest exports a stand-in for each class in the configuration, even if the Worker's code lacks it. */
+/**
+ * Makes `checkSetup` ignore the Worker's exports. Vitest exports a stand-in for each class in the
+ * configuration, even if the Worker's code lacks it.
+ */
 export function distrustExports(): void {
   trustsExports = false;
 }

@@ -102,7 +102,10 @@ export async function askAnyNode<R extends QueryRequest | { readonly kind: "lead
   }
 }
 
-/** The preferred node comes first, then the nearest. Sick and silent nodes come last. */
+/**
+ * The order in which a read tries the nodes. The preferred node comes first, then the nearest. Sick and
+ * silent nodes come last.
+ */
 export function readOrder(rpcs: NodeRpcs): readonly NodeAddress[] {
   const rank = ({ id }: NodeAddress): number => (id === rpcs.scope.preferred ? 0 : 1);
   return rpcs.state.silent.last(rpcs.nearestFirst().toSorted((a, b) => rank(a) - rank(b)));

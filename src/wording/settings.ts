@@ -132,7 +132,10 @@ export const tenantColumns: readonly (readonly [title: string, text: (tenant: Te
   ["Throttled", ({ activity }) => (activity === null ? "" : number(activity.waiting))],
 ];
 
-/** A user may have chosen their subject. It is quoted, so that it can't pass for another row or name. */
+/**
+ * The users of these tenants who were refused lately. A user may have chosen their subject. It is quoted, so
+ * that it can't pass for another row or name.
+ */
 export const refusedUsersOf = (tenants: readonly Tenant[]) =>
   tenants.flatMap((tenant) =>
     tenant.refusedSubjects.map(({ subject, refusals, lastRefusedAt }) => ({

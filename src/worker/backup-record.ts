@@ -31,7 +31,9 @@ const REWRITE_MS = 1_100;
 const ERROR_LENGTH_MAX = 300;
 const KILLED = "it never ended, and may have run out of time or memory";
 
-/** It is outside of the cluster's folder, so that the last object there is always the newest backup. */
+/**
+ * The record lies outside the cluster's folder, so that the last object there is always the newest backup.
+ */
 const recordKey = (cluster: string): string => `${cluster}.schedule.json`;
 
 async function readRecord(bucket: R2Bucket, cluster: string): Promise<BackupRecord | null> {

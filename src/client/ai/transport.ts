@@ -74,7 +74,10 @@ export function resumableTransport<Class extends new (options: never) => object>
 
 type Prepare = (request: { messages: readonly ChatMessage[] }) => MaybeLater<{ body?: object } | undefined>;
 
-/** Without the ids, a message that `prepare` leaves out would look like one that an edit has removed. */
+/**
+ * Adds the ids of all shown messages to the request's body. Otherwise a message that `prepare` leaves out
+ * would look like one that an edit has removed.
+ */
 function withShownIds(prepare: Prepare): Prepare {
   return async (request) => {
     const ids = request.messages.map(({ id }) => id);

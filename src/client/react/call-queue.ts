@@ -98,7 +98,10 @@ function endsDoubt(cause: unknown): boolean {
   return isRefusal(cause) && !isProblem(cause, ...passingRefusals);
 }
 
-/** A late copy may have another token, or find room. These would refuse the next call anyway. */
+/**
+ * Refusals that may be temporary: a delayed copy of the call could have another token, or find room. While
+ * they last, the next call would be refused too.
+ */
 const passingRefusals = [
   "unauthorized",
   "overtaken",

@@ -157,7 +157,10 @@ async function throughOutages(
 const mayComeBack = (log: Log, signal: AbortSignal): Promise<boolean> =>
   log.page({ from: "tail", allowMissing: true, signal }).then(() => true, isOutage);
 
-/** This includes `misconfigured`, which ends when a bad build is rolled back. */
+/**
+ * Whether an error may pass by itself. This includes `misconfigured`, which ends when a bad build is rolled
+ * back.
+ */
 export function isOutage(error: unknown): error is TimberlineError {
   if (!(error instanceof TimberlineError)) return false;
   const { kind, status } = error.problem;

@@ -37,7 +37,10 @@ interface Caller {
   readonly isUser: boolean;
 }
 
-/** `named` is the caller that the request asks for. Throws the problem `forbidden`. */
+/**
+ * Decides in whose name a call is made. `named` is the caller that the request asks for. Throws the problem
+ * `forbidden`.
+ */
 export function callerOf(grant: Grant, log: string, named: string | undefined): Caller {
   const isUser = !(mayInspectHandlers(grant) && allows(grant, "append", log));
   // Such an administrator could also restore a backup with any caller in it.

@@ -49,6 +49,6 @@ export const emittedOutput = z
   })
   .meta(z.openApiName("PendingOutput"));
 
-/** The records are never parsed, so that their JSON keeps its bytes. */
+/** Formats emitted records for the API. The records are never parsed, so that their JSON keeps its bytes. */
 export const outputJson = ({ log, records }: Output): string =>
   `{"log":${JSON.stringify(log)},"records":${batchJson(records)}}`;

@@ -217,12 +217,12 @@ function parse<Schema extends z.ZodType>(schema: Schema, value: Uint8Array): z.o
   return parsed.data;
 }
 
-/** See `LayerRestore`. The value is an encoded `HandlerStep`. */
+/** Validates an encoded `HandlerStep` in the body of a restore: see `LayerRestore`. */
 export function checkStep(value: Uint8Array): void {
   parse(stepInput, value);
 }
 
-/** See `LayerRestore`. The value has a handler's control, which goes to every shard. */
+/** Restores a handler's encoded `HandlerControl` in every shard: see `LayerRestore`. */
 export function restoreShared(ctx: RequestContext, value: Uint8Array): Promise<void> {
   const given = parse(controlInput, value);
   return restoreControl(ctx, given.handler, given.control);

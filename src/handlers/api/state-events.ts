@@ -18,7 +18,10 @@ interface FollowedState extends Omit<RelayedRequest, "expiresAt"> {
   readonly handler: string;
 }
 
-/** `first` is the body of a plain read. Throws the problems of `openNearestSocket`. */
+/**
+ * Streams a state's changes as server-sent events. `first` is the body of a plain read. Throws the problems
+ * of `openNearestSocket`.
+ */
 export async function followState(
   followed: FollowedState,
   first: { readonly index: number; readonly ttl_s?: number },

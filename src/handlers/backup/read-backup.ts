@@ -26,7 +26,7 @@ interface ShardControls {
   readonly controls: Controls;
 }
 
-/** See `readBackupContents`. Throws `BackupError`. */
+/** Like `readBackupContents`, and also decodes the handlers' keys. Throws `BackupError`. */
 export async function readBackup(sections: AsyncIterable<Section>): Promise<Backup> {
   const shards: ShardControls[] = [];
   const contents = await readBackupContents(sections, (shard, slots) => {

@@ -43,8 +43,9 @@ type ContextStorage = Pick<SyncStorage, "run" | "getStore">;
 let storage: ContextStorage | undefined;
 
 /**
- * Use this around a job, and again around each call of the function. A new async context for each record
- * would slow a backlog down, so the inner use only has an effect without `AsyncLocalStorage`.
+ * Runs `work` in an async context that says which handler is running. Use this around a job, and again around
+ * each call of the function. A new async context for each record would slow a backlog down, so the inner use
+ * only has an effect without `AsyncLocalStorage`.
  */
 export function runAsHandler(running: RunningHandler, work: () => unknown): unknown {
   storage ??= newStorage();

@@ -14,7 +14,10 @@ import * as codecs from "../rules/codecs.ts";
 import { keyKindNamed, keyTable } from "../rules/key-table.ts";
 import { kindOfKey, logOfKey, parseLogKey, pendingOutputsIn } from "../rules/keys.ts";
 
-/** The two indexes follow from the other keys, and change with them. So they need no row in the table. */
+/**
+ * The handlers' keys that lie directly in the ordered map. The two indexes follow from the other keys, and
+ * change with them. So they need no row in the table.
+ */
 export const mapKeys = {
   /** Where each handler is in a log. They lie beside its tail, so that an append changes the same page. */
   cursors: (log: LogId) => new KeyFamily(layerPrefixOf(log), escapedText, keyTable.cursor.codec),

@@ -68,7 +68,10 @@ export function whyNotAdmitted(
   return `${cause} ${remedy}${from ? "" : repeats}`;
 }
 
-/** Code that was rolled back to before `state` would move past records without applying them. */
+/**
+ * Says why code without `state` must not run a handler that has states, or returns null. Code that was rolled
+ * back to before `state` would move past records without applying them.
+ */
 export function whyStateless(
   { name, hasState }: Declaration,
   control: HandlerControl | undefined,

@@ -30,7 +30,7 @@ export interface StoredState {
 export const stateBytes = (state: StoredState | null): number =>
   state?.fields.reduce((sum, field) => sum + field.length, state.json.length) ?? 0;
 
-/** A log has none until the handler has applied a record. */
+/** A handler's state in one log. It is first stored when the handler has applied a record. */
 export interface AppState {
   readonly state: StoredState;
   /** How often the state has changed. */
@@ -53,8 +53,8 @@ export function calleeOf(batch: Uint8Array): string | undefined {
 export const isCallTo = (handler: string, batch: Uint8Array): boolean => calleeOf(batch) === handler;
 
 /**
- * A failure stays as long as its record does. Its caller was told that the command had no effect, so a
- * replay must skip it even a year later.
+ * Whether a call's result is still needed. A failure stays as long as its record does. Its caller was told
+ * that the command had no effect, so a replay must skip it even a year later.
  */
 export const mustKeepResult = (result: CallResult, earliest: number, now: number): boolean =>
   now < result.at + RESULT_MEMORY_MS || ("error" in result && result.seq >= earliest);

@@ -202,7 +202,10 @@ const logCursorFields = {
   stateStart: nullable(toNatural),
 };
 
-/** Each log has one for each handler, so it is a list of about ten bytes, without the names of its fields. */
+/**
+ * The codec of a stored cursor. Each log has one cursor for each handler, so it must be small: about ten
+ * bytes, without the names of its fields.
+ */
 export const logCursor = tuple<LogCursor>(logCursorFields);
 
 /** A cursor in a step of a restore. */

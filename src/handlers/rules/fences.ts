@@ -11,7 +11,10 @@ import { handlerKeys } from "./keys.ts";
 
 const storedFences = (view: LogView): readonly ShardIndex[] => handlerKeys.fences().get(view)?.value ?? [];
 
-/** A shard that has split off since the erasure needs no fence, because it never had the erased outputs. */
+/**
+ * Whether an erasure has fenced off the outputs of this sender. A shard that has split off since the erasure
+ * needs no fence, because it never had the erased outputs.
+ */
 export const isFenced = (sender: ShardIndex, view: LogView): boolean =>
   storedFences(view).some(({ slot, index }) => slot === sender.slot && sender.index < index);
 

@@ -162,8 +162,8 @@ export interface NewTimer extends Pick<Timer, "name" | "repeat"> {
 export const TIME_SLICE_MS = 250;
 
 /**
- * Nor does it once its runs have copied this much state, which takes about 100 ms. The time slice alone would
- * not stop them, because a Worker's clock stands still while code computes.
+ * An invocation's time slice also ends once its runs have copied this much state, which takes about 100 ms.
+ * The time slice alone would not stop them, because a Worker's clock stands still while code computes.
  */
 export const SLICE_STATE_BYTES = 1_048_576;
 

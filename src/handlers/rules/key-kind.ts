@@ -9,7 +9,10 @@ import type { Codec } from "../../base/packed.ts";
 import type { Incarnation } from "../../log/view.ts";
 import type { Output } from "./state.ts";
 
-/** `Frame` is only for what makes up a control or a cursor: see `RestoreFrame`. */
+/**
+ * Describes one kind of key that handlers store. `Frame` is only for what makes up a control or a cursor: see
+ * `RestoreFrame`.
+ */
 export type KeyKind<Value, Frame extends RestoreFrame = never> = { readonly codec: Codec<Value> } & (
   | (Shared & Unrestored<Frame>)
   | ((EndsWithLog | OutlivesLog<Value>) & (Unrestored<Frame> | RestoreRules<Value>))

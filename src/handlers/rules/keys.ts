@@ -167,14 +167,14 @@ export interface LogKey {
 export const logKeyPrefixes = (handler: string): readonly string[] =>
   outlivingKinds.map((kind) => familyFor(kind, handler).prefix);
 
-/** Returns null for the other keys of `LAYER_LOG`. */
+/** Splits a key of `LAYER_LOG` that belongs to a log into its parts. Returns null for any other key. */
 export function parseLogKey(key: string): LogKey | null {
   const [first, handler = "", log = ""] = key.split(" ", 3);
   const kind = outlivingKinds.find((one) => one === first);
   return kind ? { kind, handler, log, id: key.slice(familyFor(kind, handler).prefix.length) } : null;
 }
 
-/** Empty for a key that belongs to no log. */
+/** The name of the log that a key of `LAYER_LOG` belongs to, or "" if there is none. */
 export const logOfKey = (key: string): string => parseLogKey(key)?.log ?? "";
 
 /** The outputs that wait in a key's value. */

@@ -90,7 +90,10 @@ export const timerOrigin = ({ output, id }: Timer): string => `~${sortableNumber
 /** The id in an origin from `timerOrigin`, or null for any other. */
 export const parseTimerOrigin = (origin: string): string | null => origin.split(".timer.")[1] ?? null;
 
-/** This letter has no output. A retry could only append it to a new log, whose state never set that timer. */
+/**
+ * The dead letter for a timer whose log has expired. It has no output. A retry could only append it to a new
+ * log, whose state never set that timer.
+ */
 export function expiredTimerLetter(timer: Timer, error: string, failedAt: number): Letter {
   const { log, output } = timer;
   return {

@@ -30,7 +30,10 @@ export interface LiveTimer {
   readonly lastTick: number | null;
 }
 
-/** The leader changes the other fields when the timer fires, which it may do while a job runs. */
+/**
+ * What a log stores about one named timer. The leader changes the other fields when the timer fires, which it
+ * may do while a job runs.
+ */
 export interface TimerName extends LiveTimer {
   /** The `id` of the waiting timer, if there is one. */
   readonly timerId: string | null;
@@ -44,9 +47,10 @@ export interface TimerNames {
 }
 
 /**
- * A generation is the record that set the timer. Unlike a counter, that needs nothing stored once a name is
- * gone. And a handler that is deleted and begins again gets and skips the same records as the first time.
- * The timestamp is included because a restore can free a position, while a dead letter keeps its old record.
+ * Tells timers with the same name apart, by the record that set each. Unlike a counter, that needs nothing
+ * stored once a name is gone. And a handler that is deleted and begins again gets and skips the same records
+ * as the first time. The timestamp is included because a restore can free a position, while a dead letter
+ * keeps its old record.
  */
 export const generationOf = ({ seq, timestamp }: { seq: number; timestamp: number }): string =>
   `${seq}-${timestamp}`;
@@ -69,7 +73,7 @@ export const addTimerTag = (id: string, { name, generation }: LiveTimer): string
 /** The part of an `outputId` from which handlers derive ids. A generation can differ after a restore. */
 export const stripTimerTag = (outputId: string): string => outputId.replace(/#.*/, "");
 
-/** Returns null for any other output. */
+/** Returns null unless the output comes from a named timer. */
 export function parseTimerTag(outputId = ""): TimerTag | null {
   const [id = "", name, generation, skipped] = outputId.split("#");
   if (name === undefined || generation === undefined) return null;

@@ -28,9 +28,9 @@ export function outboxProducer(handler: string, nonce: string, source: Incarnati
 }
 
 /**
- * `producer` stands for the handler and the source log. Each output is batch 0 of a new epoch, which avoids
- * keeping a counter for every target. Epochs are derived from the Raft index, which keeps growing across
- * elections and splits.
+ * Numbers outputs so that their targets can deduplicate them. `producer` stands for the handler and the
+ * source log. Each output is batch 0 of a new epoch, which avoids keeping a counter for every target. Epochs
+ * are derived from the Raft index, which keeps growing across elections and splits.
  */
 export function createOutbox(
   outputs: readonly Output[],
@@ -55,7 +55,10 @@ export function outputAppendCommand(
   });
 }
 
-/** An output that is `refused` becomes a dead letter. One that is `delayed` is sent again. */
+/**
+ * What became of an attempt to append an output. An output that is `refused` becomes a dead letter. One that
+ * is `delayed` is sent again.
+ */
 export type DeliveryOutcome =
   | { readonly kind: "stored" }
   | { readonly kind: "refused" | "delayed"; readonly why: string };

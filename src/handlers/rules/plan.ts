@@ -36,7 +36,7 @@ export const handlesLog = ({ pattern }: Pick<Declaration, "pattern">, log: strin
  */
 const DEPLOYMENT_MS = 60_000;
 
-/** See `HandlerControl.from`. */
+/** The timestamp from which a new handler gets records: see `HandlerControl.from`. */
 export const startTime = ({ from }: Declaration, createdAt: number): number =>
   from === "tail" ? createdAt : (from ?? 0);
 

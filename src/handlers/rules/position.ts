@@ -113,7 +113,10 @@ export const importError = (cursor: Cursor, source: HandlerSource): string =>
 const withStateStart = (cursor: Cursor): Cursor =>
   cursor.stateStart === null ? { ...cursor, stateStart: cursor.position } : cursor;
 
-/** A handler can gain state during a replay. That ends the replay, or only some old records would count. */
+/**
+ * Ends a replay, for a handler that has gained state in the middle of it. Otherwise the state would reflect
+ * only some of the old records.
+ */
 function withoutReplay(cursor: Cursor): Cursor {
   if (cursor.replay === null) return cursor;
   return { ...cursorAfterLogEnd(cursor), log: cursor.log, position: firstUnseenSeq(cursor) };

@@ -32,7 +32,7 @@ export interface HandlerStep {
 /** A key's value, as it was stored. The key follows from it. */
 export type StepValue = readonly [kind: RestoredKind, value: Uint8Array];
 
-/** Each value of a step may become an entry, and they all form one transaction. */
+/** The most values in one step of a restore. Each may become an entry, all in one transaction. */
 export const STEP_VALUES_MAX = 100;
 
 export const handlerStepCodec = objectCodec<HandlerStep>({
@@ -58,7 +58,10 @@ export function controlForRestorePhase(phase: "begin" | "end", control: HandlerC
   return { ...control, resumedAt: control.changedAt + 2, changedAt: control.changedAt + 2 };
 }
 
-/** Equal secrets mean that two controls have the same origin, so their stamps can be compared. */
+/**
+ * Whether two controls descend from the same one, as their secrets show. Only then can their stamps be
+ * compared.
+ */
 export const hasSameOrigin = (a: HandlerControl, b: HandlerControl): boolean =>
   String(a.secrets) === String(b.secrets);
 

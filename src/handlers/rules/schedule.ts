@@ -60,7 +60,10 @@ export function ticksAt(schedule: Schedule, scheduled: number, now: number): Tic
 
 const AHEAD_MS_MAX = 60_000;
 
-/** A log's timestamps never go back. So after a wrong clock, they can stay ahead of the time for long. */
+/**
+ * Whether a record's timestamp lies well in the future. Timestamps never go back, so after a leader's clock
+ * was wrong, a log's can stay ahead for a long time.
+ */
 export const isFarAhead = (timestamp: number, now: number): boolean => timestamp > now + AHEAD_MS_MAX;
 
 /**

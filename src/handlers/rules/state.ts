@@ -131,7 +131,10 @@ export interface Cursor extends LogCursor, Obligations {
   readonly log: number;
 }
 
-/** The records before `until` are being handled for the second time. Never with state. */
+/**
+ * A replay in progress: the records before `until` are being handled again. A handler with state never has
+ * one.
+ */
 export interface RunningReplay extends Pick<Replay, "at" | "emits"> {
   readonly until: number;
 }

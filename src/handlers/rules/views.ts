@@ -16,7 +16,10 @@ export const DISPUTE_MS = 60_000;
 /** A prime that keeps each step of the hash below 2^53. */
 const MODULUS = 2 ** 44 - 17;
 
-/** Only the application chooses the input, so a polynomial hash will do. SHA-256 would slow a cold start. */
+/**
+ * Hashes the options that decide what a reader sees of a handler's state. Only the application chooses the
+ * input, so a polynomial hash will do. SHA-256 would slow a cold start.
+ */
 export function viewHashOf({ name, pattern, version, stateShape, expose }: Declaration): number {
   const text = JSON.stringify([name, pattern, version, stateShape?.initial.fields, expose?.state]);
   let hash = 0;

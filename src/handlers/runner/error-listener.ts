@@ -28,7 +28,10 @@ export function onHandlerError(listener: (error: unknown, source: HandlerErrorSo
   current = listener;
 }
 
-/** Never rejects, because a broken error tracker must not change what happens to a record. */
+/**
+ * Calls the listener of `onHandlerError`. Never rejects, because a broken error tracker must not change what
+ * happens to a record.
+ */
 export async function notifyListener(error: unknown, source: HandlerErrorSource): Promise<void> {
   try {
     await current?.(error, source);

@@ -35,10 +35,13 @@ export class RetryAfterError extends Error {
   }
 }
 
-/** A state needs newer code. */
+/** Thrown when a stored state needs newer code than the runner has. */
 export class OldCodeError extends Error {}
 
-/** A record may need the code that is being deployed. That is not its fault, so it uses up no attempt. */
+/**
+ * Thrown when a record may need the code that is still being deployed. It uses up none of the record's
+ * attempts.
+ */
 export class RolloutError extends Error {}
 
 /**

@@ -36,7 +36,10 @@ export function recordKey({ log, secret }: Job, handler: string, record: Identit
   return bytesToHex(sign(secret, `${log} ${seq} ${timestamp}`));
 }
 
-/** An id shows only half of its key. So whoever learns it still can't derive the ids of the outputs. */
+/**
+ * A record's public id is only the first half of its secret key. So whoever learns it still can't derive the
+ * ids of the outputs.
+ */
 export const recordId = (key: string): string => key.slice(0, 32);
 
 /**

@@ -193,7 +193,10 @@ export class RunningJob {
     return !isLarge && !isAtLimit && usage.waits < host.pool.waitsMax && !slice.isOver;
   }
 
-  /** A batch has consecutive records. One whose caller waits is alone, so that the result is its own. */
+  /**
+   * Runs the function on the job's records, in batches of consecutive ones. A record whose caller waits gets
+   * a batch of its own, so that the result belongs to it.
+   */
   async #handleAll(): Promise<void> {
     const { name, form } = this.#handler;
     const omitted = new Set(this.#job.omitted);

@@ -43,7 +43,10 @@ function atVersion(stored: StoredState, initial: StoredState, migrations: Migrat
   );
 }
 
-/** The result's `fields` are those that the step names, even as `undefined`, and those deleted before it. */
+/**
+ * Migrates a state by one version. The result's `fields` are those that the step names, even as `undefined`,
+ * and those deleted before it.
+ */
 function afterStep(before: StoredState, migrations: Migrations): StoredState {
   const version = before.version + 1;
   const step = migrations[version];

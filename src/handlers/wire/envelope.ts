@@ -34,7 +34,10 @@ const answerKinds: { readonly [Kind in keyof AnswerBodies]: readonly AnswerBodie
   "set-state": ["state-set", "state-changed", "state-refused"],
 };
 
-/** During a deployment, a later version may send other kinds. */
+/**
+ * Whether this version knows the kind of a request. During a deployment, a later version may send other
+ * kinds.
+ */
 export const isRequestBody = (body: unknown): body is RequestBody =>
   Object.hasOwn(answerKinds, (body as RequestBody).kind);
 

@@ -5,7 +5,7 @@ import { allows, type Grant } from "../../protocol/auth/grant.ts";
 /** The top-level fields of a state that a reader gets. */
 export type VisibleFields = "all" | readonly string[];
 
-/** Such a token can list each handler's states, results, errors and dead letters. */
+/** Whether a token may list each handler's states, results, errors and dead letters. */
 export const mayInspectHandlers = (grant: Grant): boolean => allows(grant, "read", "");
 
 /** Returns null if the token may not read the state at all. `exposed` is the handler's `expose.state`. */

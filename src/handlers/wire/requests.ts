@@ -15,8 +15,9 @@ export interface HandlerRequest<O extends HandlerOperation = HandlerOperation> {
 }
 
 /**
- * `at` orders the changes to a handler, and is the same for all shards. It is the current time, raised if
- * necessary above every `changedAt` that `describe` just returned. A `log` of null means all logs.
+ * What an operator asks of a handler. `at` orders the changes to a handler, and is the same for all shards.
+ * It is the current time, raised if necessary above every `changedAt` that `describe` just returned. A `log`
+ * of null means all logs.
  */
 export type HandlerOperation =
   | { readonly kind: "describe" }

@@ -48,7 +48,7 @@ function* sweepChanges(
   else if (old !== null) yield schema.sweepTime(id).delete();
 }
 
-/** This spares most appends the read of their log's oldest batch. */
+/** A cheap check, which saves most appends from reading their log's oldest batch. */
 function mayChangeSweepTime(entry: LogEntry, { state }: Incarnation): boolean {
   if ("state" in entry || state.ttlS !== null) return true;
   if (entry.kind === "metadata") return false;

@@ -31,8 +31,8 @@ import { dueId, keyRanges, schema } from "./schema.ts";
 const GAPS_MAX = 256;
 
 /**
- * Adds to an entry what it frees. `latest` must have all entries before `id`, and no later one. A batch above
- * `redactedBytesMax` is not redacted now, but by `cleanup.ts`.
+ * Adds to an entry the changes that delete the data which it makes obsolete. `latest` must have all entries
+ * before `id`, and no later one. A batch above `redactedBytesMax` is not redacted now, but by `cleanup.ts`.
  */
 export function withDerivedChanges(
   entry: LogEntry,
@@ -125,7 +125,7 @@ function* keysIn(gap: RecordRange, { id, state }: Incarnation, view: LogView): G
   if (state.archived > state.start) yield schema.segments(id).afterUpTo(kept, end);
 }
 
-/** An entry has room for one batch of any size, or for several small ones. */
+/** The redactions that fit into one entry: that of one large batch, or those of several small ones. */
 function* firstRedactions(found: readonly LogGaps[], map: MapView, bytesMax: number): Generator<MapChange> {
   let bytes = 0;
   // A log that is being restored may yet get forks.

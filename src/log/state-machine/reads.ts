@@ -31,9 +31,9 @@ import { keyRanges, type NameUsage, schema } from "./schema.ts";
 import { type KeyFamily, prefixRange, rangeFrom, take } from "./typed-keys.ts";
 
 /**
- * It caches nothing, so it follows its map. `LogView` explains the lookups in one log, which come first.
- * Reads throw `StorageError` if they meet damage. Bytes in a result may share the memory of their whole map
- * page.
+ * Typed reads of a map. Nothing is cached, so they always see its current content. `LogView` explains the
+ * lookups in one log, which come first. Reads throw `StorageError` if they meet damage. Bytes in a result may
+ * share the memory of their whole map page.
  */
 export class MapReads implements LogView {
   readonly map: MapView;

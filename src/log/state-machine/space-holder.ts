@@ -14,7 +14,10 @@ export type SpaceHolder =
 /** A full shard refuses many requests, so the estimate reads only this many names, and as many producers. */
 const SAMPLE_MAX = 1_000;
 
-/** Null if records take the most of `usedBytes`. `tombstoneMs` is how long a deleted log's name stays. */
+/**
+ * Says what fills a shard, or returns null if records take most of `usedBytes`. `tombstoneMs` is how long a
+ * deleted log's name stays.
+ */
 export function spaceHolderOf(view: MapReads, usedBytes: number, tombstoneMs: number): SpaceHolder | null {
   const usages = view.usages({ prefix: "", after: null, limit: SAMPLE_MAX });
   const sum = (part: keyof NameUsage): number => usages.reduce((all, [, usage]) => all + usage[part], 0);

@@ -89,7 +89,7 @@ export class KeyFamily<Id, Value> {
     return [this.#id.read(key.slice(this.#prefix.length)), decodeWith(this.#codec, value)];
   }
 
-  /** It reads no further than its caller does. `range` must lie within this family. */
+  /** Yields the ids and values lazily. `range` must lie within this family. */
   *scan(map: MapView, range = this.all): Generator<readonly [Id, Value], undefined> {
     for (const [key, bytes] of map.scan(range.from, range.until))
       yield [this.#id.read(key.slice(this.#prefix.length)), decodeWith(this.#codec, bytes)];

@@ -60,7 +60,10 @@ export class Reclaimer implements BackgroundTask {
     this.#orphanScanAt = deps.now() + deps.host.random() * deps.options.archive.orphanScanMs;
   }
 
-  /** A deletion is not handled while a member is absent, and the shard may sleep before then. */
+  /**
+   * Saves the work that is left. A deletion waits while a member is absent, and the shard may fall asleep
+   * first.
+   */
   sleep(): Hints {
     this.afterCycle();
     return { reclaimer: [...new Set([...this.#cursors, ...this.#freed])].slice(0, HINTED_MAX) };

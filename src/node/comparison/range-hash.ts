@@ -24,7 +24,10 @@ export interface RangeHash {
 
 const encoder = new TextEncoder();
 
-/** It covers keys and values. Pages would not do, because each node cuts its own. Throws `StorageError`. */
+/**
+ * Hashes the keys and values of a range. Hashing pages would not work, because their boundaries differ
+ * between nodes. Throws `StorageError`.
+ */
 export function hashRange(map: MapView, { from, bytesMax }: Omit<ComparedRange, "index">): RangeHash {
   let keys = "";
   let hash = 0;

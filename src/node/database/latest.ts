@@ -51,8 +51,9 @@ const bytesOf = (value: Uint8Array | LazyBatch): Uint8Array =>
 const DECODED_MAX = 512;
 
 /**
- * It lasts for one term as leader. A leader never removes an entry from its log (paper figure 3), so nothing
- * has to be undone. An entry may stay on top after its commit, because it is harmless to apply it twice.
+ * An instance lasts for one term as leader. A leader never removes an entry from its log (paper figure 3), so
+ * nothing has to be undone. An entry may stay on top after its commit, because it is harmless to apply it
+ * twice.
  */
 export class LatestMap implements MapView {
   readonly #store: AppliedLog;

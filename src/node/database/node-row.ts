@@ -26,7 +26,7 @@ export const nodeRowCodec = tuple<NodeRow>({
 export const hasSchema = (sql: Sql): boolean =>
   queryFirstValue(sql, "SELECT 1 FROM sqlite_master WHERE name = 'schema_version' LIMIT 1") !== null;
 
-/** Needs a transaction. It also mends tables that have lost a row. */
+/** Creates the node's tables, or mends those that have lost a row. Call it in a transaction. */
 export function createSchema(sql: Sql): void {
   sql.exec("CREATE TABLE IF NOT EXISTS schema_version (version INTEGER)");
   sql.exec("CREATE TABLE IF NOT EXISTS node (one INTEGER PRIMARY KEY, data BLOB, damage TEXT, suspect TEXT)");
@@ -44,18 +44,21 @@ export function checkSchema(sql: Sql): void {
   throw new StorageError("other-format", formats);
 }
 
-/** `damage` is the text of `writeDamage`. Throws `StorageError`. */
+/** Reads the node's row, with the reason that `writeDamage` has stored, if any. Throws `StorageError`. */
 export function readNodeRow(sql: Sql): NodeRow & { readonly damage: string | null } {
   const [row] = sql.exec<{ data: ArrayBuffer; damage: string | null }>("SELECT * FROM node").toArray();
   return { ...readChecked(nodeRowCodec, row?.data, "the node's identity"), damage: row?.damage ?? null };
 }
 
-/** Also removes the mark of damage. */
+/** Replaces the node's row, which also clears what `writeDamage` has stored. */
 export function writeNodeRow(sql: Sql, row: NodeRow): void {
   sql.exec("REPLACE INTO node VALUES (1, ?, NULL, NULL)", encodeWithChecksum(nodeRowCodec, row));
 }
 
-/** The first mark stays. Otherwise a misreading, and its rollback, could clear a mark that was final. */
+/**
+ * Marks the node as damaged, unless it already is. Suppose that a bad build misreads a row of a node that is
+ * really damaged. If that replaced the first mark, a rollback would find the row intact and clear it.
+ */
 export function writeDamage(sql: Sql, reason: string, suspect: SuspectRow | null): void {
   const update = "UPDATE node SET damage = ?, suspect = ? WHERE damage IS NULL";
   sql.exec(update, reason, suspect && JSON.stringify(suspect));

@@ -49,7 +49,10 @@ const noRaft: StoredRaft = {
   incomingSnapshot: null,
 };
 
-/** SQLite can't delete rows from a corrupt table. The host must delete the file, and then call `redo`. */
+/**
+ * Thrown when SQLite can't delete rows from a corrupt table. The host must delete the file, and then call
+ * `redo`.
+ */
 export class UndeletableRows extends Error {
   readonly redo: () => void;
 

@@ -5,7 +5,7 @@ import type { Index } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import type { LeaderTerm, TermIndexes } from "./layer.ts";
 
-/** Its `propose` goes straight to Raft. */
+/** What a `LeaderTerm` is built from. Here, `propose` goes straight to Raft. */
 export type TermDeps = NodeDeps &
   Pick<LeaderTerm, "replica" | "sharedCycles" | "storageLimit" | "quotas" | "limiter">;
 

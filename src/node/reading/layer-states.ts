@@ -6,7 +6,10 @@ import type { LogId } from "../../log/types.ts";
 import type { Grant } from "../../protocol/auth/grant.ts";
 import type { Viewer } from "../../protocol/sessions/protocol.ts";
 
-/** `logs` has whole committed transactions only. No method may write, or run the application's code. */
+/**
+ * Reads handlers' states for live readers, at any member. `logs` has whole committed transactions only. No
+ * method may write, or run the application's code.
+ */
 export interface LayerStates {
   /** Whether this node's code has such a state, and lets the grant follow it. */
   allows(grant: Grant, handler: string, name: string): boolean;

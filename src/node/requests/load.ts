@@ -116,7 +116,10 @@ export class Load {
   }
 }
 
-/** A stuck handler must leave room for the tenant's other handlers, and a stuck log for the other logs. */
+/**
+ * Says whose permits a call takes, and for how many bytes. A stuck handler must leave room for the tenant's
+ * other handlers, and a stuck log for the other logs.
+ */
 function callIn(request: Request): { readonly holder: PermitHolder; readonly bytes: number } | null {
   if (request.kind !== "command" || request.call === undefined) return null;
   const { tenant = "", subject, call, command } = request;

@@ -54,8 +54,9 @@ export function mustShed(deps: Deps, request: Request): boolean {
 }
 
 /**
- * Only writes and linearizable reads are shed. Local reads must go on when the delay comes from a lost
- * majority. And a split, which relieves the shard, needs its pulls.
+ * Whether an overloaded leader may refuse this request. Only writes and linearizable reads are shed. Local
+ * reads must go on when the delay comes from a lost majority. And a split, which relieves the shard, needs
+ * its pulls.
  */
 export function isSheddable(request: Request): boolean {
   if (request.kind === "query")

@@ -11,7 +11,10 @@ import type { BackgroundTask } from "../tasks/task.ts";
 
 type Deps = Pick<NodeDeps, "raft" | "options">;
 
-/** With fewer requests than this, a delay is not their fault, and shedding would not shorten it. */
+/**
+ * The smallest backlog at which requests are shed. With fewer, a delay has another cause, and shedding would
+ * not shorten it.
+ */
 export const BACKLOG_MIN = 32;
 
 /** Requests that arrive further apart than this leave even a slow node time to spare. */

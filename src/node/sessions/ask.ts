@@ -31,7 +31,7 @@ export interface AskableNode {
   readonly leaderWaits: LeaderWaits;
 }
 
-/** The first of `slots` stays with the node's shard through every split. */
+/** A node with its shard's slots. The first slot stays with the shard through every split. */
 export interface ShardNode extends AskableNode {
   readonly slots: Slots;
 }

@@ -242,7 +242,10 @@ export class BootstrappingNode {
     return true;
   }
 
-  /** The keys have the old shard's format. After a rollback, an older version must refuse this shard too. */
+  /**
+   * The new shard's first entry, which records the format of the keys that it has copied. After a rollback, a
+   * version that can't read the old shard must refuse this one too.
+   */
   #firstEntry(index: Index, term: Term, format: number): Entry {
     const { configuration } = this.#identity;
     if (format === configuration.format) return noop(index, term);

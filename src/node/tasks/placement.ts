@@ -21,7 +21,9 @@ import { WriterLocality } from "./writers.ts";
  */
 const LAG_MAX = 64;
 
-/** A failed handover has paused writes for an election timeout. The next one waits for this many. */
+/**
+ * How many election timeouts to wait after a failed handover, because each one pauses writes for a timeout.
+ */
 const RETRY_TIMEOUTS = 3;
 
 type Deps = Pick<NodeDeps, "raft" | "options" | "now"> & {

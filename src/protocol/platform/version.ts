@@ -8,7 +8,10 @@ export function codeVersionOf(env: object): number {
   return metadata === undefined ? 0 : Date.parse(metadata.timestamp) || 0;
 }
 
-/** A service binding seems to have every property, so their types must be checked too. */
+/**
+ * Whether a binding is Cloudflare's version metadata. A service binding seems to have every property, so
+ * their types must be checked too.
+ */
 export function isVersionMetadata(
   binding: Partial<WorkerVersionMetadata> | null,
 ): binding is WorkerVersionMetadata {

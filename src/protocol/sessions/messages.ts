@@ -159,7 +159,10 @@ export const stateEvent = (json: string): Uint8Array =>
 const sharedStateEvent = memoize(({ members }: StateUpdate) => stateEvent(`{${members}}`));
 const sharedStateBytes = memoize(({ members }: StateUpdate) => utf8.encode(members).length);
 
-/** A signal is a text message even on the socket of an event stream, which ends at any such message. */
+/**
+ * Encodes a state, or the signal that it has changed, for a reader's socket. A signal is a text message even
+ * on the socket of an event stream, which ends at any such message.
+ */
 export function stateOutput(socket: SocketKind, reader: number, update: StateUpdate): ReaderOutput {
   if (socket === "events" && update.kind === "state") {
     const message = sharedStateEvent(update);

@@ -115,7 +115,7 @@ export const ONLY_READER = 0;
 export const chargedTenantOf = ({ kind, tenant = "" }: SocketContext): string =>
   kind === "watch" ? "" : tenant;
 
-/** The user who is charged for them too, if the socket has one. */
+/** The user who is charged for a socket's unread bytes, besides the tenant, if there is one. */
 export const chargedUserOf = (context: SocketContext): string | undefined =>
   context.kind === "watch" || context.subject === undefined ? undefined : keyOfSender(context);
 

@@ -55,7 +55,7 @@ export interface ArchivedResult {
   readonly next: Seq;
 }
 
-/** Each goes to one particular node, which answers straight from its storage. */
+/** The requests of a salvage. Each goes to one particular node, which answers straight from its storage. */
 export type SalvageRequest =
   | { readonly kind: "salvage-summary" }
   | ({ readonly kind: "salvage" } & PartRange)

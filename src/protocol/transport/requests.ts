@@ -598,7 +598,10 @@ export interface ExportResult {
   readonly batches: readonly ExportedBatch[];
 }
 
-/** The first batch of an answer may begin before `from`, and the last may end after `next`. */
+/**
+ * A batch in the answer to an `ExportQuery`. The first batch of an answer may begin before `from`, and the
+ * last may end after `next`.
+ */
 export interface ExportedBatch extends StoredBatch {
   /** Null if the batch had no producer, or was inherited from a fork's source. */
   readonly producer: ProducerTuple | null;

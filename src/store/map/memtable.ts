@@ -33,7 +33,7 @@ const sizeOf = (key: string, value: Sized | null): number =>
 /** V8 keeps a shorter array without a buffer, until somebody asks for one. */
 const INLINE_BYTES_MAX = 64;
 
-/** A value can be a small part of a large message, which must not stay in memory with it. */
+/** Copies a value out of a larger message, which it would otherwise keep in memory. */
 const inOwnBuffer = (value: Uint8Array): Uint8Array =>
   value.length > INLINE_BYTES_MAX && value.length === value.buffer.byteLength ? value : new Uint8Array(value);
 

@@ -3,7 +3,7 @@ import type { ClusterVerdict } from "../../client/verdict.ts";
 /** What a check finds. Unless it says otherwise, that is a warning about no node, which needs no operator. */
 export type VerdictDraft = Pick<ClusterVerdict, "kind" | "text" | "advice"> & Partial<ClusterVerdict>;
 
-/** A shard that takes no appends, and has no way around that. */
+/** The fields of a verdict on a shard that takes no appends, and can't recover by itself. */
 export const outageFields = { level: "down", mustAct: true } as const;
 
 export const SEE_LOG = "Check the Worker's log in the Cloudflare dashboard.";

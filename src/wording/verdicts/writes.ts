@@ -86,7 +86,9 @@ export function* writeVerdicts(shard: ShardSummary, wording: ShardWording): Gene
   }
 }
 
-/** The time is that of all nodes together, because leadership may have moved in between. */
+/**
+ * How long writes have been refused for a reason. It adds up all nodes, because leadership may have moved.
+ */
 function refusalsFor(members: readonly ClusterMember[], reason: string) {
   const runs = members
     .flatMap(({ refusedWrites = [] }) => refusedWrites)

@@ -137,9 +137,9 @@ function tooLarge(bytesMax: number): ProblemError {
 }
 
 /**
- * This must not be `invalid-body`, which tells a client that no attempt can have succeeded. Suppose that the
- * first attempt was stored but its response was lost, and the retry is cut off. The client would wrongly
- * report that nothing was written.
+ * The problem for a truncated body. It must not be `invalid-body`, which tells a client that no attempt can
+ * have succeeded. Suppose that the first attempt was stored but its response was lost, and the retry is cut
+ * off. The client would wrongly report that nothing was written.
  */
 function cutOff(cause?: unknown): ProblemError {
   return new ProblemError("invalid-request", "The body was cut off.", {

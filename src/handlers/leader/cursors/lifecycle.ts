@@ -50,7 +50,10 @@ function ruleFor(entry: LogEntry, before: Incarnation): Rule | null {
     skipTrimmed(cursors, source, earliest) ?? keepPosition(cursors, source, earliest);
 }
 
-/** Only a forced trim passes a handler with state (`retention.ts`). So its operator has accepted the gap. */
+/**
+ * Moves the cursor of a handler with state past trimmed records. Only a forced trim removes records that it
+ * has not handled (`retention.ts`), so an operator has accepted the gap.
+ */
 function skipTrimmed(cursors: Cursors, source: HandlerSource, earliest: number): ReturnType<Rule> {
   const { store, handler } = cursors;
   const { control, incarnation } = source;

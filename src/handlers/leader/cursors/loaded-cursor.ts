@@ -10,8 +10,9 @@ export function cursorOutputBytes({ outbox }: Cursor): number {
 }
 
 /**
- * A large cursor is stored at each change, and leaves memory while it waits. Suppose that
- * 100 outboxes of 500 kB fail together. Stored later, their one transaction would not fit into a message.
+ * Whether a cursor has so many outputs that it is stored at each change, and leaves memory while it waits.
+ * Suppose that 100 outboxes of 500 kB fail together. Stored later, their one transaction would not fit into a
+ * message.
  */
 export const isLargeCursor = (cursor: Cursor): boolean => cursorOutputBytes(cursor) > 4_096;
 

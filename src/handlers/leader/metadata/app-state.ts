@@ -28,7 +28,10 @@ export const readAppState = ({ store, handler }: Cursors, log: string): AppState
 export const readResult = ({ store, handler }: Cursors, log: string, seq: number): CallResult | null =>
   store.get(sourceKeys.result(handler, log, seq));
 
-/** A replay must not run these records, because their callers were told that the handler had given up. */
+/**
+ * The positions of the failed calls in a range. A replay must not run these records, because their callers
+ * were told that the handler had given up.
+ */
 export function failedCallsIn(
   { store, handler }: Cursors,
   log: string,

@@ -24,7 +24,7 @@ function logKeys({ store, handler }: Cursors, after: string | null): readonly st
   return prefixes.flatMap((prefix) => store.keys(prefix, PAGE_MAX, after)).slice(0, PAGE_MAX);
 }
 
-/** The positions of these passes are in memory. A new leader starts them again. */
+/** Keeps its progress only in memory, so a new leader starts each pass again. */
 export class Cleanup {
   readonly #store: HandlerStore;
   #moved: { readonly pass: string; readonly after: string | null } | null = null;

@@ -42,7 +42,7 @@ const removers: Readonly<Record<OutlivingKind, (cursors: Cursors, key: LogKey) =
   letter: (cursors, { id }) => changeDeadLetters(cursors, [[id, null]]),
 };
 
-/** The key and the value must be of this kind. */
+/** A handler's key from a backup. `key` and `value` must both belong to `kind`. */
 export interface RestoredKey {
   readonly kind: RestoredKind;
   readonly key: MetadataKey<object>;

@@ -26,7 +26,10 @@ type Fired = { readonly verdict: DeliveryOutcome } & Partial<Pick<TimerName, "ti
 
 const DROPPED: DeliveryOutcome = { kind: "stored" };
 
-/** Must be called in a transaction, which then removes the timer. If that is delayed, nothing is written. */
+/**
+ * Appends a named timer's record to its log. Call it in a transaction that then removes the timer. If the
+ * append has to wait, nothing is written.
+ */
 export function fireNamedTimer(store: HandlerStore, timer: Timer): DeliveryOutcome {
   const { handler, log, repeat } = timer;
   const source = store.source(handler, log);

@@ -38,7 +38,10 @@ export function appendInThisShard(
 const IN_FLIGHT_MAX = 32;
 const IN_FLIGHT_BYTES_MAX = 1_048_576;
 
-/** A range is as large as the smallest shard. So a shard that hangs holds up no outputs to others. */
+/**
+ * The number of the slot range that a log is in. No range spans two shards, so a shard that hangs holds up no
+ * outputs to others.
+ */
 export const slotRangeOf = (log: string): number => Math.floor((slotOf(log) * SHARDS_MAX) / SLOTS);
 
 /** See `TermContext`. */

@@ -38,7 +38,10 @@ export function raiseFences(store: HandlerStore, fences: readonly ShardIndex[]):
   return store.put(handlerKeys.fences(), mergeFences(fences, store.deps.logs));
 }
 
-/** Returns null if the leader did not accept all entries. */
+/**
+ * One step of an erasure: removes the handlers' copies of the erased records. Returns null if the leader did
+ * not accept all entries.
+ */
 export function removeCopies({ store, hold }: TermContext, request: EraseRequest): RemovedCopies | null {
   // Suppose that a backup has read a log just before its deletion, and reads this shard next. It must find
   // the outputs to that log here, or a restore would bring the log back without them.

@@ -93,8 +93,8 @@ export function commitFinishedSteps(
 }
 
 /**
- * A job's timers and dead letters. Each is an entry, which takes time on every node. One or two don't count,
- * so that an ordinary job commits ahead of another log's burst.
+ * Counts a job's timers and dead letters. Each is an entry, which takes time on every node. One or two don't
+ * count, so that an ordinary job commits ahead of another log's burst.
  */
 export function countBulkKeys({ timers, letters }: JobEffects): number {
   const keys = timers.length + letters.length;

@@ -16,8 +16,9 @@ export function mayRetryEarly(turn: TurnContext, source: HandlerSource): boolean
 }
 
 /**
- * Only a job can tell, so this needs a new record. Each failure is followed by another turn. If a thousand
- * such logs queue for theirs, the time alone would let them retry without end.
+ * Whether a log that waits for newer code should try again. Only running a job shows whether that code has
+ * arrived, and we require a new record first. Elapsed time is not enough: each failure queues another turn,
+ * so a thousand such logs would keep each other retrying without end.
  */
 function mayHaveNewCode({ item, deps }: TurnContext, { incarnation }: HandlerSource): boolean {
   const { retry } = item.cursor;

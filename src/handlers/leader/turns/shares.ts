@@ -7,7 +7,7 @@ import { checkedSubtract } from "../../../base/soft-invariant.ts";
 import { BATCH_BYTES_MAX } from "../../../log/limits.ts";
 import { STATE_BYTES_MAX } from "../../rules/app-state.ts";
 
-/** Whom a job counts for. */
+/** Says whose quota a job is charged to. */
 export interface JobClaim {
   readonly handler: string;
   readonly tenant: string;

@@ -53,8 +53,9 @@ const UNSAVED_SHARE = 0.1;
 const HUNG_MS = 3_000;
 
 /**
- * Whom a log's next job counts for. The log alone would not tell whether it may hang, because a tenant can
- * bring ever new logs. Nor would the tenant, which may have a healthy log beside the one that hangs.
+ * Says whose quota a log's next job is charged to. The log alone would not tell whether it may hang, because
+ * a tenant can bring ever new logs. Nor would the tenant, which may have a healthy log beside the one that
+ * hangs.
  */
 export function jobClaimOf(
   { pool, hungTenants }: HandlerParts,

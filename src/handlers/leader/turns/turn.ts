@@ -60,7 +60,7 @@ const FULL = "The storage is full, so the handler's result can't be stored.";
 
 const later = ({ deps }: TurnContext, ms = UNAVAILABLE_MS): Delay => ({ until: deps.host.now() + ms, ms });
 
-/** `source` is null if a split has moved the log. */
+/** Does a handler's next work in one log. `source` is null if a split has moved the log. */
 export function* takeTurn(turn: TurnContext, source: HandlerSource | null): Coroutine<TurnEnd> {
   const { item, deps } = turn;
   item.readAt = deps.indexes.applied;

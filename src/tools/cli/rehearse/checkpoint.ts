@@ -15,8 +15,8 @@ const WRITERS = 8;
 export const CHECKPOINT_APPENDS = Math.ceil((1.25 * replayMax.bytes) / RECORD_BYTES);
 
 /**
- * No client can see when a checkpoint runs. But appends are in flight all the time, so the slowest one bounds
- * its pause, and the median is the time without one.
+ * Measures how long a checkpoint delays appends. No client can see when a checkpoint runs. But appends are in
+ * flight all the time, so the slowest one bounds its pause, and the median is the time without one.
  */
 export async function measureCheckpointPause({ client, signal }: Trial): Promise<readonly Finding[]> {
   const logs = Array.from({ length: WRITERS }, (_, at) => client.log(`checkpoint-${at}`));

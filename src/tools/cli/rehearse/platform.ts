@@ -19,7 +19,10 @@ export function assumptionFinding(what: Assumption, observed: unknown): Finding 
   return { what, verdict: "differs", result: `${found}; in the strict runtime: ${assumed}` };
 }
 
-/** A location hint is only a hint. This shows where each region's hint has put its probe. */
+/**
+ * Reports where each region's probe really runs. A location hint is only a hint. This shows where each
+ * region's hint has put its probe.
+ */
 export async function checkDataCentres(trial: Trial): Promise<readonly Finding[]> {
   const traces = new Map<string, string>();
   for (const region of new Set(trial.regions)) {

@@ -15,7 +15,10 @@ const FREE_PLAN_MS = 10;
 
 const inMs = (ms: number): string => `${ms.toFixed(1)} ms`;
 
-/** A paid account stops no such request, so the times say what the free plan would risk. */
+/**
+ * Compares the processor time of the Worker's requests with the free plan's limit. A paid account does not
+ * enforce that limit, so this only shows what the free plan would risk.
+ */
 export async function measureProcessorTime(
   deployment: Pick<Deployment, "processorUse">,
 ): Promise<readonly Finding[]> {

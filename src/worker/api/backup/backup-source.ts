@@ -61,7 +61,10 @@ export class BackupSource {
     return continues(part) || isCopyStart(from) ? part : ((await this.#fromOthers(query, part.node)) ?? part);
   }
 
-  /** Only the node of the last part has a pin. One answer by another node must not cost the whole scan. */
+  /**
+   * Asks the other members for a part. Only the node that served the last part has pinned its log, so the
+   * scan must not start over just because another node has answered once.
+   */
   async #fromOthers(query: BackupQuery, asked: NodeId): Promise<ServedPart | undefined> {
     const { api, scope, shard } = this.context();
     const request = toQueryRequest(query, notOlderThan(query.from.index));

@@ -195,7 +195,7 @@ const shardOutput = z
 
 type ShardOutput = z.infer<typeof shardOutput>;
 
-/** Without the fields of the layer. */
+/** The schema of a cluster's status, without the fields that the layer adds. */
 export const statusOutput = z.object({
   name: z.string().describe("The cluster's name: the variable `TIMBERLINE_CLUSTER` of its Worker."),
   verdicts: z.array(verdictOutput).describe("All that is wrong, the worst first. Empty if all is well."),

@@ -10,7 +10,10 @@ import { inEachShard, type RequestContext } from "../../../routing/context.ts";
 import { decodeListCursor, encodeListCursor } from "../../http/query-and-headers.ts";
 import { shardsKnown, statusOfCluster, withSlowNodeGrace } from "./cluster-status.ts";
 
-/** Each position applies from its slot up to the next one. Null means that those slots are done. */
+/**
+ * How far a request that takes many steps has come in each shard. Each position applies from its slot up to
+ * the next one. Null means that those slots are done.
+ */
 export type ShardPositions<Position> = readonly (readonly [slot: number, position: Position | null])[];
 
 /** The `cursor` in the body of such a request. */
@@ -32,7 +35,10 @@ export function positionsCursor<Position>(position: z.ZodType<Position>) {
     .describe("The `cursor` from the previous response.");
 }
 
-/** A shard that has split off since the last step continues where its parent was then. */
+/**
+ * Takes the next step in each shard that is not done. A shard that has split off since the last step
+ * continues where its parent was then.
+ */
 export async function stepInEachShard<Position, Result extends { readonly next: Position | null }>(
   ctx: RequestContext,
   positions: ShardPositions<Position>,

@@ -84,7 +84,10 @@ export const relayOptions = (relayed: RelayedRequest, state: Settings): EventOpt
   account: accounts.get(relayed.c.req.raw),
 });
 
-/** A lost reader is noticed only when something is sent to it. Until then it keeps renewing its log. */
+/**
+ * How long an event stream may stay silent. A lost reader is noticed only when something is sent to it. Until
+ * then it keeps renewing its log.
+ */
 const idleMsOf = ({ query }: Pick<RelayedRequest, "query">, state: Settings): number =>
   capLongPollMs(state, Math.max(IDLE_MS_MIN, query.wait || IDLE_MS));
 
