@@ -2,7 +2,7 @@
 // out where it is by probing all members at once: the first to answer is the nearest. A wrong guess, because
 // that member was down or busy, only costs time until the next one.
 
-import { type GeoLocation, isRegion, regionLocations } from "../protocol/platform/regions.ts";
+import { type GeoLocation, isRegion, locations } from "../protocol/platform/regions.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 
 /** Probes are billed, so they follow the appends and not the clock. */
@@ -23,7 +23,7 @@ export class NearestMember {
       void probe(node).then((isAlive) => {
         if (isFound || !isAlive || !isRegion(node.region)) return;
         isFound = true;
-        this.#location = regionLocations[node.region];
+        this.#location = locations[node.region];
       });
     return this.#location;
   }

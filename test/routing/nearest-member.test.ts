@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { adminGrant } from "../../src/protocol/auth/grant.ts";
-import { regionLocations } from "../../src/protocol/platform/regions.ts";
+import { locations } from "../../src/protocol/platform/regions.ts";
 import { NearestMember } from "../../src/routing/nearest-member.ts";
 import { Harness } from "../worker/api/harness.ts";
 
@@ -32,6 +32,6 @@ test("a wrong guess is corrected, with a probe of each member in 200 appends", a
   let probes = 0;
   const found = [];
   while (found.length < 400) found.push(await nearest.locate(members, async () => ++probes > 1));
-  expect([found[0], found[1], found[201]]).toEqual([null, regionLocations.weur, regionLocations.enam]);
+  expect([found[0], found[1], found[201]]).toEqual([null, locations.weur, locations.enam]);
   expect(probes).toBe(4);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
-import { regionLocations } from "../../src/protocol/platform/regions.ts";
+import { locations } from "../../src/protocol/platform/regions.ts";
 import { createApi } from "../../src/routing/context.ts";
 import { firstShard } from "../../src/routing/shard.ts";
 import { Harness } from "../worker/api/harness.ts";
@@ -36,7 +36,7 @@ const requests = {
 };
 
 test.each(Object.entries(requests))("%s waits for one start of 700 ms", async (_, { method, ...init }) => {
-  for (const cf of [regionLocations.wnam, regionLocations.weur])
+  for (const cf of [locations.wnam, locations.weur])
     for (const isNew of [false, true]) {
       const api = await evicted(700);
       const since = api.elapsedMs;

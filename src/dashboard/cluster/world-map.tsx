@@ -1,5 +1,5 @@
 import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
-import { regionLocations } from "../../protocol/platform/regions.ts";
+import { locations } from "../../protocol/platform/regions.ts";
 import { describeMemberState, roundTripText } from "./members.tsx";
 
 /**
@@ -63,7 +63,7 @@ const APART = 18;
 export function WorldMap({ status: { members, leader } }: { readonly status: ClusterStatus }) {
   const placed = members.map((member, at) => {
     const before = members.slice(0, at).filter(({ region }) => region === member.region).length;
-    const { longitude, latitude } = regionLocations[member.region as Region];
+    const { longitude, latitude } = locations[member.region as Region];
     // Extra nodes in `weur` shift west, because to the east they would overlap `eeur`.
     const aside = before * (member.region === "weur" ? -APART : APART);
     return { member, x: longitude - WEST + STEP + aside, y: NORTH - latitude + STEP };

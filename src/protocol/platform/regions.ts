@@ -5,7 +5,7 @@ export interface GeoLocation {
 }
 
 /** The platform's location hints, each with a point in the middle of its data centres. */
-export const regionLocations = {
+export const locations = {
   wnam: { latitude: 37.8, longitude: -122.4 },
   enam: { latitude: 39, longitude: -77.5 },
   sam: { latitude: -23.5, longitude: -46.6 },
@@ -19,14 +19,14 @@ export const regionLocations = {
   me: { latitude: 25.2, longitude: 55.3 },
 } as const satisfies Readonly<Record<string, GeoLocation>>;
 
-export type Region = keyof typeof regionLocations;
+export type Region = keyof typeof locations;
 
 /** All regions, in no special order; never empty. */
-export const regions = Object.keys(regionLocations) as [Region, ...Region[]];
+export const regions = Object.keys(locations) as [Region, ...Region[]];
 
 /** Whether `name` is a location hint of the platform. */
 export function isRegion(name: string): name is Region {
-  return Object.hasOwn(regionLocations, name);
+  return Object.hasOwn(locations, name);
 }
 
 /** The jurisdictions that Durable Objects can be restricted to, each with its regions. */
@@ -48,7 +48,7 @@ const radians = (degrees: number): number => (degrees * Math.PI) / 180;
  */
 export function distance(region: string, from: GeoLocation): number {
   if (!isRegion(region)) return Number.POSITIVE_INFINITY;
-  const to = regionLocations[region];
+  const to = locations[region];
   const latitude = Math.sin(radians(from.latitude - to.latitude) / 2) ** 2;
   const longitude = Math.sin(radians(from.longitude - to.longitude) / 2) ** 2;
   const haversine = latitude + Math.cos(radians(to.latitude)) * Math.cos(radians(from.latitude)) * longitude;
@@ -57,11 +57,11 @@ export function distance(region: string, from: GeoLocation): number {
 
 /** Like `distance`, between two regions. */
 export const distanceBetween = (region: string, other: string): number =>
-  isRegion(other) ? distance(region, regionLocations[other]) : Number.POSITIVE_INFINITY;
+  isRegion(other) ? distance(region, locations[other]) : Number.POSITIVE_INFINITY;
 
 /** The nearest other region. If `region` is in a jurisdiction, the result is in the same one. */
 export function nearestOtherRegion(region: string): string {
   if (!isRegion(region)) return region;
-  const far = (other: Region): number => distance(other, regionLocations[region]);
+  const far = (other: Region): number => distance(other, locations[region]);
   return regions.toSorted((a, b) => far(a) - far(b))[1] ?? region;
 }

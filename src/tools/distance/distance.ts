@@ -4,7 +4,7 @@
  * never deployed. See docs/guides/local.md.
  */
 import type { DurableObject, WorkerEntrypoint } from "cloudflare:workers";
-import { isRegion, regionLocations, regions } from "../../protocol/platform/regions.ts";
+import { isRegion, locations, regions } from "../../protocol/platform/regions.ts";
 import { internalOriginOf, internalPathOf } from "../../protocol/transport/boundary.ts";
 import { overlay } from "../strict/account.ts";
 import { mayControl } from "../strict/rules.ts";
@@ -120,7 +120,7 @@ export function distantWorker(program: Program): Program {
       if (new URL(request.url).pathname.startsWith(DISTANCE_PATH)) return control(request, env);
       const region = request.headers.get(REGION_HEADER) ?? defaultRegion(env);
       if (!isRegion(region)) return expected(regions);
-      const { latitude, longitude } = regionLocations[region];
+      const { latitude, longitude } = locations[region];
       const cf = { latitude: String(latitude), longitude: String(longitude) };
       const placed = new Request(request, { cf, signal: request.signal });
       return program.fetch(placed, seenFrom({ region, isObject: false }, env), ctx);

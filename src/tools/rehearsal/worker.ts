@@ -10,7 +10,7 @@ import { serveOwnRequest } from "../../entry/own-client.ts";
 import type { NodeEnv } from "../../node/node-object.ts";
 import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
-import { type Region, regionLocations } from "../../protocol/platform/regions.ts";
+import { locations, type Region } from "../../protocol/platform/regions.ts";
 import { internalOriginOf, internalPathOf, refuseOutsider } from "../../protocol/transport/boundary.ts";
 import { linkTo, linkToObject, nodePaths, requestAbort } from "../../protocol/transport/rpcs.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -137,7 +137,7 @@ export class Probe extends DurableObject<TrialEnv> {
     if (typeof op === "object" && "hold" in op)
       return measureMs(() => holdRun(op.hold, AbortSignal.timeout(HOLD_MS_MAX)));
     // The router finds the nearest node by `cf`, which the platform adds only to requests from outside.
-    const { latitude, longitude } = regionLocations[region as Region];
+    const { latitude, longitude } = locations[region as Region];
     const cf = { latitude: String(latitude), longitude: String(longitude) };
     const fetch = (url: string, init: RequestInit) =>
       serveOwnRequest(new Request(url, { ...init, cf }), this.env);

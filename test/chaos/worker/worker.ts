@@ -1,7 +1,7 @@
 import { firstSlotOf, shardNameAt } from "../../../src/log/slot.ts";
 import type { NodeEnv } from "../../../src/node/node-object.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
-import { type Region, regionLocations } from "../../../src/protocol/platform/regions.ts";
+import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
 import { internalOriginOf } from "../../../src/protocol/transport/boundary.ts";
 import { nodePaths } from "../../../src/protocol/transport/rpcs.ts";
 import { ownRegions } from "../../../src/routing/shard.ts";
@@ -82,8 +82,7 @@ async function abortRunners(shard: string, { TIMBERLINE_RUNNERS }: Env): Promise
 function placed(request: Request, env: Env & { readonly TIMBERLINE_DISTANT?: string }): Request {
   if (env.TIMBERLINE_DISTANT !== "on") return request;
   const regions = ownRegions(env);
-  const { latitude, longitude } =
-    regionLocations[regions[Math.floor(Math.random() * regions.length)] as Region];
+  const { latitude, longitude } = locations[regions[Math.floor(Math.random() * regions.length)] as Region];
   const cf = { latitude: String(latitude), longitude: String(longitude) };
   return new Request(request, { cf, signal: request.signal });
 }

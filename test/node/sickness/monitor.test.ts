@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { nodeOptionsFrom } from "../../../src/protocol/platform/node-options.ts";
-import { type Region, regionLocations } from "../../../src/protocol/platform/regions.ts";
+import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
 import { closeCodes } from "../../../src/protocol/sessions/protocol.ts";
 import { sicken } from "../../simulation/world/sickness.ts";
 import { Harness, newNodes } from "../../worker/api/harness.ts";
@@ -24,7 +24,7 @@ async function setUp() {
   const { cluster } = api;
   await api.send("PUT", "/v1/logs/a");
   const append = async (from: Region): Promise<void> => {
-    const { status } = await api.send("POST", "/v1/logs/a/records", { body: "x", cf: regionLocations[from] });
+    const { status } = await api.send("POST", "/v1/logs/a/records", { body: "x", cf: locations[from] });
     expect(status).toBeLessThan(300);
   };
   /** Appends near node 1. Returns the leaders that it has seen. */
@@ -37,7 +37,7 @@ async function setUp() {
     return [...leaders];
   };
   const slowDown = (id: number) => sicken(cluster.world, cluster.machine(id), { writeMs: 300 });
-  const read = (from: Region) => api.send("GET", "/v1/logs/a/records?from=-1", { cf: regionLocations[from] });
+  const read = (from: Region) => api.send("GET", "/v1/logs/a/records?from=-1", { cf: locations[from] });
   return { api, cluster, append, load, slowDown, read };
 }
 
@@ -62,7 +62,7 @@ test("appends, reads and new sockets avoid a sick follower until it is well", as
     calls.length = 0;
     await append("enam");
     await read("enam");
-    await api.request("GET", "/v1/sessions", { headers: upgrade, cf: regionLocations.enam });
+    await api.request("GET", "/v1/sessions", { headers: upgrade, cf: locations.enam });
     const isUsedBy = (kind: string) => calls.some(({ node, request }) => node === 2 && request.kind === kind);
     return [isUsedBy("command"), isUsedBy("query"), sockets.at(-1)?.node === 2];
   };

@@ -2,7 +2,7 @@ import type { OutcomeOf } from "../../../src/log/outcome.ts";
 import type { Command } from "../../../src/log/types.ts";
 import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import type { Region } from "../../../src/protocol/platform/regions.ts";
-import { regionLocations } from "../../../src/protocol/platform/regions.ts";
+import { locations } from "../../../src/protocol/platform/regions.ts";
 import {
   createApi,
   type Freshness,
@@ -75,7 +75,7 @@ export class DirectClient {
       nodes: { ...objectNodes(env), prepare: refuseSetup },
       deadline: Date.now() + waitMs + timeoutMs * (healed ? 20 : random.between(1, 6)),
       beganAt: null,
-      location: random.pick([null, regionLocations[this.#worker.region]]),
+      location: random.pick([null, locations[this.#worker.region]]),
       preferred: random.between(1, 4),
       ...this.#fixed,
     });

@@ -1,6 +1,6 @@
 import type { TimberlineOptions } from "../../../src/client/options.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
-import { type Region, regionLocations } from "../../../src/protocol/platform/regions.ts";
+import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
 import { require } from "../checks/finding.ts";
 import { SimulatedSocket, socketIn } from "../platform/socket.ts";
 import { SimulatedWorker } from "../platform/worker.ts";
@@ -42,7 +42,7 @@ export class Edge extends SimulatedWorker {
   serve(url: string, init: RequestInit, stopAfterMs = 0): Promise<Response> {
     const { mount } = this;
     const request = Object.assign(new Request(url, { ...init, signal: null }), {
-      cf: regionLocations[this.region],
+      cf: locations[this.region],
     });
     return this.respond(async (env) => {
       const exports = { TimberlineNode: env.TIMBERLINE_NODES, TimberlineRunner: env.TIMBERLINE_RUNNERS };

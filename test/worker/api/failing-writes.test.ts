@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { regionLocations } from "../../../src/protocol/platform/regions.ts";
+import { locations } from "../../../src/protocol/platform/regions.ts";
 import { evictIdleNodes, failWrites } from "../../node/quiet-shard.ts";
 import { type Harness, withLog } from "./harness.ts";
 
@@ -15,7 +15,7 @@ async function asleep(evictionLoses: "memory" | "isolate" = "memory"): Promise<H
 /** Like every request here, it comes from a new isolate. */
 async function append(api: Harness, region: (typeof regions)[number]): Promise<number> {
   const body = JSON.stringify({ records: [{ data: "x" }] });
-  const init = { body, headers: { "Content-Type": "application/json" }, cf: regionLocations[region] };
+  const init = { body, headers: { "Content-Type": "application/json" }, cf: locations[region] };
   return (await api.sibling().send("POST", "/v1/logs/a/records", init)).status;
 }
 

@@ -1,4 +1,4 @@
-import { type Region, regionLocations } from "../../../../src/protocol/platform/regions.ts";
+import { locations, type Region } from "../../../../src/protocol/platform/regions.ts";
 import { roundTripMs } from "../../../../src/protocol/platform/round-trips.ts";
 import { nodePaths } from "../../../../src/protocol/transport/rpcs.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
@@ -32,7 +32,7 @@ export async function inRegions(
 
 /** An isolate that has just started. */
 export const isolateIn = (cluster: Cluster, region: Region): DirectClient =>
-  new DirectClient(cluster, region, { location: regionLocations[region], preferred: undefined });
+  new DirectClient(cluster, region, { location: locations[region], preferred: undefined });
 
 /** Each way takes between once and `factor` times as long as usual. */
 export function setJitter({ network, world }: Cluster, factor: number): void {
