@@ -31,6 +31,13 @@ jobs:
       - run: .ci/run
         env:
           NIGHTLY: ${{ inputs.nightly && '1' || '0' }}
+      # release.yml publishes this file.
+      - if: github.ref_type == 'tag'
+        uses: actions/upload-artifact@v4
+        with:
+          name: package
+          path: tested/*.tgz
+          if-no-files-found: error
   workflows:
     runs-on: ubuntu-latest
     timeout-minutes: 10

@@ -1,4 +1,4 @@
-# Publishes the tagged version on npm, with provenance. docs/releasing.md has the setup.
+# Publishes the tarball that the tests ran on, once a person approves. docs/releasing.md has the setup.
 name: release
 on:
   push:
@@ -10,7 +10,7 @@ jobs:
     uses: ./.github/workflows/ci.yml
     with:
       nightly: true
-  pack:
+  checks:
     runs-on: ubuntu-latest
     timeout-minutes: 15
     steps:
@@ -26,14 +26,11 @@ jobs:
           test "$GITHUB_REF_NAME" = "v$version"
           grep -F "## [$version] - " CHANGELOG.md
       - run: npm audit --omit=dev
-      - run: npm ci && npm pack
-      - uses: actions/upload-artifact@v4
-        with:
-          name: package
-          path: timberline-*.tgz
-  # Only this job may publish, so it installs nothing and runs no code of a dependency.
+  # Only this job may publish, so it builds nothing, installs nothing and runs no code of a dependency.
   publish:
-    needs: [tests, pack]
+    needs: [tests, checks]
+    # Its required reviewers give the approval, and npm trusts no job outside it.
+    environment: npm
     runs-on: ubuntu-latest
     timeout-minutes: 15
     permissions:
@@ -47,5 +44,5 @@ jobs:
           name: package
       - run: npm publish ./timberline-*.tgz --tag "$TAG"
         env:
-          # A version with a hyphen is a release candidate.
+          # A version with a hyphen is a pre-release.
           TAG: ${{ contains(github.ref_name, '-') && 'next' || 'latest' }}

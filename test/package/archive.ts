@@ -26,11 +26,15 @@ function isBuilt(): boolean {
   return changedAt("dist/worker.bundle.js") > Math.max(...sources.map(changedAt));
 }
 
-/** Builds and packs the package once for all tests of this folder. */
-export function setup({ provide }: TestProject): void {
+function pack(): string {
   const options = ["pack", "--silent", `--ignore-scripts=${isBuilt()}`, "--pack-destination", directory];
   const name = execFileSync("npm", options, { cwd, encoding: "utf8" });
-  provide("archive", join(directory, name.trim()));
+  return join(directory, name.trim());
+}
+
+/** Gives all tests one tarball. `.ci/run` brings its own, which a release then publishes. */
+export function setup({ provide }: TestProject): void {
+  provide("archive", process.env.PACKAGE_TARBALL ?? pack());
 }
 
 export function teardown(): void {
