@@ -37,7 +37,7 @@ export const blocks: Readonly<Record<string, (figures: Figures) => readonly stri
   ],
   summary: (figures) => [
     picture("../images"),
-    headlines(figures, "..")
+    headlines(figures)
       .map((line) => `- ${line}`)
       .join("\n"),
   ],
@@ -59,18 +59,38 @@ export const blocks: Readonly<Record<string, (figures: Figures) => readonly stri
 const withDistances = "with simulated distances and storage in memory";
 
 function readme(figures: Figures): readonly string[] {
-  const conditions = machineText(
-    figures.three,
-    figures.handlers,
-    figures.logs,
-    figures.reference,
-    figures.processes,
-  );
+  const conditions = machineText(figures.three, figures.handlers, figures.logs, figures.reference);
   return [
-    headlines(figures, "docs").join("\n"),
+    readmeTable(figures),
     picture("./docs/images"),
     `<sub>${conditions}, not on Cloudflare, ${withDistances}. On Cloudflare, plan for at most 1,000 requests a second per shard. [Performance](docs/explanation/performance.md) has the conditions.</sub>`,
   ];
+}
+
+function readmeTable({
+  three,
+  handlers: shop,
+  logs: many,
+  reference,
+  bills,
+  "live-bill": live,
+}: Figures): string {
+  const rows = [
+    [
+      "the median append in [a shop with 1,000 customers](docs/development/benchmarks.md#the-reference-application)",
+      `**${msText(reference.medianMs)}**`,
+    ],
+    [
+      "[the cost](docs/explanation/cost.md) of its 26 million orders a month",
+      `**$${live.dollarsPerMonth.toFixed(0)}** at first; storage grows by ${monthlyGrowth(bills)}`,
+    ],
+    ["a handler with a 200 ms `fetch`", `**${perSecond(many.jobs, "jobs")}**`],
+    [
+      "the longest wait when a region is lost",
+      `**${waitText(longestInvoiceWait(shop, outages))}** for an invoice, ${waitText(longestWait(three, outages, "new"))} for a new request, ${waitText(longestWait(three, outages, "open"))} on an open connection`,
+    ],
+  ];
+  return table(["with three regions", "measured"], rows);
 }
 
 const picture = (folder: string): string => `<picture>
@@ -78,10 +98,15 @@ const picture = (folder: string): string => `<picture>
   <img alt="${CHART_TITLE}" src="${folder}/figures-light.svg" width="640">
 </picture>`;
 
-function headlines(
-  { three, handlers: shop, logs: many, reference, bills, "live-bill": live, processes }: Figures,
-  docs: string,
-): readonly string[] {
+function headlines({
+  three,
+  handlers: shop,
+  logs: many,
+  reference,
+  bills,
+  "live-bill": live,
+  processes,
+}: Figures): readonly string[] {
   const { append = [] } = three.rows;
   const range = (rows: readonly Row[]): string => {
     const times = rows.flatMap((row) => row.measured ?? []);
@@ -89,10 +114,10 @@ function headlines(
   };
   const wait = (who: "new" | "open"): string => waitText(longestWait(three, outages, who));
   return [
-    `In [a shop with 1,000 customers](${docs}/development/benchmarks.md#the-reference-application) and three regions, the median append took **${msText(reference.medianMs)}**. Its 26 million orders a month cost [**$${live.dollarsPerMonth.toFixed(0)}**](${docs}/explanation/cost.md) at first. ${growthText(bills)}`,
+    `In [a shop with 1,000 customers](../development/benchmarks.md#the-reference-application) and three regions, the median append took **${msText(reference.medianMs)}**. Its 26 million orders a month cost [**$${live.dollarsPerMonth.toFixed(0)}**](../explanation/cost.md) at first. ${growthText(bills)}`,
     `A handler with a 200 ms \`fetch\` finished **${perSecond(many.jobs, "jobs")}**. In the best case, with one log and no I/O, it reached ${perSecond(shop.backlog[0])}, and an append took ${range(append)}.`,
     `When a region was lost, the longest wait was **${waitText(longestInvoiceWait(shop, outages))}** for an invoice, ${wait("new")} for a new request, and ${wait("open")} on an open connection.`,
-    `With each node in [its own process](${docs}/explanation/performance.md#separate-processes) and no distances, appends resumed **${msText(median(processes.timesMs))}** after \`kill -9\` of the leader.`,
+    `With each node in [its own process](../explanation/performance.md#separate-processes) and no distances, appends resumed **${msText(median(processes.timesMs))}** after \`kill -9\` of the leader.`,
   ];
 }
 
@@ -234,10 +259,11 @@ const rates = { shop: ORDERS_PER_SECOND, tenth: ORDERS_PER_SECOND / 10 };
 const priceText = (bills: Figures["bills"], load: keyof typeof rates): string =>
   `$${shopMonth(bills[load], rates[load]).total.toFixed(0)}`;
 
-function growthText(bills: Figures["bills"]): string {
-  const { storedGb } = shopMonth(bills.shop, rates.shop);
-  return `Storage grows by about ${storedGb.toFixed(0)} GB a month, because it keeps every invoice.`;
-}
+const monthlyGrowth = (bills: Figures["bills"]): string =>
+  `about ${shopMonth(bills.shop, rates.shop).storedGb.toFixed(0)} GB a month`;
+
+const growthText = (bills: Figures["bills"]): string =>
+  `Storage grows by ${monthlyGrowth(bills)}, because it keeps every invoice.`;
 
 function bill({ bills, "live-bill": live }: Figures): readonly string[] {
   const line = (title: string, load: keyof typeof rates) => {

@@ -62,6 +62,8 @@ export interface InShard extends Signalled {
 /**
  * Manages the nodes and tenants of a cluster. Every method throws a `TimberlineError` on failure, which is an
  * `OutcomeUnknownError` if a change may have taken effect.
+ *
+ * This API may change before 1.0.
  */
 export class Cluster {
   readonly #connection: () => Connection;

@@ -135,6 +135,8 @@ const COUNT_PAGES_MAX = 10;
  * changes. The methods throw `not-found` for an unknown name, and `log-not-found` if `log` is not one
  * of the handler's logs. `call` and `state` throw `not-found` for a log outside the handler's pattern.
  * After an `OutcomeUnknownError`, a change may have reached only some logs.
+ *
+ * This API may change before 1.0.
  */
 export class Handler<In = unknown, State = unknown, Result = unknown> {
   /** The name under which the handler is declared. */

@@ -54,7 +54,7 @@ export interface ReadOptions<From = Position> {
    * newest appends. It always sees what this client has appended or read, except through a live reader.
    *
    * A `cached` read is at most two seconds old, and reaches no node if other readers ask for the same page.
-   * Reads of a public log without a token are always `cached`.
+   * Reads of a public log without a token are always `cached`. The cache is experimental.
    * @default "linearizable"
    */
   readonly consistency?: "linearizable" | "local" | "cached" | undefined;

@@ -164,6 +164,8 @@ export class Timberline {
   /**
    * Lists all handlers, including removed ones that still have state. This needs a token for all logs, and
    * does not wake any shard.
+   *
+   * This API may change before 1.0.
    * @example for (const { name, lag } of await client.handlers()) console.log(name, lag);
    */
   async handlers(options: Signalled = {}): Promise<readonly HandlerStatus[]> {
@@ -208,6 +210,8 @@ export class Timberline {
   /**
    * Returns an object that calls, inspects and controls a handler, without sending a request. For typed
    * calls, pass the type of what `handle` has returned: `client.handler<typeof ledger>("ledger")`.
+   *
+   * This API may change before 1.0.
    * @example const invoicing = client.handler("invoicing");
    */
   handler<Declared = unknown>(

@@ -10,6 +10,8 @@ import { api } from "./isolate-api.ts";
  * every Worker of the account that binds to it. Export it under this name, and turn the cache on for it
  * alone.
  *
+ * A later version may redesign or remove this.
+ * @experimental
  * @example
  * ```toml
  * [exports]

@@ -22,6 +22,8 @@ import { registerHandler } from "./runner/registry.ts";
  *
  * All types are inferred. Without a schema, annotate the record as `HandlerRecord<Order>`, or name the types
  * yourself: `handle<Order, Env, State, Result>`. By default, `env` has the type `Cloudflare.Env`.
+ *
+ * This API may change before 1.0.
  * @param name up to 64 letters, digits and `._-`. The handler's positions are stored under this name
  * @param run if a caller waits for the record, this returns its result: up to 64 KiB of JSON, or nothing
  * @returns an object that calls the handler, and reads its state
@@ -59,6 +61,8 @@ export function handle<
  * If it throws, those records are retried in smaller batches. A repeated batch may be longer or shorter than
  * before, so never use the first record's `id` as the key for the whole batch. A record whose caller waits
  * for a result is a batch of its own.
+ *
+ * This API may change before 1.0.
  * @example
  * handleBatch("counting", { logs: "clicks" }, (clicks, { emit }) => {
  *   emit("click-counts", { json: clicks.length });

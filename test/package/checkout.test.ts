@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
+import { manifest } from "../../src/tools/local/manifest.ts";
 
 const root = join(import.meta.dirname, "../..");
 
@@ -15,6 +16,6 @@ test("the first npx timberline in a checkout does not build it again", async () 
   const { stdout } = await promisify(execFile)("npx", ["--cache", cache, "timberline", "--version"], {
     cwd: root,
   });
-  expect(stdout).toMatch(/^\d+\.\d+\.\d+(-rc\.\d+)?\n$/);
+  expect(stdout).toBe(`${manifest().version}\n`);
   expect(builtAt()).toBe(before);
 });

@@ -59,6 +59,9 @@ const DRAIN_MS = 1_000;
  * `chat` is a log name of at most 222 characters. These methods don't check who is asking, so include the
  * user in the name. The client's token needs the actions `read`, `append` and `admin`. If a request to the
  * cluster fails, the methods throw a `TimberlineError`.
+ *
+ * A later version may redesign or remove this.
+ * @experimental
  * @example
  * const answers = new Answers(client);
  * export const GET = (request: Request) => answers.resume(`chats/${userOf(request)}/1`, request);

@@ -1,6 +1,9 @@
 /**
  * Model answers that survive a browser reload. This module works with the AI SDK and assistant-ui, but
  * imports neither.
+ *
+ * A later version may redesign or remove this.
+ * @experimental
  * @module timberline/ai
  */
 export type { AnswerOptions } from "./answer.ts";

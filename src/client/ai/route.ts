@@ -86,6 +86,9 @@ export interface ChatRoute<Message> {
  * Creates the server route for AI SDK 7 chats that use `resumableTransport`. It keeps each chat's messages
  * until the chat is cleared. The client's token needs the actions `read`, `append` and `admin`. Throws a
  * `TypeError` if one of the three functions is missing.
+ *
+ * A later version may redesign or remove this.
+ * @experimental
  * @example
  * const chats = chatRoute<UIMessage>(client, {
  *   readUIMessageStream,

@@ -48,6 +48,9 @@ export interface ResumableOptions {
  * The transport has two extra methods, which throw if the server refuses or can't be reached. `clear()`
  * deletes the chat on the server, and `stop()` ends the answer for all viewers. The `stop` of `useChat` only
  * disconnects, because it is also called when a component unmounts.
+ *
+ * A later version may redesign or remove this.
+ * @experimental
  * @example const transport = resumableTransport(DefaultChatTransport, { api: "/api/chat?id=1" });
  */
 export function resumableTransport<Class extends new (options: never) => object>(

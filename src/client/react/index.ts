@@ -28,6 +28,8 @@ export interface LiveState<State> extends LiveStatus {
 /**
  * Reduces all records of a log to a state, and keeps it up to date. If records that the state needs have been
  * trimmed, `status` becomes `failed`, and `error` is the problem `trimmed`.
+ *
+ * This API may change before 1.0.
  * @example
  * const { state: count } = useLog(client, "orders", { initial: 0, reduce: (count) => count + 1 });
  */
@@ -41,6 +43,8 @@ export function useLog<Json, State>(
  * exist yet, and reconnects automatically. After `client.reset()` it drops its records and starts again.
  * It does the same if a restore has removed some of them.
  * Throws a `TypeError` unless `limit` is a positive integer.
+ *
+ * This API may change before 1.0.
  * @param client create it once, outside the component, because a new client restarts the read
  * @param log a definition or a name. With `null`, nothing is read and the status stays `connecting`.
  * @example const { records, status } = useLog(client, "orders", { limit: 20 });
@@ -85,6 +89,8 @@ export interface LiveHandler<In = unknown, State = unknown, Result = unknown> ex
  * Returns a handler's state in one log, and re-renders when it changes. It reconnects automatically, and
  * drops the state after `client.reset()`. Once the log has ended, it fails with `log-not-found`.
  * The types have only the fields and the call that the handler's option `expose` lists.
+ *
+ * This API may change before 1.0.
  * @param client create it once, outside the component, because a new client restarts the read
  * @param log a definition or a name. With `null`, nothing is read, and `call` rejects with a `TypeError`.
  * @example const { state, status, call } = useHandler<typeof auction>(client, "auction", "lots/vase");

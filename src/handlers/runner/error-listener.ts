@@ -17,6 +17,8 @@ let current: Parameters<typeof onHandlerError>[0] | undefined;
 /**
  * Sets the function that hears of each failed attempt of any handler: a thrown value, a timeout, an invalid
  * record or a failed migration. Call it at the top level of your Worker. A later call replaces the function.
+ *
+ * This API may change before 1.0.
  * @param listener runs in a `TimberlineRunner`, and may be async. No record waits for its promise, and what
  * it throws is only logged
  * @throws TypeError if `listener` is not a function

@@ -8,6 +8,8 @@ import type { RecordFailure } from "../rules/invocation.ts";
 /**
  * Throw this in a handler if the record can never succeed. The record becomes a dead letter without retries.
  * A subclass works too, and so does the error of the same name from `cloudflare:workflows`.
+ *
+ * This API may change before 1.0.
  * @example throw new NonRetryableError("The customer does not exist.");
  */
 export class NonRetryableError extends Error {
@@ -19,6 +21,8 @@ const DELAY_MS_MAX = 86_400_000;
 /**
  * Throw this in a handler to choose the delay before the next attempt, for example after a 429 response (RFC
  * 6585 §4). The failed attempt counts towards `maxRetries` like any other.
+ *
+ * This API may change before 1.0.
  * @example throw new RetryAfterError("The API is rate limited.", "30s");
  */
 export class RetryAfterError extends Error {

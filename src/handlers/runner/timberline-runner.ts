@@ -25,6 +25,8 @@ type RunnerEnv = Cloudflare.Env & Env & Pick<NodeVars, "TIMBERLINE_PLAN">;
  * A Durable Object in the pool that runs one handler for one node. It has no storage or alarm. As a separate
  * object, it gives the handler its own connections and subrequests, so the handler can't use up those of a
  * Raft node.
+ *
+ * This API may change before 1.0.
  */
 export class TimberlineRunner extends DurableObject<RunnerEnv> {
   readonly #origin = internalOriginOf(this.ctx.id);

@@ -41,7 +41,7 @@ export const readQuery = z
         description:
           `${consistencyQuery.consistency.description} A \`cached\` read is at most two seconds old, ` +
           "and identical reads share one request to a node. The default is `linearizable`. A public " +
-          "log without a token allows only `cached`, which is then the default.",
+          "log without a token allows only `cached`, which is then the default. The cache is experimental.",
       }),
     ...accessTokenQuery,
     from: fromParameter.default({ at: "earliest" }).meta({ default: "earliest" }),

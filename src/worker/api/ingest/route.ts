@@ -46,7 +46,7 @@ export const ingestRecords = route({
     "refused, the problem names its `line`, and nothing is stored. Then it is appended in batches, which " +
     "is not atomic. If a batch fails, the problem describes that batch, and `stored` says how many " +
     "records were at least stored before it. A new name gets a log without a type, if the token also " +
-    "allows `admin`.",
+    "allows `admin`. This route may change before 1.0.",
   allows: "append",
   problems: [
     ...writeProblems,

@@ -6,6 +6,10 @@ import type { ApiApp, OpenApiPart } from "../../http/api-app.ts";
 import type { AppEnv } from "../../http/request-context.ts";
 import { VERSION } from "./version.ts";
 
+// The levels of docs/stability.md.
+const STABLE = "These routes are stable.";
+const MAY_CHANGE = "These routes may change before 1.0.";
+
 const documentConfig = {
   openapi: "3.1.0",
   info: {
@@ -15,6 +19,14 @@ const documentConfig = {
     license: { name: "MIT", url: "https://spdx.org/licenses/MIT.html" },
   },
   security: [{ bearer: [] }],
+  tags: [
+    { name: "logs", description: STABLE },
+    { name: "records", description: `${STABLE} Only \`/ingest\` may change.` },
+    { name: "consumers", description: STABLE },
+    { name: "streams", description: STABLE },
+    { name: "handlers", description: MAY_CHANGE },
+    { name: "cluster", description: `${MAY_CHANGE} Automatic splits are experimental.` },
+  ],
 };
 
 /**
