@@ -23,7 +23,7 @@ interface ServerSetup {
 
 /**
  * A node: the core that runs in production, with a simulated disk, clock and network. It is driven as
- * `src/node/member.ts` drives it: consensus decides, the disk writes, and only then do messages and answers
+ * `src/node/loop/` drives it: consensus decides, the disk writes, and only then do messages and answers
  * leave.
  */
 export class Server {

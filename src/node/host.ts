@@ -83,7 +83,7 @@ export interface PeerRpc {
 
 /**
  * The basic services of a member. Each component picks the ones that it needs. A cycle is one iteration of
- * the drive loop in `member.ts`.
+ * the drive loop in `loop/drive-loop.ts`.
  */
 export interface NodeDeps {
   readonly host: Host;

@@ -3,7 +3,7 @@
 // - Empty: it has no identity, because it is new or has lost its storage.
 // - Prepared: it has an identity, but stays silent until it is started.
 // - Bootstrapping: it is pulling a snapshot for a shard that is being split off (`splits/bootstrapping.ts`).
-// - Member: it takes part in Raft (`member.ts`).
+// - Member: it takes part in Raft (`wiring.ts`, `loop/drive-loop.ts`).
 // - Damaged: it has found a bad checksum, and waits to be replaced (`damaged.ts`).
 // - Redirector: it was removed, and deletes its rows (`redirector.ts`).
 //
@@ -38,15 +38,13 @@ import { asDamageError, isFault, type StorageError } from "../store/errors.ts";
 import { DamagedNode, faultyAnswers } from "./damaged.ts";
 import type { BootState } from "./database/node-tables.ts";
 import type { HostWithLayer } from "./layer/layer.ts";
-import { Member } from "./member.ts";
 import type { Replica } from "./reading/replica.ts";
 import { becomeRedirector, bootStateAsRemoved, isRedirector } from "./redirector.ts";
 import { isSalvage, salvage } from "./salvage.ts";
-import { admit } from "./serving/admission.ts";
 import { BootstrappingNode } from "./splits/bootstrapping.ts";
-import { buildNodeStatus, memberMeasuresOf } from "./status.ts";
+import { buildNodeStatus } from "./status.ts";
 import { leaderRankOf } from "./tasks/placement.ts";
-import type { MemberDeps } from "./wiring.ts";
+import { createMember, type Member } from "./wiring.ts";
 
 /**
  * A node in any state. All methods are synchronous, and all I/O goes through the `Host`.
@@ -104,7 +102,7 @@ export class Node {
     this.#boot = boot;
     this.#bootstrapping = null;
     if (boot?.damage !== undefined) this.#damaged = new DamagedNode(this.#host, boot);
-    else if (boot?.phase === "started") this.#member = new Member(this.#host, this.#options, boot);
+    else if (boot?.phase === "started") this.#member = createMember(this.#host, this.#options, boot);
     else if (boot && origin)
       this.#bootstrapping = new BootstrappingNode(this.#host, this.#options, boot, origin, () =>
         this.#load(),
@@ -125,9 +123,7 @@ export class Node {
   /** The newest configuration that this node knows, or null if it belongs to no shard. */
   get configuration(): Configuration | null {
     return (
-      this.#member?.deps.raft.state.configuration ??
-      (this.#damaged?.known ?? this.identity)?.configuration ??
-      null
+      this.#member?.raft.state.configuration ?? (this.#damaged?.known ?? this.identity)?.configuration ?? null
     );
   }
 
@@ -139,7 +135,7 @@ export class Node {
    * with the lowest index that a replacement could have, so the Worker won't reject later ones as outdated.
    */
   membersAfter(knownIndex: Index): Members | null {
-    const state = this.#member?.deps.raft.state;
+    const state = this.#member?.raft.state;
     const known = state ?? this.#damaged?.known ?? this.#emptying;
     if (!known) return null;
     const configurationIndex = state ? lowestConfigurationIndex(state) : known.configurationIndex;
@@ -169,8 +165,8 @@ export class Node {
     if (this.#emptying !== null) return false;
     this.#host.storage.start();
     this.#boot = { ...this.#boot, phase: "started" };
-    this.#member = new Member(this.#host, this.#options, this.#boot);
-    this.#member.deps.alarm.arm();
+    this.#member = createMember(this.#host, this.#options, this.#boot);
+    this.#member.alarm.arm();
     return true;
   }
 
@@ -180,7 +176,7 @@ export class Node {
    */
   campaignIfFirst(): void {
     if (this.#member === null) return;
-    const { raft, enter, write, now } = this.#member.deps;
+    const { raft, enter, write, now } = this.#member;
     enter(() => {
       const { id, currentTerm, configuration, configurationIndex } = raft.state;
       if (currentTerm > 0 || configurationIndex > 0) return;
@@ -201,7 +197,7 @@ export class Node {
    */
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
     const deliver = (): void => {
-      if (this.#member !== null) this.#member.receive(messages, reply);
+      if (this.#member !== null) this.#member.loop.receive(messages, reply);
       else if (this.#bootstrapping?.state === "pulling" || this.#emptying !== null) reply([]);
       else reply(faultyAnswers(messages, this.#damaged === null ? "storage-lost" : "damaged"));
     };
@@ -215,8 +211,7 @@ export class Node {
 
   /** Reports how long a peer took to reply to `Host.send`. */
   answered(peer: NodeId, tookMs: number): void {
-    this.#member?.deps.peerRpcs.answered(peer);
-    this.#member?.deps.sickness.answered(peer, tookMs);
+    this.#member?.peers.answered(peer, tookMs);
   }
 
   /**
@@ -224,16 +219,12 @@ export class Node {
    * a peer whose links keep breaking while the shard is awake counts as sick.
    */
   linkBroke(peer: NodeId): void {
-    this.#member?.deps.sickness.linkBroke(peer);
+    this.#member?.sickness.linkBroke(peer);
   }
 
   /** Reports that messages to this peer may have been lost. */
   unreachable(peer: NodeId): void {
-    const deps = this.#member?.deps;
-    deps?.peerRpcs.failed(peer);
-    deps?.counters.lost(peer);
-    deps?.sickness.failed(peer);
-    deps?.enter(() => deps.raft.unreachable(peer));
+    this.#member?.peers.unreachable(peer);
   }
 
   /**
@@ -259,7 +250,8 @@ export class Node {
     else if (request.kind === "join") answer(this.#join(request));
     else if (request.kind === "decommission")
       answer({ kind: "decommission", isDone: this.#decommission(request.identity) });
-    else if (this.#member !== null) return admit(this.#member.deps, request, timeoutMs, mayForward, answer);
+    else if (this.#member !== null)
+      return this.#member.requests.admit(request, timeoutMs, mayForward, answer);
     else if (this.#bootstrapping === null)
       answer(this.#damaged || this.#emptying ? notLeader : noSuchCluster);
     else {
@@ -268,7 +260,7 @@ export class Node {
       this.#bootstrapping.hold(request, timeoutMs / 2, () => {
         const leftMs = timeoutMs - Math.min(timeoutMs / 2, Math.max(0, this.#host.now() - since));
         if (this.#member === null) answer(notLeader);
-        else admit(this.#member.deps, request, leftMs, mayForward, answer);
+        else this.#member.requests.admit(request, leftMs, mayForward, answer);
       });
     }
     return () => {};
@@ -288,10 +280,10 @@ export class Node {
     if (this.#boot === null && this.#damaged === null) return true;
     if (!isRedirector(identity)) return false;
     const member = this.#member;
-    if (member !== null && isRedirector(member.deps.identity)) return true;
-    if (member === null || member.deps.raft.state.isRemoved) return this.#deleteRows(identity);
+    if (member !== null && isRedirector(member.identity)) return true;
+    if (member === null || member.raft.state.isRemoved) return this.#deleteRows(identity);
     // A member first only stops serving. So its callers have left by the time it restarts.
-    const { raft, enter, write, now } = member.deps;
+    const { raft, enter, write, now } = member;
     enter(() => {
       raft.removed(now());
       write();
@@ -319,7 +311,7 @@ export class Node {
     const report = (): void => {
       const { state = "initialized", upTo = 0, scannedTo = null } = this.#bootstrapping ?? {};
       const member = this.#member;
-      const known = member && { members: membersOf(committedConfiguration(member.deps.raft.state)) };
+      const known = member && { members: membersOf(committedConfiguration(member.raft.state)) };
       answer({ kind: "bootstrap", state, upTo, ...(scannedTo && { scannedTo }), ...known });
     };
     const isWiped = this.#boot === null && request.isSplit;
@@ -333,73 +325,74 @@ export class Node {
   }
 
   /** The member's components, through which the simulator proposes transactions. Null for other nodes. */
-  get deps(): MemberDeps | null {
-    return this.#member?.deps ?? null;
+  get deps(): Member | null {
+    return this.#member;
   }
 
   /** Serves reads directly from this node's map. Null unless the node is a member. */
   get replica(): Replica | null {
-    return this.#member?.deps.replica ?? null;
+    return this.#member?.replica ?? null;
   }
 
   /** Whether the leader has found this follower sick. Its clients are better off at another node. */
   get isSickFollower(): boolean {
     if (this.#member === null) return false;
-    const { raft, sickness } = this.#member.deps;
+    const { raft, sickness } = this.#member;
     return raft.state.role.name !== "leader" && sickness.of(raft.state.id) !== undefined;
   }
 
   /** Whether this node is awake, but gets no news from a leader. Live readers would wait here in vain. */
   get isCutOff(): boolean {
-    return this.#member?.deps.contact.isCutOff ?? false;
+    return this.#member?.contact.isCutOff ?? false;
   }
 
   /** Whether this node's map differs from a majority's, so that it must serve no readers. */
   get hasDiverged(): boolean {
-    return this.#member?.deps.divergence.hasDiverged ?? false;
+    return this.#member?.divergence.hasDiverged ?? false;
   }
 
   /** Tells the node whether it has live readers. If so, it needs to hear of commits without delay. */
   followed(isFollowed: boolean): void {
-    this.#member?.deps.readers.followed(isFollowed);
-    if (isFollowed) this.#member?.deps.alarm.needed();
+    this.#member?.readers.followed(isFollowed);
+    if (isFollowed) this.#member?.alarm.needed();
   }
 
   /** Sets the alarm again if it was lost, or put off for lack of callers. */
   keepAlarm(): void {
-    this.#member?.deps.alarm.needed();
-    this.#member?.deps.alarm.arm();
+    this.#member?.alarm.needed();
+    this.#member?.alarm.arm();
   }
 
   /** Reports that a chain of timers holds the clock back, so that only an alarm still fires on time. */
   clockLags(): void {
-    this.#member?.deps.alarm.endDeferral();
+    this.#member?.alarm.endDeferral();
   }
 
   /** Handles the alarm, which may fire late, early or twice. */
   alarm(): void {
     this.#bootstrapping?.alarm();
-    this.#member?.alarm();
+    this.#member?.loop.alarm();
     this.#damaged?.alarm();
     if (this.#emptying !== null) this.#deleteRows(this.#emptying);
   }
 
   /** The node's metrics. Null unless it is a member. */
   get measures(): MemberMeasures | null {
-    return this.#member && memberMeasuresOf(this.#member.deps);
+    return this.#member?.measures() ?? null;
   }
 
   /** The status as a Worker gets it, with the parts that cost more to collect. */
   report(): Status | null {
     const status = this.status();
     if (status === null) return null;
-    const layer = this.#member?.deps.layer.status() ?? null;
+    const layer = this.#member?.layer.status() ?? null;
     return { ...status, ...(layer !== null && { layer }), recent: this.#host.history.status(status.clock) };
   }
 
   /** Null for a node that belongs to no shard. */
   status(): Status | null {
-    const status = this.#boot && buildNodeStatus(this.#boot, this.#member?.deps ?? null, this.#host.now());
+    const status =
+      this.#member?.status() ?? (this.#boot && buildNodeStatus(this.#boot, null, this.#host.now()));
     if (status !== null && this.#damaged !== null) return { ...status, ...this.#damaged.status };
     return status && this.#bootstrapping?.state === "abandoned" ? { ...status, isRemoved: true } : status;
   }

@@ -1,4 +1,5 @@
 import { softInvariants } from "../base/soft-invariant.ts";
+import type { RateLimiter } from "../isolate/rate-limiter.ts";
 import type {
   CatchUpStatus,
   DifferingMember,
@@ -13,30 +14,34 @@ import { NEWEST_FORMAT } from "../raft/format.ts";
 import type { Progress } from "../raft/progress.ts";
 import { SCAN_START } from "../raft/snapshot.ts";
 import { toIndex } from "../raft/types.ts";
-import { nodesDifferingFrom } from "./comparison/divergence.ts";
+import type { Comparison } from "./comparison/comparison.ts";
+import { type Divergence, nodesDifferingFrom } from "./comparison/divergence.ts";
 import type { BootState } from "./database/node-tables.ts";
-import type { MemberDeps } from "./wiring.ts";
+import type { NodeDeps } from "./host.ts";
+import type { Load } from "./requests/load.ts";
+import type { WaitingRequests } from "./requests/waiting.ts";
+import type { WriteThrottle } from "./requests/write-throttle.ts";
+import type { SicknessMonitor } from "./sickness/monitor.ts";
+import type { AutoSplitter } from "./splits/growth.ts";
+import type { Splitter } from "./splits/splitter.ts";
+import type { Compaction } from "./tasks/compaction.ts";
+import type { Placement } from "./tasks/placement.ts";
+import type { StorageLimit } from "./tasks/storage-limit.ts";
 
-type Deps = Pick<
-  MemberDeps,
-  | "raft"
-  | "splits"
-  | "options"
-  | "counters"
-  | "load"
-  | "waiting"
-  | "storage"
-  | "storageLimit"
-  | "writeThrottle"
-  | "placement"
-  | "compaction"
-  | "sickness"
-  | "comparison"
-  | "divergence"
-  | "growth"
-  | "splitter"
-  | "now"
->;
+interface Deps extends Pick<NodeDeps, "raft" | "storage" | "splits" | "options" | "counters" | "now"> {
+  readonly load: Load;
+  readonly limiter: RateLimiter;
+  readonly waiting: WaitingRequests;
+  readonly storageLimit: StorageLimit;
+  readonly writeThrottle: WriteThrottle;
+  readonly placement: Placement;
+  readonly compaction: Compaction;
+  readonly sickness: SicknessMonitor;
+  readonly comparison: Comparison;
+  readonly divergence: Divergence;
+  readonly growth: AutoSplitter;
+  readonly splitter: Splitter;
+}
 
 /** How many tenants a node reports. Each one adds series to the metrics. */
 const TENANTS_MAX = 20;
@@ -169,10 +174,14 @@ function loadOf({ raft, load, waiting }: Deps): LoadStatus {
 }
 
 /** What a member has counted. */
-export function memberMeasuresOf(
-  member: Pick<MemberDeps, "raft" | "counters" | "limiter" | "load" | "storage" | "storageLimit">,
-): MemberMeasures {
-  const { raft, counters, limiter, load, storage, storageLimit } = member;
+export function memberMeasuresOf({
+  raft,
+  counters,
+  limiter,
+  load,
+  storage,
+  storageLimit,
+}: Deps): MemberMeasures {
   return {
     ...counters.measures(raft.state),
     ...storage.store.totals,

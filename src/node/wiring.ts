@@ -1,52 +1,105 @@
+// Creates a member's components, and connects them. Only this file knows them all. Every other one declares
+// the ones that it needs.
+
 import { RateLimiter } from "../isolate/rate-limiter.ts";
 import { Clock } from "../isolate/time.ts";
 import { continuesTransaction } from "../log/entry-codec.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
+import type { MemberMeasures, Status } from "../protocol/transport/status.ts";
 import { AlarmScheduler } from "./alarm-scheduler.ts";
 import { BlockCache } from "./archive/block-cache.ts";
 import { Comparison } from "./comparison/comparison.ts";
 import { Divergence } from "./comparison/divergence.ts";
 import { BufferedStore } from "./database/buffered-store.ts";
 import type { BootState } from "./database/node-tables.ts";
-import { Erasures } from "./erasures.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import type { NodeDeps } from "./host.ts";
 import { Splits } from "./known-splits.ts";
 import { LayerDriver } from "./layer/driver.ts";
 import type { HostWithLayer } from "./layer/layer.ts";
 import { LeaderContact } from "./leader-contact.ts";
+import { Background } from "./loop/background.ts";
+import { DriveLoop } from "./loop/drive-loop.ts";
+import { Peers } from "./loop/peers.ts";
+import { Persistence } from "./loop/persistence.ts";
+import { Piggyback } from "./loop/piggyback.ts";
 import { NodeCounters } from "./measures.ts";
 import { PeerRpcs } from "./peer-rpcs.ts";
 import { type NewEntry, type ProposeResult, proposeEntry } from "./propose.ts";
 import { Replica } from "./reading/replica.ts";
 import { CallRates } from "./requests/call-rates.ts";
 import { Load } from "./requests/load.ts";
-import { RequestQueue } from "./requests/overload.ts";
 import { Quotas } from "./requests/quotas.ts";
-import { RecentRequests } from "./requests/recent-requests.ts";
 import { RoundTrips } from "./requests/round-trips.ts";
-import { type CoalescingAppend, WaitingReaders, WaitingRequests } from "./requests/waiting.ts";
+import { WaitingReaders, WaitingRequests } from "./requests/waiting.ts";
 import { WriteThrottle } from "./requests/write-throttle.ts";
+import { RequestServer } from "./serving/request-server.ts";
 import { SharedCycles } from "./shared-cycles.ts";
 import { SicknessMonitor } from "./sickness/monitor.ts";
 import { readSleepHints } from "./sleep-hints.ts";
 import { Splitter } from "./splits/splitter.ts";
+import { buildNodeStatus, memberMeasuresOf } from "./status.ts";
 import { createTasks } from "./task-list.ts";
 import { leaderRankOf } from "./tasks/placement.ts";
+import type { StorageLimit } from "./tasks/storage-limit.ts";
 import type { TrimPermit } from "./tasks/sweeper.ts";
 import type { BackgroundTask } from "./tasks/task.ts";
 import { Transactions } from "./transactions.ts";
 
-/** All components of a member. The drive loop holds them, and other code picks the ones that it needs. */
-export type MemberDeps = Readonly<ReturnType<typeof wire>>;
-
-interface DriveLoop extends Pick<NodeDeps, "enter" | "write"> {
-  /** Like `enter`, for a client's request. It runs after all other inputs, perhaps in a later cycle. */
-  readonly enqueue: (serve: () => void) => void;
+/** A node that has started and takes part in its shard's Raft group, as `Node` sees it. */
+export interface Member extends NodeDeps {
+  readonly loop: DriveLoop;
+  readonly peers: Peers;
+  readonly requests: RequestServer;
+  readonly alarm: AlarmScheduler;
+  readonly replica: Replica;
+  readonly readers: WaitingReaders;
+  readonly contact: LeaderContact;
+  readonly sickness: SicknessMonitor;
+  readonly divergence: Divergence;
+  readonly layer: LayerDriver;
+  readonly storageLimit: StorageLimit;
+  readonly tasks: readonly BackgroundTask[];
+  status(): Status;
+  measures(): MemberMeasures;
 }
 
-/** Creates a member's components from its stored state, and connects them. */
-export function wire(host: HostWithLayer, options: NodeOptions, boot: BootState, loop: DriveLoop) {
+/** How the components reach the drive loop. It is created after them, so no constructor may use this. */
+type LoopAccess = Pick<NodeDeps, "enter" | "write">;
+
+/** Creates a member from its stored state. */
+export function createMember(host: HostWithLayer, options: NodeOptions, boot: BootState): Member {
+  const access: LoopAccess = { enter: (input) => loop.enter(input), write: () => loop.takeReady() };
+  const components = createComponents(host, options, boot, access);
+  const { raft, storage, now } = components;
+  const persistence = new Persistence(components);
+  const peers = new Peers({ ...components, persistence });
+  const piggyback = new Piggyback(components);
+  const requests = new RequestServer(components, (): void => loop.drain());
+  const background = new Background(components);
+  const loop = new DriveLoop({
+    host,
+    raft,
+    storage,
+    now,
+    persistence,
+    peers,
+    piggyback,
+    requests,
+    background,
+  });
+  return {
+    ...components,
+    loop,
+    peers,
+    requests,
+    status: () => buildNodeStatus(boot, components, host.now()),
+    measures: () => memberMeasuresOf(components),
+  };
+}
+
+/** Starts Raft on the stored log. */
+function bootRaft(host: HostWithLayer, options: NodeOptions, boot: BootState) {
   const { identity, hardState } = boot;
   const storage = new BufferedStore(host.storage);
   const clock = new Clock(() => host.now());
@@ -73,6 +126,12 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: BootState,
   // A leader that can't read its steps must not resume its term.
   if (raft.state.role.name === "leader") splits.slotsAt(boot.lastIndex);
   storage.store.pins.holdFrom(() => splits.heldIndex);
+  return { raft, storage, splits, clock, now };
+}
+
+function createComponents(host: HostWithLayer, options: NodeOptions, boot: BootState, loop: LoopAccess) {
+  const { identity } = boot;
+  const { raft, storage, splits, clock, now } = bootRaft(host, options, boot);
   const logs = storage.latest;
   const counters = new NodeCounters(() => host.now());
   // A node that starts asleep knows its leader already.
@@ -156,7 +215,6 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: BootState,
     ...background,
     tasks,
     layer,
-    /** The logs as of the leader's last entry, committed or not. */
     logs,
     limiter,
     quotas,
@@ -171,10 +229,6 @@ export function wire(host: HostWithLayer, options: NodeOptions, boot: BootState,
     comparison,
     roundTrips,
     writeThrottle: new WriteThrottle({ ...node, storageLimit, backupRate: replica.backupRate }),
-    erasures: new Erasures(node),
-    queue: new RequestQueue(),
-    recent: new RecentRequests(),
-    /** The appends that are waiting to be coalesced at the end of the current cycle. */
-    coalescing: [] as CoalescingAppend[],
+    backupRate: replica.backupRate,
   };
 }

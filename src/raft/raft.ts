@@ -1,7 +1,7 @@
 /**
  * The entry point to consensus: Raft as a pure state machine, without I/O or a clock of its own.
  *
- * The host (`node/member.ts`) feeds in messages, proposals and the time. After each input it calls `ready`,
+ * The host (`node/loop/`) feeds in messages, proposals and the time. After each input it calls `ready`,
  * writes what that returns, and sends the messages once the write is durable. (A leader's new entries may
  * leave earlier: see `mayWriteAfterSend`.) It then reports back with `durable`. Times are in milliseconds, on
  * any clock that never goes back.

@@ -27,7 +27,7 @@ function archived() {
     node.flush();
     bucket.settle();
   }
-  const incarnation = node.node.deps?.logs.incarnation("a");
+  const incarnation = node.node.deps?.storage.latest.incarnation("a");
   if (incarnation?.state.archived !== 2) throw new Error("the records are not archived");
   const bounds = { pageRecords: 1, pageBytes: 1, roundBytes: 1_000_000, stallMs: 30_000 };
   const fanOut = new FanOut(() => node.node.replica, node.machine, bounds);

@@ -91,7 +91,7 @@ class Archived {
   }
 
   get view(): MapReads {
-    return this.leader.node.deps?.logs ?? expect.fail("no member");
+    return this.leader.node.deps?.storage.latest ?? expect.fail("no member");
   }
 
   archived(name: string): number {
@@ -355,7 +355,8 @@ it("a leader that is deposed and re-elected during an upload does not use that o
   cluster.makeLeader(1);
   hanging.mockRestore();
   cluster.pass(10_000);
-  const { logs, raft } = cluster.node(1).deps ?? expect.fail("no member");
+  const { storage, raft } = cluster.node(1).deps ?? expect.fail("no member");
+  const logs = storage.latest;
   const { id } = logs.incarnation("a") ?? expect.fail("no log");
   expect(logs.segments(id, 0, Infinity)[0]?.term).toBe(raft.state.currentTerm);
 });

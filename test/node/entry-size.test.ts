@@ -16,9 +16,10 @@ import { filled, low, newNodes } from "./splitting.ts";
 
 it("an entry that no node could store is refused before it is proposed", () => {
   const { deps } = filled().node(1);
-  const incarnation = deps?.logs.incarnation(low) ?? null;
+  const incarnation = deps?.storage.latest.incarnation(low) ?? null;
   invariant(deps !== null && incarnation !== null, "the leader has the log");
-  const { logs: view, raft, propose } = deps;
+  const { storage, raft, propose } = deps;
+  const view = storage.latest;
   const subject = { incarnation, tail: view.tail(incarnation.id), view, now: 0 };
   const derived = range(0, 500).map((at) => schema.existingNames().at(`${at}`.padEnd(255, "x")).delete());
   const entry = { ...metadataChange(subject, "key", new Uint8Array(ENTRY_BYTES_MAX)), derived };

@@ -3,13 +3,13 @@ import { decide } from "../../src/log/decide.ts";
 import { continuesTransaction } from "../../src/log/entry-codec.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
-import type { MemberDeps } from "../../src/node/wiring.ts";
+import type { NodeDeps } from "../../src/node/host.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { SoloNode } from "../simulation/scripted/solo-node.ts";
 import { appendTo, lastIndex } from "./database/fixture.ts";
 
 /** A leader whose Raft log holds its no-op and the creation of the log "a". One entry fills its cap. */
-function leading(): { solo: SoloNode; deps: MemberDeps } {
+function leading(): { solo: SoloNode; deps: NodeDeps } {
   const solo = new SoloNode({ options: { uncommittedBytesMax: 1, sleepAfterMs: 0 } });
   solo.fireAlarm(2 * solo.cluster.options.electionTimeoutMs);
   solo.flush();
@@ -20,8 +20,8 @@ function leading(): { solo: SoloNode; deps: MemberDeps } {
   return { solo, deps };
 }
 
-function propose(deps: MemberDeps, command: Command, continues = false): void {
-  const decision = decide(command, deps.logs, deps.host.now());
+function propose(deps: NodeDeps, command: Command, continues = false): void {
+  const decision = decide(command, deps.storage.latest, deps.host.now());
   assert(decision.kind === "propose");
   const result = deps.propose({ by: "layer", name: command.name, entry: decision.entry, continues });
   expect(result).toHaveProperty("index");
@@ -60,7 +60,7 @@ test("a transaction may be empty, or have one entry", () => {
   expect(lastIndex(deps.host.storage)).toBe(3);
 });
 
-test.each<[string, string, (deps: MemberDeps) => void]>([
+test.each<[string, string, (deps: NodeDeps) => void]>([
   ["throws", "a bug", () => assert.fail("a bug")],
   ["ends with a marked entry", "has no last entry", () => {}],
   ["opens another", "don't nest", (deps) => deps.transaction(() => {})],
@@ -106,6 +106,9 @@ test("after a metadata entry, the leader knows the log's tail without reading it
   const log = toIndex(2);
   solo.machine.disk.storage.evictCache();
   const reads = vi.spyOn(solo.machine.database.sql, "exec");
-  expect(deps.logs.tail(log)).toMatchObject({ seq: 1, timestamp: deps.logs.metadata(log, "k")?.timestamp });
+  expect(deps.storage.latest.tail(log)).toMatchObject({
+    seq: 1,
+    timestamp: deps.storage.latest.metadata(log, "k")?.timestamp,
+  });
   expect(reads).not.toHaveBeenCalled();
 });

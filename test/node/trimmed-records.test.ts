@@ -46,7 +46,7 @@ it("the last of a chain of forks keeps the records that all the others have trim
 it("a tenant pays for the batch that its trim writes again", () => {
   const cluster = shardWith();
   run(cluster, appendTo("a", { count: 2, bytes: 250_000, fill: 1 }));
-  const workMs = (): number => cluster.node(1).deps?.limiter.workMs ?? 0;
+  const workMs = (): number => cluster.node(1).replica?.limiter.workMs ?? 0;
   const before = workMs();
   cluster.ask(1, { kind: "command", command: { kind: "trim", name: "a", before: 1 }, tenant: "a" });
   expect(workMs() - before).toBeGreaterThan(19);
@@ -71,7 +71,7 @@ it("retention does not write a large batch again for each append, and leaves it 
     run(cluster, appending("c", [left]));
     cluster.pass(1_500);
   }
-  expect(cluster.node(1).deps?.logs.incarnation("c")?.state.earliest).toBe(10);
+  expect(cluster.node(1).deps?.storage.latest.incarnation("c")?.state.earliest).toBe(10);
   expect(proposed.mock.calls.reduce((sum, [data]) => sum + data.length, 0)).toBeLessThan(10_000);
 
   cluster.pass(86_400_000);

@@ -1,24 +1,33 @@
 // Admission control, the first stop of every request at a member. A request is either refused immediately, or
-// gets a deadline and is queued for a cycle of `../member.ts`, which passes it to `serve.ts`. Either way, its
+// gets a deadline and is queued for a cycle of the drive loop, which passes it to `serve.ts`. Either way, its
 // caller gets exactly one answer.
 
 import { costMs } from "../../isolate/rate-limiter.ts";
 import type { FailureReason } from "../../protocol/transport/failures.ts";
 import type { Answer, Request } from "../../protocol/transport/requests.ts";
-import { requestCostMs } from "../requests/load.ts";
-import { isSheddable, mustShed } from "../requests/overload.ts";
+import type { AlarmScheduler } from "../alarm-scheduler.ts";
+import { type Load, requestCostMs } from "../requests/load.ts";
+import { isSheddable, mustShed, type RequestQueue } from "../requests/overload.ts";
+import type { RoundTrips } from "../requests/round-trips.ts";
 import { PendingRequest } from "../requests/waiting.ts";
-import type { MemberDeps } from "../wiring.ts";
+import type { WriteThrottle } from "../requests/write-throttle.ts";
 import { awaitTurn, failureAnswer, type MemberRequest } from "./context.ts";
 import { type ServeDeps, serve } from "./serve.ts";
 import { upgradeReadIfBehind } from "./serve-query.ts";
 
-type Deps = ServeDeps &
-  Pick<MemberDeps, "load" | "alarm" | "queue" | "enqueue" | "roundTrips" | "writeThrottle">;
+export interface AdmissionDeps extends ServeDeps {
+  readonly load: Load;
+  readonly alarm: AlarmScheduler;
+  readonly roundTrips: RoundTrips;
+  readonly writeThrottle: WriteThrottle;
+  readonly queue: RequestQueue;
+  /** Like `enter`, for a client's request. It runs after all other inputs, perhaps in a later cycle. */
+  readonly enqueue: (serve: () => void) => void;
+}
 
 /** Admits or refuses a request. Returns a function that cancels it when the caller disconnects. */
 export function admit(
-  deps: Deps,
+  deps: AdmissionDeps,
   asked: MemberRequest,
   timeoutMs: number,
   mayForward: boolean,
@@ -73,13 +82,13 @@ export function admit(
 }
 
 /** Adds what the Worker needs to route its next requests. The leader's own news, if forwarded, is newer. */
-function withRoutingNews({ splits, sickness, divergence }: Deps, given: Answer): Answer {
+function withRoutingNews({ splits, sickness, divergence }: AdmissionDeps, given: Answer): Answer {
   const sick = sickness.sickNodes.concat(divergence.divergedNodes);
   const answer = sick.length === 0 ? given : { sick, ...given };
   return splits.all.length === 0 ? answer : { splitPoints: splits.splitPoints, ...answer };
 }
 
-function refusalOf(deps: Deps, request: Request): FailureReason | null {
+function refusalOf(deps: AdmissionDeps, request: Request): FailureReason | null {
   // A removed node learns of no more commits, so it can't serve reads.
   if (deps.replica.isRemoved) return "not-leader";
   const refusal = deps.load.refusal(request, deps.waiting.unconfirmed);
@@ -88,7 +97,7 @@ function refusalOf(deps: Deps, request: Request): FailureReason | null {
 }
 
 /** What keeps a leader's writes waiting, if anything. They then pile up through no fault of their tenant. */
-function holdUpOf({ raft, storage, writeThrottle }: Deps, { kind }: Request): FailureReason | null {
+function holdUpOf({ raft, storage, writeThrottle }: AdmissionDeps, { kind }: Request): FailureReason | null {
   if (raft.state.role.name !== "leader" || (kind !== "command" && kind !== "commands")) return null;
   if (writeThrottle.isSlowing) return "waits-for-copy";
   return storage.store.lacksMemory ? "waits-for-checkpoint" : null;
@@ -99,7 +108,7 @@ function holdUpOf({ raft, storage, writeThrottle }: Deps, { kind }: Request): Fa
  * forwarding skips this wait, and is limited later, when it reads.
  */
 function enterInTurn(
-  deps: Pick<MemberDeps, "host" | "raft" | "limiter" | "writeThrottle" | "enter" | "enqueue" | "now">,
+  deps: AdmissionDeps,
   request: Request,
   pending: PendingRequest,
   timeoutMs: number,
@@ -132,7 +141,7 @@ function enterInTurn(
  * which lets the Worker hedge its next append.
  */
 function replyTo(
-  { raft, recent }: Pick<MemberDeps, "raft" | "recent">,
+  { raft, recent }: AdmissionDeps,
   request: Request,
   give: (answer: Answer) => void,
 ): (answer: Answer) => void {

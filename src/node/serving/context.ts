@@ -5,6 +5,7 @@
 // take effect, so running out of time must be reported as `outcome-unknown`. A caller that was told that
 // nothing happened might retry, and append its records twice.
 
+import type { RateLimiter } from "../../isolate/rate-limiter.ts";
 import type { Sender } from "../../isolate/sender.ts";
 import type { SalvageRequest } from "../../protocol/transport/backup.ts";
 import type { FailureReason } from "../../protocol/transport/failures.ts";
@@ -20,8 +21,11 @@ import type {
 } from "../../protocol/transport/requests.ts";
 import type { ReadRequester } from "../../raft/state.ts";
 import type { Index, Term } from "../../raft/types.ts";
-import type { ExpectedAnswer, PendingRequest } from "../requests/waiting.ts";
-import type { MemberDeps } from "../wiring.ts";
+import type { FailureDetector } from "../failure-detector.ts";
+import type { NodeDeps } from "../host.ts";
+import type { ExpectedAnswer, PendingRequest, WaitingRequests } from "../requests/waiting.ts";
+import type { SicknessMonitor } from "../sickness/monitor.ts";
+import type { StorageLimit } from "../tasks/storage-limit.ts";
 
 /** A request on its way through this node. */
 export interface ServeContext {
@@ -37,7 +41,7 @@ export interface ServeContext {
 }
 
 /** The answer to a request that failed at this node. */
-export const failureAnswer = ({ raft }: Pick<MemberDeps, "raft">, reason: FailureReason): Failure => ({
+export const failureAnswer = ({ raft }: Pick<NodeDeps, "raft">, reason: FailureReason): Failure => ({
   kind: "failure",
   reason,
   leader: raft.state.leader,
@@ -45,7 +49,7 @@ export const failureAnswer = ({ raft }: Pick<MemberDeps, "raft">, reason: Failur
 
 /** Runs `work` exactly once: when the sender's turn comes, or earlier if the request ends first. */
 export function awaitTurn(
-  deps: Pick<MemberDeps, "host" | "raft" | "limiter">,
+  deps: Pick<NodeDeps, "host" | "raft"> & { readonly limiter: RateLimiter },
   sender: Sender,
   pending: PendingRequest,
   work: () => void,
@@ -92,10 +96,11 @@ const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {
   "read-index": "timeout",
 };
 
-export type ForwardDeps = Pick<
-  MemberDeps,
-  "host" | "raft" | "counters" | "detector" | "waiting" | "write" | "enter" | "now"
->;
+export interface ForwardDeps
+  extends Pick<NodeDeps, "host" | "raft" | "counters" | "write" | "enter" | "now"> {
+  readonly detector: FailureDetector;
+  readonly waiting: WaitingRequests;
+}
 
 /**
  * Forwards a request to the leader, without retrying. The leader may send a provisional answer, which holds
@@ -145,13 +150,15 @@ export function forward(
   });
 }
 
+type CommitDeps = Pick<NodeDeps, "raft" | "now"> & { readonly waiting: WaitingRequests };
+
 /**
  * Answers once `index` is committed: `WaitingRequests.settle` in `waiting.ts` ends the wait. A deposed leader
  * waits too. Its caller gets `answer` if the next leader has kept the entry, `superseded` if an entry of
  * another term took its place, and `outcome-unknown` if the time runs out first.
  */
 export function awaitEntry(
-  deps: Pick<MemberDeps, "raft" | "waiting" | "now">,
+  deps: CommitDeps,
   index: Index,
   term: Term,
   answer: Answer,
@@ -168,7 +175,7 @@ export function awaitEntry(
  * answer if the log can't tell whether the request took effect.
  */
 function afterCommit(
-  deps: Pick<MemberDeps, "raft" | "waiting" | "now">,
+  deps: CommitDeps,
   { index, term, answer }: ExpectedAnswer,
   give: (answer: Answer) => void,
   unknown: () => Answer,
@@ -184,12 +191,18 @@ function afterCommit(
   return deps.waiting.entries.add({ index, term, since: deps.now(), run });
 }
 
+export interface ConfirmDeps extends Pick<NodeDeps, "raft"> {
+  readonly waiting: WaitingRequests;
+  readonly storageLimit: StorageLimit;
+  readonly sickness: SicknessMonitor;
+}
+
 /**
  * Runs `then` once the log up to `atLeast` is committed, and a majority has confirmed that this node leads.
  * For `asker` and `mayWrite` see `Raft.read`.
  */
 export function confirmLeadership(
-  deps: Pick<MemberDeps, "raft" | "waiting" | "storageLimit" | "sickness">,
+  deps: ConfirmDeps,
   atLeast: Index,
   pending: Pick<PendingRequest, "answer">,
   then: (index: Index) => void,

@@ -6,11 +6,8 @@ import type { Sender } from "../../isolate/sender.ts";
 import type { CallOutcome, CallTerms } from "../../protocol/transport/layer.ts";
 import type { Answer } from "../../protocol/transport/requests.ts";
 import { PendingRequest } from "../requests/waiting.ts";
-import type { MemberDeps } from "../wiring.ts";
 import { failureAnswer, type ServeContext } from "./context.ts";
 import type { CommandDeps } from "./serve-command.ts";
-
-type Deps = CommandDeps & Pick<MemberDeps, "limiter">;
 
 interface Call extends CallTerms {
   readonly log: string;
@@ -19,7 +16,7 @@ interface Call extends CallTerms {
 
 /** `append` must decide the call's command at once, and answer the request that it gets. */
 export function serveCall(
-  deps: Deps,
+  deps: CommandDeps,
   call: Call,
   { pending, awaitsResult }: ServeContext,
   append: (appending: PendingRequest) => void,
@@ -41,7 +38,7 @@ export function serveCall(
 }
 
 function awaitResult(
-  deps: Deps,
+  deps: CommandDeps,
   { waitMs, sender, ...call }: Call & { readonly incarnation: number },
   answer: Answer,
   pending: PendingRequest,

@@ -6,7 +6,7 @@
 // committed. Plain appends to the same log within one cycle are coalesced into one entry.
 
 import { checkedSubtract } from "../../base/soft-invariant.ts";
-import { costMs } from "../../isolate/rate-limiter.ts";
+import { costMs, type RateLimiter } from "../../isolate/rate-limiter.ts";
 import { decide, isOvertaken } from "../../log/decide.ts";
 import { canCoalesce, coalesce, groupAppends, sliceOutcome } from "../../log/decide-append.ts";
 import { type Decision, type Proposal, refuse } from "../../log/decision.ts";
@@ -20,6 +20,7 @@ import {
   followingAppends,
   isSmallBatch,
 } from "../../log/state-machine/coalesce-restore.ts";
+import type { MapReads } from "../../log/state-machine/reads.ts";
 import type { Command, LogEntry } from "../../log/types.ts";
 import { narrowAnswer } from "../../protocol/transport/answers.ts";
 import type { FailureReason } from "../../protocol/transport/failures.ts";
@@ -31,29 +32,30 @@ import type {
   OutcomeAnswer,
   RequestHeader,
 } from "../../protocol/transport/requests.ts";
-import { ratedCallIn } from "../requests/call-rates.ts";
-import { type Caller, type ExpectedAnswer, PendingRequest } from "../requests/waiting.ts";
-import type { MemberDeps } from "../wiring.ts";
-import { awaitEntry, confirmLeadership, failureAnswer } from "./context.ts";
+import type { NodeDeps } from "../host.ts";
+import type { LayerDriver } from "../layer/driver.ts";
+import { type CallRates, ratedCallIn } from "../requests/call-rates.ts";
+import type { Quotas } from "../requests/quotas.ts";
+import {
+  type Caller,
+  type CoalescingAppend,
+  type ExpectedAnswer,
+  PendingRequest,
+} from "../requests/waiting.ts";
+import type { Placement } from "../tasks/placement.ts";
+import { awaitEntry, type ConfirmDeps, confirmLeadership, failureAnswer } from "./context.ts";
 
-export type CommandDeps = Pick<
-  MemberDeps,
-  | "host"
-  | "raft"
-  | "splits"
-  | "logs"
-  | "coalescing"
-  | "quotas"
-  | "callRates"
-  | "limiter"
-  | "storageLimit"
-  | "sickness"
-  | "layer"
-  | "placement"
-  | "waiting"
-  | "propose"
-  | "now"
->;
+export interface CommandDeps extends ConfirmDeps, Pick<NodeDeps, "host" | "splits" | "propose" | "now"> {
+  /** The logs as of the leader's last entry, committed or not. */
+  readonly logs: MapReads;
+  /** The appends that are waiting to be coalesced at the end of the current cycle. */
+  readonly coalescing: CoalescingAppend[];
+  readonly quotas: Quotas;
+  readonly callRates: CallRates;
+  readonly limiter: RateLimiter;
+  readonly layer: LayerDriver;
+  readonly placement: Placement;
+}
 
 /** A caller, and a function that extracts its part from the outcome of a coalesced append. */
 interface Recipient {
@@ -178,7 +180,7 @@ function lackOfSpace(deps: CommandDeps, entry: LogEntry, quotas: readonly Quota[
 }
 
 /**
- * Proposes the entry of an accepted command if the limits allow it. The cycle in `../member.ts` replicates
+ * Proposes the entry of an accepted command if the limits allow it. The drive loop replicates
  * the entry, and `awaitEntry` answers the callers.
  */
 function serveProposal(

@@ -3,7 +3,7 @@
 // local read, it is the client's `minIndex`. A long poll that finds nothing waits for its log to change, and
 // then reads again.
 
-import { costMs } from "../../isolate/rate-limiter.ts";
+import { costMs, type RateLimiter } from "../../isolate/rate-limiter.ts";
 import { isEndOfClosedLog, isMissingLogPage } from "../../protocol/transport/answers.ts";
 import type {
   Answer,
@@ -15,12 +15,16 @@ import type {
 import type { Raft } from "../../raft/raft.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import { BlocksMissing } from "../archive/reading.ts";
+import type { Divergence } from "../comparison/divergence.ts";
+import type { NodeDeps } from "../host.ts";
+import type { LeaderContact } from "../leader-contact.ts";
 import { watchKeyOf } from "../reading/changes.ts";
+import type { Replica } from "../reading/replica.ts";
 import { resultCostMs } from "../reading/result-cost.ts";
 import type { PendingRequest } from "../requests/waiting.ts";
-import type { MemberDeps } from "../wiring.ts";
 import {
   awaitTurn,
+  type ConfirmDeps,
   confirmLeadership,
   type ForwardDeps,
   failureAnswer,
@@ -29,19 +33,15 @@ import {
   type ServeContext,
 } from "./context.ts";
 
-export type QueryDeps = ForwardDeps &
-  Pick<
-    MemberDeps,
-    | "storage"
-    | "splits"
-    | "options"
-    | "replica"
-    | "limiter"
-    | "storageLimit"
-    | "sickness"
-    | "divergence"
-    | "contact"
-  >;
+export interface QueryDeps
+  extends ForwardDeps,
+    ConfirmDeps,
+    Pick<NodeDeps, "storage" | "splits" | "options"> {
+  readonly replica: Replica;
+  readonly limiter: RateLimiter;
+  readonly divergence: Divergence;
+  readonly contact: LeaderContact;
+}
 
 type ReadRequest = RequestHeader & QueryRequest;
 

@@ -17,8 +17,11 @@ import type {
 } from "../../protocol/transport/requests.ts";
 import type { ConfigurationChange } from "../../raft/membership.ts";
 import { type Index, type NodeId, toIndex } from "../../raft/types.ts";
+import type { Comparison } from "../comparison/comparison.ts";
+import type { Erasures } from "../erasures.ts";
+import type { RecentRequests } from "../requests/recent-requests.ts";
 import type { ExpectedAnswer, PendingRequest } from "../requests/waiting.ts";
-import type { MemberDeps } from "../wiring.ts";
+import type { Splitter } from "../splits/splitter.ts";
 import {
   awaitEntry,
   awaitTurn,
@@ -34,9 +37,12 @@ import { type CommandDeps, serveCoalesced, serveCommand, serveCommands } from ".
 import { serveChange, serveLayer } from "./serve-layer.ts";
 import { type QueryDeps, serveQuery } from "./serve-query.ts";
 
-export type ServeDeps = CommandDeps &
-  QueryDeps &
-  Pick<MemberDeps, "recent" | "splitter" | "comparison" | "erasures">;
+export interface ServeDeps extends CommandDeps, QueryDeps {
+  readonly recent: RecentRequests;
+  readonly splitter: Splitter;
+  readonly comparison: Comparison;
+  readonly erasures: Erasures;
+}
 
 /** Serves a request, or forwards it to the leader. Must be called within a cycle. */
 export function serve(deps: ServeDeps, request: MemberRequest, context: ServeContext): void {

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { decide } from "../../../src/log/decide.ts";
 import { createCommand } from "../../../src/log/state.ts";
+import { Placement } from "../../../src/node/tasks/placement.ts";
 import { nodeOptionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import { HandlerApp } from "../../handlers/leader/handler-app.ts";
 import type { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
@@ -65,7 +66,7 @@ describe("a node that has diverged", () => {
     cluster.stop(1);
     cluster.until(() => cluster.leader() === 2);
     const { deps } = cluster.node(2);
-    const decision = deps && decide(appendTo("b"), deps.logs, cluster.now);
+    const decision = deps && decide(appendTo("b"), deps.storage.latest, cluster.now);
     if (decision?.kind !== "propose") throw new Error("no entry");
     expect(deps?.propose({ by: "task", name: "b", entry: decision.entry })).toBe("not-leader");
     expect(cluster.ask(2, doing(createCommand("b")))).toMatchObject({ reason: "not-leader" });
@@ -79,7 +80,8 @@ describe("a node that has diverged", () => {
     const app = await new HandlerApp().deploy({}, () => expect.fail("try again"));
     app.append("in/a", 1);
     await app.pass(100);
-    const { divergence, raft, placement } = app.cluster.node(1).deps ?? expect.fail("no member");
+    const { divergence, raft, tasks } = app.cluster.node(1).deps ?? expect.fail("no member");
+    const placement = tasks.find((task) => task instanceof Placement) ?? expect.fail("no placement");
     divergence.add([2, 3].map((high) => ({ low: 1, high, copies: [] })));
     const handOver = vi.spyOn(placement, "beforeReplication").mockReturnValue();
     await app.pass(20_000);

@@ -115,7 +115,7 @@ export class Disk implements LogReader {
   }
 
   /**
-   * Ends a cycle as `src/node/member.ts` does: takes the effects of the input, and lets a leader replicate.
+   * Ends a cycle as `src/node/loop/` does: takes the effects of the input, and lets a leader replicate.
    */
   endCycle(raft: Raft, now: number, maySleep = true): Effects {
     const input = this.take(raft);

@@ -5,7 +5,7 @@
 
 import { decide } from "../../../src/log/decide.ts";
 import type { LogEntry } from "../../../src/log/types.ts";
-import type { MemberDeps } from "../../../src/node/wiring.ts";
+import type { Member } from "../../../src/node/wiring.ts";
 import { require } from "../checks/finding.ts";
 import type { Machine } from "../world/machine.ts";
 import { Random } from "../world/random.ts";
@@ -32,8 +32,9 @@ export function startTransactions(
   });
 }
 
-function transact(deps: MemberDeps, random: Random, prefix: string): void {
-  const { raft, storageLimit, logs, now } = deps;
+function transact(deps: Member, random: Random, prefix: string): void {
+  const { raft, storageLimit, storage, now } = deps;
+  const logs = storage.latest;
   if (raft.state.role.name !== "leader") return;
   raft.wake(now());
   const drawn = Array.from({ length: 1 + random.below(entriesMax) }, () => prefix + random.below(3));
@@ -52,7 +53,8 @@ function transact(deps: MemberDeps, random: Random, prefix: string): void {
 }
 
 /** An entry that sets metadata, or null if this shard has no such log. */
-function drawEntry({ raft, splits, logs, host }: MemberDeps, name: string, random: Random): LogEntry | null {
+function drawEntry({ raft, splits, storage, host }: Member, name: string, random: Random): LogEntry | null {
+  const logs = storage.latest;
   const key = `transaction-${random.below(4)}`;
   const value = new Uint8Array(random.below(valueBytesMax));
   const command = { kind: "metadata", name, key, value, expectedVersion: null } as const;

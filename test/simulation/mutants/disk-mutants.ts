@@ -129,7 +129,7 @@ export const diskMutants: readonly TestedMutant[] = [
   },
   {
     name: "disk: a follower takes entries that it can't apply",
-    file: "src/node/member.ts",
+    file: "src/node/loop/peers.ts",
     original: "this.#withinBacklog(sent)",
     fault: "sent",
     tests: "test/node/compaction.test.ts",

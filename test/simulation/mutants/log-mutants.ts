@@ -4,7 +4,7 @@ import { hasForks, hasSnapshots, isLively, type Mutant } from "./mutant.ts";
 export const logMutants: readonly Mutant[] = [
   {
     name: "a node applies what is not committed yet",
-    file: "src/node/member.ts",
+    file: "src/node/loop/drive-loop.ts",
     original: "storage.commit(raft.state.commitIndex);",
     fault: "storage.commit(storage.store.log.lastIndex);",
   },

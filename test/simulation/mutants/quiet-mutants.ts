@@ -28,8 +28,8 @@ export const quietMutants: readonly TestedMutant[] = [
     },
     {
       name: "quiet shard: a node that can't write answers heartbeats",
-      file: "src/node/member.ts",
-      original: "if (this.#mustWrite) this.#proveWritable();",
+      file: "src/node/loop/drive-loop.ts",
+      original: "persistence.proveWritable();",
       fault: "",
       named: "writes fail",
     },

@@ -42,11 +42,11 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a follower acknowledges before persisting",
-    file: "src/node/member.ts",
-    original: "        this.#takeReady(reply);",
+    file: "src/node/loop/drive-loop.ts",
+    original: "        this.takeReady(reply);",
     fault: `        const answers = raft.state.effects.messages;
         if (answers[0]?.type === "AppendEntriesAccepted") give([...answers]);
-        this.#takeReady(reply);`,
+        this.takeReady(reply);`,
   },
   {
     name: "a truncated proposal reported as success",
@@ -62,7 +62,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a request for votes goes back with an answer",
-    file: "src/node/cycle-output.ts",
+    file: "src/node/loop/cycle-output.ts",
     original: "message.to === reply.to && isAnswer(message)",
     fault: "message.to === reply.to",
   },
@@ -155,7 +155,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a superseded object goes on",
     suits: ({ nodes, nemesis }) => nodes > 1 && nemesis.supersedeEveryMs > 0,
-    file: "src/node/member.ts",
+    file: "src/node/loop/persistence.ts",
     original: "    else if (needsCheck && !output.isEmpty) storage.assertCurrent();\n",
     fault: "",
   },
@@ -197,7 +197,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a leader that wakes with an entry writes both after it has sent",
-    file: "src/node/member.ts",
+    file: "src/node/loop/persistence.ts",
     original: 'if (this.#wrote === "before") storage.flush();',
     fault: 'if (this.#wrote === "before") storage.assertCurrent();',
   },
@@ -306,7 +306,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "transaction: the leader writes its entries one by one",
-    file: "src/node/member.ts",
+    file: "src/node/loop/persistence.ts",
     original: "if (waits) storage.append(persist);",
     fault: "if (waits) storage.write(persist);",
   },

@@ -42,7 +42,7 @@ export const sleepMutants: readonly PlatformMutant[] = [
     fault: "",
     also: [
       { file: "src/raft/sleep.ts", original: ' || type === "PreVote"', fault: "" },
-      { file: "src/node/member.ts", original: "if (this.#mustWrite) this.#proveWritable();", fault: "" },
+      { file: "src/node/loop/drive-loop.ts", original: "persistence.proveWritable();", fault: "" },
       { file: "src/node/alarm-scheduler.ts", original: "contact.isBehind || ", fault: "" },
     ],
   },

@@ -236,7 +236,11 @@ export const testedMutants: readonly TestedMutant[] = [
     original: "    settleReads(this.#state, role);\n    return maySleep",
     fault: "    return maySleep",
     also: [
-      { file: "src/node/member.ts", original: "maySleep && !alarm.isKeptAwake", fault: "!alarm.isKeptAwake" },
+      {
+        file: "src/node/loop/background.ts",
+        original: "maySleep && !alarm.isKeptAwake",
+        fault: "!alarm.isKeptAwake",
+      },
     ],
     tests: "test/node/sweeper.test.ts",
     named: "that a read wakes",
@@ -259,8 +263,8 @@ export const testedMutants: readonly TestedMutant[] = [
   },
   {
     name: "a request waits for memory, and nothing frees any",
-    file: "src/node/member.ts",
-    original: "if (this.deps.storage.store.lacksMemory) this.#inputs.push(() => {});",
+    file: "src/node/serving/request-server.ts",
+    original: "if (storage.store.lacksMemory) enter(() => {});\n    else ",
     fault: "",
     tests: "test/node/sleep.test.ts",
     named: "a neighbor has taken",

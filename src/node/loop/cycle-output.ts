@@ -1,7 +1,7 @@
-import type { Message } from "../raft/messages.ts";
-import type { Ready } from "../raft/ready.ts";
-import type { NodeId } from "../raft/types.ts";
-import type { PeerRpcs } from "./peer-rpcs.ts";
+import type { Message } from "../../raft/messages.ts";
+import type { Ready } from "../../raft/ready.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { Peers } from "./peers.ts";
 
 /** The messages that are returned in the response to a peer's RPC. */
 export interface MessageReply {
@@ -48,8 +48,8 @@ export class CycleOutput {
     }
   }
 
-  send({ peerRpcs }: { readonly peerRpcs: PeerRpcs }): void {
-    for (const [to, messages] of this.#byPeer) peerRpcs.send(to, messages);
+  send(peers: Peers): void {
+    for (const [to, messages] of this.#byPeer) peers.send(to, messages);
   }
 
   reply(): void {
