@@ -10,6 +10,9 @@ import { NEWEST_FORMAT } from "../../../src/raft/format.ts";
 
 const stored = `${SCHEMA_VERSION}.${NEWEST_FORMAT}`;
 
+/** What clients keep carries no number, so only its golden file has one. */
+const CLIENTS_VERSION = 1;
+
 export const names = {
   rows: `rows-${stored}.txt`,
   database: `database-${stored}.sql`,
@@ -17,6 +20,10 @@ export const names = {
   backup: `backup-${BACKUP_VERSION}.bin`,
   wire: `wire-${WIRE_FORMAT}.txt`,
   control: `control-${WIRE_FORMAT}.txt`,
+  rpcs: `rpcs-${WIRE_FORMAT}.txt`,
+  maps: `maps-${WIRE_FORMAT}.txt`,
+  kept: `kept-${stored}.txt`,
+  clients: `clients-${CLIENTS_VERSION}.txt`,
 } as const;
 
 export type Kind = keyof typeof names;
@@ -39,3 +46,10 @@ export const recordedHashes = (kind: Kind): readonly string[] =>
   existsSync(pathOf(HASHES)) ? linesOf(HASHES).filter((line) => line.endsWith(` ${names[kind]}`)) : [];
 
 export const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
+
+export const jsonLine = (name: string, value: unknown): string =>
+  `${name} ${JSON.stringify(value, (_, part) => (part instanceof Uint8Array ? base64(part) : part))}`;
+
+/** Hides Raft indexes and times. They change with any new entry, and are no part of a format. */
+export const withoutNumbers = (text: string): string =>
+  text.replace(/\b\d+\b/g, (digits) => (/^0./.test(digits) ? "N".repeat(digits.length) : "N"));

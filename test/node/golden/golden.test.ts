@@ -14,7 +14,6 @@ import { clusterWith, fileOf, restore } from "../../backup/files.ts";
 import { valuesIn } from "../../handlers/rules/records.ts";
 import { begun, storageOn } from "../database/fixture.ts";
 import { NodeDatabase } from "../database/node-database.ts";
-import { controlLines } from "./control.ts";
 import { decoders, goldenDatabase, metadataKinds } from "./decode.ts";
 import {
   base64,
@@ -28,6 +27,7 @@ import {
 } from "./files.ts";
 import { goldenMessages } from "./messages.ts";
 import { PLAIN_LOG, plainValues, tablesOf } from "./shard.ts";
+import { type Transcript, transcripts } from "./transcripts.ts";
 
 it.each(Object.keys(names) as Kind[])(
   "the golden %s file is the one that was made for its number",
@@ -56,9 +56,12 @@ it.each(["database", "segment", "backup"] as const)(
   },
 );
 
-it("the build sends the golden control messages", async () => {
-  expect(await controlLines()).toEqual(linesOf(names.control));
-});
+it.each(Object.keys(transcripts) as Transcript[])(
+  "the build gives the lines of the golden %s file",
+  async (kind) => {
+    expect(await transcripts[kind]()).toEqual(linesOf(names[kind]));
+  },
+);
 
 it("a new node has the tables of the golden database", () => {
   const database = new NodeDatabase();

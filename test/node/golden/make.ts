@@ -5,7 +5,6 @@ import { join } from "node:path";
 import type { GoldenRow } from "../../../src/base/golden-row.ts";
 import { handlerRows } from "../../../src/handlers/map/golden-rows.ts";
 import { goldenRows } from "../../../src/node/database/golden-rows.ts";
-import { controlLines } from "./control.ts";
 import { decoders } from "./decode.ts";
 import {
   base64,
@@ -20,6 +19,7 @@ import {
 } from "./files.ts";
 import { goldenMessages } from "./messages.ts";
 import { goldenShard } from "./shard.ts";
+import { type Transcript, transcripts } from "./transcripts.ts";
 
 const textOf = (rows: Readonly<Record<string, GoldenRow>>): string =>
   Object.entries(rows)
@@ -43,9 +43,10 @@ function sourceOf(constant: string, own: Readonly<Record<string, GoldenRow>>): s
 const contents = {
   rows: textOf({ ...goldenRows(), ...handlerRows() }),
   wire: textOf(goldenMessages),
-  control: `${(await controlLines()).join("\n")}\n`,
   ...(await goldenShard()),
 };
+
+const isTranscript = (kind: Kind): kind is Transcript => kind in transcripts;
 
 mkdirSync(pathOf(""), { recursive: true });
 for (const kind of Object.keys(names) as Kind[]) {
@@ -53,8 +54,9 @@ for (const kind of Object.keys(names) as Kind[]) {
     console.log(`${names[kind]} stays. To change it, raise the number of its format.`);
     continue;
   }
-  writeFileSync(pathOf(names[kind]), contents[kind]);
-  if (kind !== "rows" && kind !== "wire" && kind !== "control")
+  const content = isTranscript(kind) ? `${(await transcripts[kind]()).join("\n")}\n` : contents[kind];
+  writeFileSync(pathOf(names[kind]), content);
+  if (kind !== "rows" && kind !== "wire" && !isTranscript(kind))
     writeFileSync(pathOf(decodedName(kind)), `${(await decoders[kind]()).join("\n")}\n`);
   appendFileSync(pathOf(HASHES), `${hashLine(kind)}\n`);
   console.log(`${names[kind]} is new.`);
