@@ -223,12 +223,10 @@ const settingInput = z
   })
   .meta({ ...z.openApiName("NewState"), example: { state: { balance: 25 }, revision: example.revision } });
 
-const setOutput = z
-  .object({ position: stateOutput.shape.position, revision })
-  .meta({
-    ...z.openApiName("StateSet"),
-    example: { position: 8, revision: "5f0c1a2b3d4e.12.8-9b1c44e0a7d2" },
-  });
+const setOutput = z.object({ position: stateOutput.shape.position, revision }).meta({
+  ...z.openApiName("StateSet"),
+  example: { position: 8, revision: "5f0c1a2b3d4e.12.8-9b1c44e0a7d2" },
+});
 
 /** `PUT /v1/handlers/{handler}/logs/{log}/state`. */
 export const setHandlerState = route({
