@@ -89,13 +89,30 @@ function grantBySite(permissions: Permissions | null): Grant {
       "The site's `authorize` does not know the caller. The only other way to authenticate here is " +
         "the secret TIMBERLINE_ADMIN_TOKEN.",
     );
+  assertWellTyped(permissions);
   const { actions, prefix, subject, expiresAt = null, limits, callRate } = permissions;
   if (expiresAt !== null && looksLikeSeconds(expiresAt))
     throw new ProblemError("misconfigured", `The \`expiresAt\` of \`authorize\` ${LOOKS_LIKE_SECONDS}.`);
   const grant = { actions, prefix, subject, expiresAt, ...(callRate && { callRate: rateBySite(callRate) }) };
-  if (limits === undefined) return grant;
+  if (!limits) return grant;
   const { appendsPerSecond = null, bytes = null, logs = null } = limits;
   return { ...grant, limits: { appendsPerSecond, bytes, logs } };
+}
+
+/**
+ * Suppose that a site in plain JavaScript returns a `Date` as `expiresAt`. It would reach the node as text,
+ * and the session would never expire. Throws `misconfigured`.
+ */
+function assertWellTyped({ actions, prefix, expiresAt, limits }: Permissions): void {
+  const mistake = (field: string, type: string) =>
+    new ProblemError("misconfigured", `The \`${field}\` of \`authorize\` must be ${type}.`);
+  const isText = (value: unknown) => typeof value === "string";
+  const isNumberOrUnset = (value: unknown) => typeof (value ?? 0) === "number" && !Number.isNaN(value);
+  if (!Array.isArray(actions) || !actions.every(isText)) throw mistake("actions", "an array of strings");
+  if (!isText(prefix)) throw mistake("prefix", "a string");
+  if (!isNumberOrUnset(expiresAt)) throw mistake("expiresAt", "a number of milliseconds");
+  if (![limits?.appendsPerSecond, limits?.bytes, limits?.logs].every(isNumberOrUnset))
+    throw mistake("limits", "numbers");
 }
 
 const CALL_RATE_RULE =

@@ -1,5 +1,7 @@
 import { sign } from "hono/jwt";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { fromAttachment, toAttachment } from "../../../../src/node/sessions/attachment.ts";
+import type { Permissions } from "../../../../src/protocol/auth/grant.ts";
 import { CLOCK_TOLERANCE_S } from "../../../../src/worker/auth/signed-token.ts";
 import { Harness, problem, withLog } from "../harness.ts";
 
@@ -30,6 +32,25 @@ describe("a session", () => {
     api = api.within("", { authorize: () => ({ actions: ["state"], prefix: "a", callRate: {} }) });
     await open("/v1/sessions");
     expect(api.nodes.sockets[0]?.opening.grant).toEqual({ actions: ["state"], prefix: "a", expiresAt: null });
+  });
+
+  test("opens only with permissions that survive a hibernation, whatever `authorize` returns", async () => {
+    const values = [undefined, null, false, "read", "1000", 2e12, Infinity, new Date(2e12), {}];
+    const parts = values.flatMap((value) => [
+      ...["actions", "prefix", "subject", "expiresAt", "limits"].map((field) => ({ [field]: value })),
+      ...["appendsPerSecond", "bytes", "logs"].map((field) => ({ limits: { [field]: value } })),
+      { actions: ["read", value] },
+    ]);
+    for (const part of parts) {
+      api = api.within("", { authorize: () => ({ actions: ["read"], prefix: "a", ...part }) as Permissions });
+      const response = await open("/v1/sessions");
+      if (response.status !== 101) expect(await response.text()).toContain("of `authorize`");
+    }
+    expect(api.nodes.sockets.length).toBeGreaterThan(values.length);
+    for (const { opening } of api.nodes.sockets) {
+      const sent = JSON.stringify(opening);
+      expect(fromAttachment(toAttachment({ ...JSON.parse(sent), readers: [] })), sent).not.toBeNull();
+    }
   });
 
   test("has no sub-protocol where its client names none, and is refused one that is not known", async () => {
