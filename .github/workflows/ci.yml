@@ -28,6 +28,8 @@ jobs:
           persist-credentials: false
       # The lock files are made with npm 11, and Node 20 comes with npm 10.
       - run: npm install --global npm@11
+      # The checkout belongs to the runner's user, so Git would refuse it to root.
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
         env:
           NIGHTLY: ${{ inputs.nightly && '1' || '0' }}
