@@ -10,20 +10,19 @@ import { NEWEST_FORMAT } from "../../../src/raft/format.ts";
 
 const stored = `${SCHEMA_VERSION}.${NEWEST_FORMAT}`;
 
-/** What clients keep carries no number, so only its golden file has one. */
-const CLIENTS_VERSION = 1;
-
 export const names = {
   rows: `rows-${stored}.txt`,
   database: `database-${stored}.sql`,
   segment: `segment-${stored}.bin`,
   backup: `backup-${BACKUP_VERSION}.bin`,
   wire: `wire-${WIRE_FORMAT}.txt`,
-  control: `control-${WIRE_FORMAT}.txt`,
-  rpcs: `rpcs-${WIRE_FORMAT}.txt`,
-  maps: `maps-${WIRE_FORMAT}.txt`,
-  kept: `kept-${stored}.txt`,
-  clients: `clients-${CLIENTS_VERSION}.txt`,
+  // These files have numbers of their own. Suppose that a request gets an optional field. That must not take
+  // a new `WIRE_FORMAT`, which older nodes would refuse.
+  control: "control-6.txt",
+  rpcs: "rpcs-1.txt",
+  maps: "maps-1.txt",
+  kept: "kept-1.txt",
+  clients: "clients-1.txt",
 } as const;
 
 export type Kind = keyof typeof names;
