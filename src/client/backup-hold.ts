@@ -21,7 +21,10 @@ export async function whileOutputsHeld(
   return (await release())?.intact === true;
 }
 
-/** Returns null after a failure. While one shard is down, each retry would renew the hold in all others. */
+/**
+ * Sends a request without retries, and returns null if it fails. While one shard is down, each retry would
+ * renew the hold in all others.
+ */
 async function askOnce<T>(connection: Connection, action: string, json: object): Promise<T | null> {
   try {
     return await connection.ask<T>("POST", `cluster/backup/${action}`, { json, retryForMs: 0 });

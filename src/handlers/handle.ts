@@ -2,7 +2,7 @@
 
 import type { DeclaredHandler } from "../client/calls.ts";
 import { client } from "../entry/own-client.ts";
-import { declaredHandler } from "./runner/declared-handler.ts";
+import { createDeclaredHandler } from "./runner/declared-handler.ts";
 import {
   type BatchContext,
   defineHandler,
@@ -53,7 +53,7 @@ export function handle<
   ) => Result,
 ): DeclaredHandler<In, State, Awaited<Result>, Param, Call, ExposedState<State, Field>> {
   registerHandler(defineHandler(name, options, { form: "record", run: run as HandlerDefinition["run"] }));
-  return declaredHandler(client, name, options.logs);
+  return createDeclaredHandler(client, name, options.logs);
 }
 
 /**
@@ -86,5 +86,5 @@ export function handleBatch<
   ) => Result,
 ): DeclaredHandler<In, State, Awaited<Result>, Param, Call, ExposedState<State, Field>> {
   registerHandler(defineHandler(name, options, { form: "batch", run: run as HandlerDefinition["run"] }));
-  return declaredHandler(client, name, options.logs);
+  return createDeclaredHandler(client, name, options.logs);
 }

@@ -31,7 +31,14 @@ import type { ProposalRefusal, Ready, WritePosition } from "./ready.ts";
 import { acceptsSender, dismissNonMember, receive, soundnessOf } from "./receive.ts";
 import { beginTransfer, endLateTransfer, probeAbsent, replicate } from "./replicate.ts";
 import { keepAwake, maySleep, nextProbeAt, nextSleepCheckAt, wake } from "./sleep.ts";
-import { becomeFollower, hasRoom, type Leader, type ReadRequester, type State, termAt } from "./state.ts";
+import {
+  becomeFollower,
+  hasRoomForProposal,
+  type Leader,
+  type ReadRequester,
+  type State,
+  termAt,
+} from "./state.ts";
 import { type Entry, type Index, invariant, type NodeId, type Term } from "./types.ts";
 
 /**
@@ -86,7 +93,8 @@ export class Raft {
     this.#expectTaken();
     this.#expectAwake();
     if (state.role.name !== "leader" || state.role.transfer !== null) return "not-leader";
-    if (!hasRoom(state.role.proposals, data.byteLength, state.options.uncommittedBytesMax)) return "busy";
+    if (!hasRoomForProposal(state.role.proposals, data.byteLength, state.options.uncommittedBytesMax))
+      return "busy";
     if (!this.allowFormat(format)) return "upgrade-in-progress";
     const index = appendProposal(state, state.role, data);
     return { index, term: state.currentTerm };
@@ -112,7 +120,7 @@ export class Raft {
   get admitsTransaction(): boolean {
     const { role, options } = this.#state;
     if (role.name !== "leader" || role.transfer !== null) return false;
-    return hasRoom(role.proposals, 1, options.uncommittedBytesMax);
+    return hasRoomForProposal(role.proposals, 1, options.uncommittedBytesMax);
   }
 
   /**

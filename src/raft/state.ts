@@ -358,7 +358,7 @@ export function addProposal(proposals: Proposals, index: Index, bytes: number): 
 }
 
 /** A single command always fits. Otherwise one that exceeds the limit could never be proposed. */
-export function hasRoom(proposals: Proposals, bytes: number, bytesMax: number): boolean {
+export function hasRoomForProposal(proposals: Proposals, bytes: number, bytesMax: number): boolean {
   return proposals.waiting.length === 0 || proposals.bytes + bytes <= bytesMax;
 }
 

@@ -48,7 +48,8 @@ function firstPosition(source: HandlerSource, { scans }: Passes): Pick<Cursor, "
   const { name, state } = source.incarnation;
   const { from, createdAt, hasState } = source.control;
   if (hasState && isImported(state)) return { position: state.start, notBefore: 0 };
-  // A pass gives a cursor to each log that it finds. So this one is newer, whatever a slow clock says.
+  // A pass gives a cursor to each log that it finds. If one has passed this name and left none, the log was
+  // created after that, even if a slow clock dates it earlier.
   const isNew =
     state.restored === null && scans.some((one) => handlesLog(one, name) && hasScanned(one, name));
   const isOwedWhole = isNew || state.createdAt >= (from || (hasState ? 0 : createdAt));

@@ -5,7 +5,7 @@ import { whyNotCall } from "../isolate/running-handler.ts";
 import type { HandlerOptions } from "./definition.ts";
 
 /** The object that `handle` returns. It sends its requests through `client`. */
-export function declaredHandler<In, State, Result, Param extends string, Call, Visible>(
+export function createDeclaredHandler<In, State, Result, Param extends string, Call, Visible>(
   client: Timberline,
   name: string,
   logs: HandlerOptions["logs"],

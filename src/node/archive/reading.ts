@@ -30,7 +30,7 @@ export class BlocksMissing extends Error {
 const SEGMENTS_MAX = 16;
 
 /** Reads the batches of a view. Its methods may throw `StorageError` or `BlocksMissing`. */
-export class BatchSource {
+export class BatchLookup {
   readonly #cache: BlockCache;
   readonly view: MapReads;
 

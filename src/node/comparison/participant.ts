@@ -12,7 +12,7 @@ export class ComparisonParticipant {
   readonly #store: RaftStore;
   /** Null after a start, when only the bookmark is left. */
   #next: string | null = null;
-  /** The first fast pass that this node has seen since the snapshot that ended at `consistentIndex`. */
+  /** The first fast comparison since this node installed a snapshot. `consistentIndex` identifies it. */
   #firstSeen: { readonly consistentIndex: number; readonly pass: number } | null = null;
 
   constructor(store: RaftStore) {

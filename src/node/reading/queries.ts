@@ -36,7 +36,7 @@ import type {
   QueryResult,
 } from "../../protocol/transport/requests.ts";
 import { BlockCache } from "../archive/block-cache.ts";
-import { BatchSource, BlocksMissing, endOfBatches, missingRecordError } from "../archive/reading.ts";
+import { BatchLookup, BlocksMissing, endOfBatches, missingRecordError } from "../archive/reading.ts";
 import { sumUsagePart } from "./usage.ts";
 
 /** The most names that one query scans. The node can do nothing else during a scan. */
@@ -71,7 +71,7 @@ export function evaluateQuery(
   cache = emptyCache,
   slots = allSlots,
 ): QueryResult {
-  const reading = new BatchSource(view, cache);
+  const reading = new BatchLookup(view, cache);
   if (query.kind === "names") return { kind: "names", names: namesIn(slots, query, view) };
   if (query.kind === "usage") return sumUsagePart(query, view, slots);
   if (query.kind === "quotas") return { kind: "quotas", quotas: storedQuotas(query.tenant, view) };
@@ -144,7 +144,7 @@ function awaitsRestore({ allowMissing, from }: PageQuery, log: Incarnation): boo
 /** Reads archived batches. A log that has moved has none: its new shard may have removed the segments. */
 function archived(
   { log, from, until, bytesMax }: ArchivedQuery,
-  reading: BatchSource,
+  reading: BatchLookup,
   slots: Slots,
 ): ArchivedResult {
   const incarnation = coversAllSlots(slots) ? null : reading.view.incarnationOf(log);
@@ -216,7 +216,7 @@ function missingPage({ from }: PageQuery): PageResult {
   };
 }
 
-function page(query: PageQuery, incarnation: Incarnation, reading: BatchSource): PageResult {
+function page(query: PageQuery, incarnation: Incarnation, reading: BatchLookup): PageResult {
   const { view } = reading;
   const { id: log, state } = incarnation;
   const { seq: tail, timestamp } = view.tail(log);
@@ -249,7 +249,7 @@ function page(query: PageQuery, incarnation: Incarnation, reading: BatchSource):
 const EXPORTED_RECORDS_MAX = 5_000;
 
 /** A page of an export. It has records of only one incarnation, so a fork's first pages are its source's. */
-function exported(query: ExportQuery, incarnation: Incarnation, reading: BatchSource): ExportResult {
+function exported(query: ExportQuery, incarnation: Incarnation, reading: BatchLookup): ExportResult {
   const { view } = reading;
   const { id: log, state } = incarnation;
   const { seq: tail } = view.tail(log);
@@ -270,7 +270,7 @@ function exported(query: ExportQuery, incarnation: Incarnation, reading: BatchSo
   };
 }
 
-function firstSeq(from: PageStart, incarnation: Incarnation, tail: number, reading: BatchSource): number {
+function firstSeq(from: PageStart, incarnation: Incarnation, tail: number, reading: BatchLookup): number {
   const { earliest } = incarnation.state;
   switch (from.at) {
     case "seq":
@@ -326,7 +326,7 @@ function spansOf({ id, state }: Incarnation, view: LogView, from: number, until:
 }
 
 /** Searches consecutive spans for the first record that was appended at this time or later. */
-function seekTime(spans: readonly HeldSpan[], reading: BatchSource, timestamp: number): Seq | null {
+function seekTime(spans: readonly HeldSpan[], reading: BatchLookup, timestamp: number): Seq | null {
   for (const span of spans) {
     const found = reading.seekTime(span, timestamp, span.archived);
     if (found < span.until) return found;
@@ -336,7 +336,7 @@ function seekTime(spans: readonly HeldSpan[], reading: BatchSource, timestamp: n
 
 /** Reads batches from consecutive spans. Returns at least one batch, unless there are no spans. */
 function readSpans(
-  reading: BatchSource,
+  reading: BatchLookup,
   spans: readonly HeldSpan[],
   limits: PageLimits,
 ): readonly StoredBatch[] {

@@ -56,7 +56,7 @@ export class AutoSplitter implements BackgroundTask {
   #evenWindows = 0;
   /** When the storage went above its threshold, on the wall clock. Null while it is below. */
   #largeSince: number | null;
-  /** The least size of the storage since its halves were found too uneven to split, or 0 if they were not. */
+  /** The storage's smallest size since a split was rejected as too uneven, or 0 if none was. */
   #unevenBytes: number;
   #weighing: { readonly halves: Halves; readonly after: string } | null = null;
 

@@ -9,7 +9,7 @@ import type { Wait } from "./timers.ts";
 export interface Endpoint {
   /** Empty until an RPC gives the object a location hint. Until then it has no latency and no faults. */
   region: string;
-  /** Faults hit only objects. */
+  /** Whether this is a Durable Object. Faults are only injected into those. */
   readonly isObject: boolean;
 }
 

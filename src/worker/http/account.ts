@@ -240,7 +240,7 @@ interface Pages {
   readonly whenFull: "end" | "break off";
 }
 
-/** A response for a tenant: one page, and maybe later ones. */
+/** A response whose pages are charged to its tenant's memory account. */
 class PaidAnswer {
   readonly #account: MemoryAccount;
   readonly #workingSet: WorkingSet | undefined;

@@ -4,7 +4,7 @@ import { describe, expect, test, vi } from "vitest";
 import * as z from "zod";
 import { defineLog, OutcomeUnknownError } from "../../../src/client/index.ts";
 import { declarations } from "../../../src/handlers/isolate/declarations.ts";
-import { declaredHandler } from "../../../src/handlers/runner/declared-handler.ts";
+import { createDeclaredHandler } from "../../../src/handlers/runner/declared-handler.ts";
 import type { HandlerContext, HandlerRecord } from "../../../src/handlers/runner/definition.ts";
 import { CALL_HEADER } from "../../../src/log/limits.ts";
 import { ObjectCounters } from "../../../src/node/measures.ts";
@@ -30,12 +30,12 @@ test("an id belongs to one record and one handler", async () => {
 
 test("a state has the fields that new code has added, under their own names", async () => {
   const { app, client } = await setUp();
-  const ledger = declaredHandler(client, "bill", defineLog("in/:id", z.int()));
+  const ledger = createDeclaredHandler(client, "bill", defineLog("in/:id", z.int()));
   expect(await ledger.state({ id: "a" })).toEqual({ state: { sum: 0 }, position: 0 });
   await ledger.call({ id: "a" }, { json: 5 });
   declarations()[0] = app.definition({ state: { sum: 0, credit_limit: 9 } });
   expect(await ledger.state("in/a")).toEqual({ state: { sum: 5, credit_limit: 9 }, position: 1 });
-  await expect(declaredHandler(client, "bill", "in/*").state({})).rejects.toThrow("Pass a log's name");
+  await expect(createDeclaredHandler(client, "bill", "in/*").state({})).rejects.toThrow("Pass a log's name");
 });
 
 test("bad input without an id reaches no node", async () => {
@@ -67,7 +67,7 @@ test("a record is stored as its schema leaves it, and a random default does not 
     other(({ json }: HandlerRecord) => json, { schema, logs: "keys" }),
   );
   const call = () =>
-    declaredHandler(client, "other", "keys").call({}, { json: { isAdmin: true } }, { id: "x" });
+    createDeclaredHandler(client, "other", "keys").call({}, { json: { isAdmin: true } }, { id: "x" });
   const result = await call();
   expect([await call(), app.read("keys")]).toEqual([result, [result]]);
 });

@@ -3,7 +3,7 @@ import * as z from "zod";
 import type { TypesOf } from "../../../src/client/calls.ts";
 import { type DeclaredHandler, defineLog, type Handler, Timberline } from "../../../src/client/index.ts";
 import { runAsHandler } from "../../../src/handlers/isolate/running-handler.ts";
-import { declaredHandler } from "../../../src/handlers/runner/declared-handler.ts";
+import { createDeclaredHandler } from "../../../src/handlers/runner/declared-handler.ts";
 import type { HandlerRecord } from "../../../src/handlers/runner/definition.ts";
 import { handle, handleBatch } from "./declaring.ts";
 
@@ -60,7 +60,7 @@ it("infers what users may send and see, without narrowing what the function gets
 });
 
 it("refuses a call from a handler's function, until that has returned", async () => {
-  const call = () => declaredHandler(client, "ledger", accounts).call({ id: "anna" }, { json: 1 });
+  const call = () => createDeclaredHandler(client, "ledger", accounts).call({ id: "anna" }, { json: 1 });
   const running = { handler: "ledger", isOver: false };
   await expect(runAsHandler(running, call)).rejects.toThrow("could wait for itself");
   expect(await runAsHandler({ ...running, isOver: true }, call)).toBe(1);
