@@ -46,6 +46,8 @@ jobs:
               npm run chaos -- --processes --mutants --seeds 1-3
           - name: bad day
             command: npm run chaos -- --bad-day
+          - name: soak
+            command: npm run chaos -- --soak
           - name: known faults
             command: npm run sim:mutants
           # A real cluster's bill depends on timing, so these need a machine to themselves.
@@ -83,3 +85,9 @@ jobs:
         with:
           name: coverage
           path: coverage
+      - if: failure() && matrix.name == 'soak'
+        uses: actions/upload-artifact@v4
+        with:
+          name: soak
+          path: .timberline/chaos
+          include-hidden-files: true

@@ -4,6 +4,8 @@ export interface Inspector {
   call<T>(method: string, params?: Readonly<Record<string, unknown>>): Promise<T>;
   /** Resolves at the next event of this name. */
   next(event: string): Promise<unknown>;
+  /** Calls `listener` with the parameters of each event of this name. */
+  on<T>(event: string, listener: (params: T) => void): void;
   close(): void;
 }
 
@@ -11,6 +13,7 @@ interface Reply {
   readonly id?: number;
   /** The name of an event, which has no id. */
   readonly method?: string;
+  readonly params?: unknown;
   readonly result?: unknown;
   readonly error?: { readonly message: string };
 }
@@ -41,6 +44,12 @@ export async function connectInspector(url: URL): Promise<Inspector> {
       const arrival = Promise.withResolvers<unknown>();
       pending.set(event, arrival);
       return arrival.promise;
+    },
+    on<T>(event: string, listener: (params: T) => void): void {
+      socket.addEventListener("message", ({ data }) => {
+        const { method, params } = JSON.parse(String(data)) as Reply;
+        if (method === event) listener(params as T);
+      });
     },
     close: () => socket.close(),
   };

@@ -17,6 +17,7 @@ import { findMutants } from "./mutants/mutants.ts";
 import { runProcesses } from "./processes/run-processes.ts";
 import { BATCHES, describeTimes, reportOf } from "./report.ts";
 import { runSeeds } from "./run-seeds.ts";
+import { runSoak } from "./soak/run-soak.ts";
 import { runUpgrades } from "./upgrade/run-upgrade.ts";
 
 const SEEDS = "1-50";
@@ -46,6 +47,9 @@ does not fix the timing, which is that of real processes. So run a seed that fai
                  Moves the nodes and the Worker one by one from the build of this commit to the working tree, and
                  back. If their formats differ, it checks for a clean refusal. Only takes seeds and batches
   --bad-day      Runs the reference application's bad day instead of seeds. Only takes --minutes (default 5)
+  --soak         Runs the reference application on the packed package, and checks that its heap does not grow.
+                 Only takes --minutes (default 60) and --tarball
+  --tarball FILE The package for --soak (default: packs the working tree)
   --auth         Requires a token on every request
   --archive      Moves old records to an archive
   --mutants      Puts known faults into a copy of the Worker, and prints after how many seeds each is found
@@ -67,6 +71,8 @@ await runProgram(USAGE, async () => {
       splits: { type: "boolean", default: false },
       bank: { type: "boolean", default: false },
       "bad-day": { type: "boolean", default: false },
+      soak: { type: "boolean", default: false },
+      tarball: { type: "string" },
       processes: { type: "boolean", default: false },
       "upgrade-from": { type: "string" },
       first: { type: "boolean", default: false },
@@ -87,6 +93,11 @@ await runProgram(USAGE, async () => {
     process.exitCode = (await runBadDay(durationMsOf(values.minutes ?? "5"))) ? 0 : 1;
     return;
   }
+  if (values.soak) {
+    process.exitCode = (await runSoak(durationMsOf(values.minutes ?? "60"), values.tarball)) ? 0 : 1;
+    return;
+  }
+  if (values.tarball !== undefined) throw new UsageError("--tarball works only with --soak");
   const batches = integerOption("batches", values.batches, 1, 100_000);
   const shards = Math.max(shardsOption(values.shards), values.bank ? 2 : 1);
   if (shards > 1 && values.mutants) throw new UsageError("--mutants works only with one shard");

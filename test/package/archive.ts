@@ -12,8 +12,6 @@ declare module "vitest" {
   }
 }
 
-const directory = mkdtempSync(join(tmpdir(), "timberline-package-"));
-
 const cwd = fileURLToPath(new URL("../..", import.meta.url));
 
 /**
@@ -26,17 +24,15 @@ function isBuilt(): boolean {
   return changedAt("dist/worker.bundle.js") > Math.max(...sources.map(changedAt));
 }
 
-function pack(): string {
+/** Builds the package, and packs it into a directory. Returns the path of the tarball. */
+export function pack(directory: string): string {
   const options = ["pack", "--silent", `--ignore-scripts=${isBuilt()}`, "--pack-destination", directory];
-  const name = execFileSync("npm", options, { cwd, encoding: "utf8" });
-  return join(directory, name.trim());
+  return join(directory, execFileSync("npm", options, { cwd, encoding: "utf8" }).trim());
 }
 
 /** Gives all tests one tarball. `.ci/run` brings its own, which a release then publishes. */
-export function setup({ provide }: TestProject): void {
-  provide("archive", process.env.PACKAGE_TARBALL ?? pack());
-}
-
-export function teardown(): void {
-  rmSync(directory, { recursive: true });
+export function setup({ provide }: TestProject): () => void {
+  const directory = mkdtempSync(join(tmpdir(), "timberline-package-"));
+  provide("archive", process.env.PACKAGE_TARBALL ?? pack(directory));
+  return () => rmSync(directory, { recursive: true });
 }

@@ -68,13 +68,13 @@ function withCustomers<T>(
 }
 
 /** Each producer creates its share of the logs. That also starts its isolate, which then knows the leader. */
-async function createCustomers(sender: Sender): Promise<void> {
-  const createShare = async (producer: Producer): Promise<void> => {
-    for (let customer = producer.id; customer < CUSTOMERS; customer += producers.length) {
+export async function createCustomers(sender: Sender, from = producers): Promise<void> {
+  const createShare = async (producer: Producer, first: number): Promise<void> => {
+    for (let customer = first; customer < CUSTOMERS; customer += from.length) {
       const log = ordersLog(customer);
       const create = () => sender.create(producer, log, { retention: ordersRetention });
       await until(`the log ${log}`, async () => (await create()).failure === null);
     }
   };
-  await Promise.all(producers.map(createShare));
+  await Promise.all(from.map(createShare));
 }

@@ -24,7 +24,10 @@ export interface Setup {
   readonly shards: number;
   /** By default: the plain Worker on new storage, without the strict runtime. */
   readonly worker?: Partial<
-    Pick<ClusterOptions, "entryPoint" | "strict" | "data" | "vars" | "bindings" | "onLog" | "inspect">
+    Pick<
+      ClusterOptions,
+      "entryPoint" | "strict" | "data" | "port" | "vars" | "bindings" | "onLog" | "inspect"
+    >
   >;
 }
 

@@ -3,7 +3,7 @@
 import { env } from "cloudflare:workers";
 import { Hono } from "hono";
 import { z } from "zod";
-import { TimberlineError } from "../../../src/client/errors.ts";
+import { TimberlineError } from "../../../src/client/index.ts";
 import { client, handle, timberline } from "../../../src/index.ts";
 import { ALL_ORDERS, invoicesLog } from "../reference/workload.ts";
 import { declareAccounts } from "./accounts.ts";

@@ -5,11 +5,9 @@ import { withDirectory } from "../../../scripts/bench/directory.ts";
 import { inParallel } from "../../../scripts/bench/handlers/shop.ts";
 import { withReferenceShop } from "../../../scripts/bench/reference/shop.ts";
 import { CUSTOMERS, invoicesLog, ordersLog } from "../../../scripts/bench/reference/workload.ts";
-import type { DeadLetter } from "../../../src/client/handler.ts";
 import { describeError } from "../../../src/tools/cli/failure.ts";
 import { REFUSAL_NOTICE } from "../../../src/tools/strict/rules.ts";
 import { Trace } from "../../simulation/world/trace.ts";
-import { untilIdle } from "../clients/until-idle.ts";
 import { type Customer, judgeCustomer, WAIT_MS_MAX, waitsOf } from "../oracle/judge-shop.ts";
 import { describeTimes, firstOf, keep } from "../report.ts";
 import { versionBinding } from "../world/chaos-cluster.ts";
@@ -17,6 +15,7 @@ import { WAIT_TIMEOUT_MS } from "../world/scene.ts";
 import { until } from "../world/until.ts";
 import { Day, erasedLog, garbageLog, hangingLogs } from "./day.ts";
 import { Receiver } from "./receiver.ts";
+import { customerOf, type Remains, remainsOf } from "./remains.ts";
 
 /** Prints what happened. Returns whether all checks have passed. */
 export async function runBadDay(durationMs: number): Promise<boolean> {
@@ -46,18 +45,17 @@ export async function runBadDay(durationMs: number): Promise<boolean> {
   return findings.length === 0;
 }
 
-/** What the cluster and the receiver have, once the handlers have caught up. */
-interface Remains {
-  readonly tails: ReadonlyMap<string, number>;
-  readonly letters: readonly (readonly [handler: string, letters: readonly DeadLetter[]])[];
-  readonly shipments: Receiver["shipments"];
-}
-
 async function check(day: Day, receiver: Receiver, trace: Trace): Promise<readonly string[]> {
-  const remains = await remainsOf(day, receiver);
+  const remains = await remainsOf(day.client, receiver);
   const customers: Customer[] = [];
   await inParallel(CUSTOMERS, async (at) => {
-    if (ordersLog(at) !== erasedLog) customers.push(await customerOf(day, remains, ordersLog(at)));
+    const log = ordersLog(at);
+    if (log === erasedLog) return;
+    customers.push({
+      ...(await customerOf(day, remains, log)),
+      garbage: log === garbageLog ? day.garbage : [],
+      isHealthy: log !== garbageLog && !hangingLogs.includes(log),
+    });
   });
   for (const customer of customers) trace.say(day.run.nowMs, () => JSON.stringify(customer));
   printFigures(day, customers);
@@ -65,35 +63,6 @@ async function check(day: Day, receiver: Receiver, trace: Trace): Promise<readon
     ...(await Array.fromAsync(judgeErasure(day, remains))),
     ...customers.flatMap((customer) => judgeCustomer(customer, day.outages)),
   ];
-}
-
-async function remainsOf({ client }: Day, { shipments }: Receiver): Promise<Remains> {
-  const handlers = ["invoicing", "shipping"].map((name) => client.handler(name));
-  for (const handler of handlers) await untilIdle(handler);
-  const letters = handlers.map(async (one) => [one.name, await Array.fromAsync(one.deadLetters())] as const);
-  const tails = await Array.fromAsync(client.logs(), ({ name, tail }) => [name, tail] as const);
-  return { tails: new Map(tails), letters: await Promise.all(letters), shipments };
-}
-
-async function customerOf(day: Day, { tails, letters, shipments }: Remains, log: string): Promise<Customer> {
-  const invoices = day.client.log<{ order: number; total: number }>(invoicesLog(log));
-  const records = tails.has(invoices.name) ? await Array.fromAsync(invoices.read()) : [];
-  const beganAt = Date.now() - day.run.nowMs;
-  const positionsOf = (all: readonly DeadLetter[]): readonly number[] =>
-    all
-      .filter((letter) => letter.log === log)
-      .flatMap(({ seq, count }) => Array.from({ length: count }, (_, at) => seq + at))
-      .toSorted((a, b) => a - b);
-  return {
-    log,
-    tail: tails.get(log) ?? 0,
-    orders: day.run.appends.filter((append) => append.log === log),
-    garbage: log === garbageLog ? day.garbage : [],
-    letters: Object.fromEntries(letters.map(([handler, all]) => [handler, positionsOf(all)])),
-    invoices: records.map(({ json, timestamp }) => ({ ...json, atMs: timestamp - beganAt })),
-    shipments: shipments.get(log) ?? [],
-    isHealthy: log !== garbageLog && !hangingLogs.includes(log),
-  };
 }
 
 async function* judgeErasure(day: Day, { tails, letters, shipments }: Remains): AsyncGenerator<string> {
