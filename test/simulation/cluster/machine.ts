@@ -291,11 +291,14 @@ export class Machine extends StoredObject<Disk> {
 
   #readStatus(running: Running, watch: RaftWatch | null = null): void {
     running.commitIndex = running.node.deps?.raft.state.commitIndex ?? 0;
+    // A member may campaign before it reads a damaged page. If its status needs that page, it has none.
+    let isMember = running.node.deps !== null;
     this.inspect(() => {
       running.status = running.node.status();
-      running.hasStarted ||= isStarted(running.status);
+      isMember = isStarted(running.status);
       if (running.status !== null) watch?.stepped(running.status);
     });
+    running.hasStarted ||= isMember;
   }
 
   #announce(before: Status | null, { currentTerm, asleep, split }: Status): void {
