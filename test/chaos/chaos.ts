@@ -100,7 +100,7 @@ await runProgram(USAGE, async () => {
   if (values.tarball !== undefined) throw new UsageError("--tarball works only with --soak");
   const batches = integerOption("batches", values.batches, 1, 100_000);
   const shards = Math.max(shardsOption(values.shards), values.bank ? 2 : 1);
-  if (shards > 1 && values.mutants) throw new UsageError("--mutants works only with one shard");
+  if (shards > 1 && values.mutants) throw new UsageError("--mutants chooses the number of shards itself");
   if (values.splits && values.mutants) throw new UsageError("--mutants works only without --splits");
   const isPlain = shards === 1 && !values.splits && !values.auth && !values.archive;
   if (values.processes && !isPlain)

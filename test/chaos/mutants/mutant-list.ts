@@ -1,7 +1,12 @@
 import type { Mutant } from "../../simulation/mutants/mutant.ts";
 
+export interface ChaosMutant extends Mutant {
+  /** How many shards the cluster needs to show the fault (default 1). */
+  readonly shards?: number;
+}
+
 /** Known faults in what clients see at a disconnect: some for each part of the oracle. */
-export const mutants: readonly Mutant[] = [
+export const mutants: readonly ChaosMutant[] = [
   {
     name: "an event has the id of its record",
     file: "src/protocol/sessions/messages.ts",
@@ -41,6 +46,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a handler's outputs have no producer",
+    // Within a shard, an output shares the transaction of its position, so it is never sent twice.
+    shards: 2,
     file: "src/handlers/rules/outputs.ts",
     original: "producer: producer && { ...producer, seq: 0 },",
     fault: "",

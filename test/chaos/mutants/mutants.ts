@@ -4,7 +4,7 @@ import { runProcesses } from "../processes/run-processes.ts";
 import type { Run } from "../run-seed.ts";
 import { runSeeds } from "../run-seeds.ts";
 import { currentBuild } from "../upgrade/builds.ts";
-import { mutants as ownMutants, processMutants } from "./mutant-list.ts";
+import { type ChaosMutant, mutants as ownMutants, processMutants } from "./mutant-list.ts";
 
 /** Faults of the core that clients can see, if a network fails at the right moment. */
 const visible = [
@@ -26,7 +26,7 @@ export async function findMutants(
   only: string,
   hasProcesses: boolean,
 ): Promise<boolean> {
-  const mutants = hasProcesses ? processMutants : usualMutants;
+  const mutants: readonly ChaosMutant[] = hasProcesses ? processMutants : usualMutants;
   const copy = currentBuild();
   const entryPoint = join(
     copy.directory,
@@ -38,7 +38,9 @@ export async function findMutants(
     for (const mutant of mutants) copy.checkApplies(mutant);
     for (const mutant of mutants.filter(({ name }) => name.includes(only))) {
       const takeOut = copy.put(mutant);
-      const runs = (hasProcesses ? runProcesses : runSeeds)(seeds, batches, { entryPoint });
+      const runs = hasProcesses
+        ? runProcesses(seeds, batches, { entryPoint })
+        : runSeeds(seeds, batches, { entryPoint, shards: mutant.shards ?? 1 });
       const finding = await firstFinding(runs).finally(takeOut);
       areFound &&= finding !== null;
       console.log(`${mutant.name.padEnd(60)} ${finding ?? "nothing found"}`);
