@@ -4,10 +4,12 @@ import { Decommissioner } from "../../../src/node/tasks/decommissioner.ts";
 import type { Answer, NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import type { Message } from "../../../src/raft/messages.ts";
+import { isIntact } from "../../../src/raft/messages.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { Watch } from "../checks/watch.ts";
 import { BaseMachine, type Input, type OpenCall } from "./base-machine.ts";
 import type { Bucket } from "./bucket.ts";
+import { hasEntries } from "./damage.ts";
 import { Disk } from "./disk.ts";
 import { DiskFault } from "./instance-storage.ts";
 import type { World } from "./world.ts";
@@ -31,6 +33,11 @@ export class Machine extends BaseMachine<Disk> {
   #status: Status | null = null;
   /** After each pre-vote, a follower may ask its leader once who leads, even in its sleep. */
   #mayCheckLeader = false;
+  /**
+   * Whether the present step has brought a damaged entry. A follower sends the probes that its awake leader
+   * asks for before Raft sees the message. Raft then refuses the entry, so a sleeping follower sleeps on.
+   */
+  #hasDamagedEntry = false;
 
   constructor(id: NodeId, world: World, wire: Wire, bucket: Bucket) {
     const { oracle, plan } = world;
@@ -68,6 +75,7 @@ export class Machine extends BaseMachine<Disk> {
     this.arrive(
       (node) => {
         this.#mayCheckLeader ||= messages.some(({ type }) => type === "PreVote");
+        this.#hasDamagedEntry = messages.some((one) => hasEntries(one) && !one.entries.every(isIntact));
         node.receive(messages, (answer) => this.leave(() => reply(answer)));
       },
       (staleTerm) => messages.every(({ term }) => term === staleTerm),
@@ -115,7 +123,8 @@ export class Machine extends BaseMachine<Disk> {
   }
 
   send(to: NodeId, messages: readonly Message[]): PeerRpc {
-    if (!this.#sleepsWithout.includes(to)) this.watch.deeds += 1;
+    const isAskedProbe = messages.length === 0 && this.#hasDamagedEntry;
+    if (!isAskedProbe && !this.#sleepsWithout.includes(to)) this.watch.deeds += 1;
     const call = this.openCall(to);
     this.leave(() => this.#wire.send(this, to, messages, call));
     return call;
@@ -184,6 +193,7 @@ export class Machine extends BaseMachine<Disk> {
     const { instance } = this;
     const before = this.watch.stillness();
     this.#status = null;
+    this.#hasDamagedEntry = false;
     try {
       input(this.loadNode());
     } catch (error) {
