@@ -37,7 +37,7 @@ function compactPast(index: number, name: string, { commit, compactedIndex }: St
 /**
  * A member's snapshot is interrupted, and a later one replaces it, which random faults rarely bring about. In
  * between, a log is deleted and created again: the final check of the keys shows whether its first
- * incarnation is gone. A reader that waits at the member must hear what the snapshot brings.
+ * incarnation is gone. A reader that waits at the member must get an answer by then.
  */
 export function straggle({ world, network }: Ground, straggler: Machine, steps: Steps): void {
   const { commit, until } = steps;

@@ -202,13 +202,6 @@ export const logMutants: readonly Mutant[] = [
     fault: "  const bytesBefore",
   },
   {
-    name: "readers that wait hear nothing of what a snapshot brings",
-    suits: hasSnapshots,
-    file: "src/node/reading/changes.ts",
-    original: "return effects && [",
-    fault: "return effects === null ? [] : [",
-  },
-  {
     name: "followers hear of a commit with the next heartbeat",
     file: "src/raft/replicate.ts",
     original: "progress.hasReaders && lacksCommit(progress, state.commitIndex)",

@@ -149,6 +149,15 @@ export const snapshotMutants: readonly Mutant[] = [
 
 /** Those that the simulation seldom reaches, or that only make a snapshot slower. */
 export const testedSnapshotMutants: readonly TestedMutant[] = [
+  // This needs a snapshot after a short outage. In a long one, the node ends its long polls anyway.
+  {
+    name: "readers that wait hear nothing of what a snapshot brings",
+    file: "src/node/reading/changes.ts",
+    original: "return effects && [",
+    fault: "return effects === null ? [] : [",
+    tests: "test/node/compaction.test.ts",
+    named: "not even one that waited",
+  },
   ...foundBy("test/store/snapshot.test.ts", [
     {
       name: "snapshot, rule 1: a receiver votes as an empty node",
