@@ -9,6 +9,9 @@ export type Attempt =
 /** Why a session refuses a batch whose log a split has moved. No other writer may ever hear of a move. */
 export const LEFT_SESSION = "moved out of the session's shard";
 
+/** Stands for `overtaken` where `Scene.mayMisdate` explains it. No writer may hear of it otherwise. */
+export const MISDATED = "overtaken after a clock jump";
+
 /** Whether a writer knows from this that its batch is in the log. */
 export const isStored = (
   attempt: Attempt,

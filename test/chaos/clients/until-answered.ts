@@ -29,9 +29,5 @@ export async function untilAnswered(
   return null;
 }
 
-/**
- * If the clock jumps while a request is on its way, the request can seem older than its log. Nothing is
- * written then.
- */
-const isMisdated = ({ coverage }: Scene, { status, text }: FinalResponse): boolean =>
-  status === 409 && text.includes("/problems/overtaken") && coverage.counts.has("shift the clock");
+const isMisdated = ({ mayMisdate }: Scene, { status, text }: FinalResponse): boolean =>
+  status === 409 && text.includes("/problems/overtaken") && mayMisdate;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { Append, Attempt } from "../history.ts";
+import { type Append, type Attempt, MISDATED } from "../history.ts";
 import { judgeAppends } from "./judge-appends.ts";
 
 const acknowledged = (start: number): Attempt => ({ kind: "acknowledged", start });
@@ -7,6 +7,8 @@ const stored: Attempt = { kind: "stored" };
 const refused: Attempt = { kind: "refused", why: "no-leader" };
 const unknown: Attempt = { kind: "unknown", why: "no answer" };
 const gap: Attempt = { kind: "refused", why: "producer-sequence-gap" };
+const overtaken: Attempt = { kind: "refused", why: "overtaken" };
+const misdated: Attempt = { kind: "refused", why: MISDATED };
 
 /** A batch, as `a b` or `a`, and its outcome. */
 const batch = (records: string, ...attempts: Attempt[]): Append => ({
@@ -35,6 +37,7 @@ describe("nothing is wrong with", () => {
     ["what is unknown and not there", [batch("a b", unknown)]],
     ["what was refused as one before it was missing", [numbered("a", gap, acknowledged(0))], "a"],
     ["what was refused and is not there", [batch("a", refused)]],
+    ["what was overtaken after a clock jump and is not there", [batch("a", misdated)]],
     ["what was refused, and then stored by a retry", [batch("a", refused, unknown, acknowledged(0))], "a"],
     ["what was stored, at a position that its answer does not tell", [numbered("a", unknown, stored)], "a"],
     ["what was told twice alike", [batch("a", acknowledged(0), acknowledged(0))], "a"],
@@ -86,6 +89,8 @@ describe("it finds", () => {
       [{ ...batch("a", acknowledged(0)), isDoomed: true }],
       "a",
     ],
+    ["a batch that was overtaken without a clock jump", "was answered", [batch("a", overtaken)]],
+    ["a batch that was overtaken and is there", "was refused", [batch("a", misdated)], "a"],
     ["a batch that was never sent and is there", "never sent", [batch("a")], "a"],
     [
       "batches of one writer in disorder",

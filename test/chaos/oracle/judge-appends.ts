@@ -1,4 +1,4 @@
-import { type Append, type FinalLogs, isStored, LEFT_SESSION } from "../history.ts";
+import { type Append, type FinalLogs, isStored, LEFT_SESSION, MISDATED } from "../history.ts";
 import { brief } from "./brief.ts";
 
 /** The positions of the records of one log. */
@@ -54,8 +54,8 @@ function judgeOutcome({ attempts, isDoomed }: Append, start: number | null): rea
   return isRefused && start !== null ? [`was refused or never sent, and is at ${start}`] : [];
 }
 
-/** Refusals that any append may get while nodes fail or shards split. */
-const always = ["no-leader", "too-many-requests", "storage-full", LEFT_SESSION];
+/** Refusals that any append may get while nodes fail, clocks jump or shards split. */
+const always = ["no-leader", "too-many-requests", "storage-full", LEFT_SESSION, MISDATED];
 /** Refusals of a producer's later batches, after one was refused. */
 const ofProducers = ["producer-sequence-gap"];
 const ofDoomed = ["sequence-mismatch", "producer-sequence-gap"];

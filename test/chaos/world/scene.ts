@@ -11,6 +11,7 @@ import {
   type Follow,
   type History,
   isStored,
+  MISDATED,
   type Move,
   type Read,
 } from "../history.ts";
@@ -95,6 +96,14 @@ export class Scene {
     return this.#over.signal;
   }
 
+  /**
+   * Whether a request can seem older than its log. Suppose that the clock is set back to before the log was
+   * created, a request begins, and the clock is put right. The leader refuses that request as `overtaken`.
+   */
+  get mayMisdate(): boolean {
+    return this.coverage.counts.has("shift the clock");
+  }
+
   /** A signal that aborts a request after `ms`. The default is longer than the cluster's own timeout. */
   requestTimeout(ms = 20_000): AbortSignal {
     return AbortSignal.any([AbortSignal.timeout(ms), this.over]);
@@ -118,7 +127,8 @@ export class Scene {
   }
 
   answered(append: Append, attempt: Attempt): void {
-    append.attempts.push(attempt);
+    const isMisdated = attempt.kind === "refused" && attempt.why === "overtaken" && this.mayMisdate;
+    append.attempts.push(isMisdated ? { kind: "refused", why: MISDATED } : attempt);
     if (isStored(attempt)) append.acknowledgedMs ??= this.now();
   }
 
