@@ -12,7 +12,7 @@ import { judgeReplicas } from "./oracle/judge-replicas.ts";
 import { recoveries } from "./oracle/recoveries.ts";
 import { play } from "./play.ts";
 import type { ChaosCluster } from "./world/chaos-cluster.ts";
-import { drawPlan, withArchive, withBank, withHangs, withShards } from "./world/draw-plan.ts";
+import { drawPlan, withArchive, withBank, withHangs, withOverlaps, withShards } from "./world/draw-plan.ts";
 import { withSplits } from "./world/draw-splits.ts";
 import { flawsLeft } from "./world/healing.ts";
 import { deleteLogs } from "./world/logs.ts";
@@ -53,7 +53,7 @@ type Outcome = Pick<Run, "history" | "findings">;
 
 /** Runs a seed on a cluster, and judges it. It is a finding too if the seed does not come to its end. */
 export async function runSeed(seed: number, batches: number, cluster: ChaosCluster): Promise<Run> {
-  const usual = drawPlan(seed, batches);
+  const usual = withOverlaps(drawPlan(seed, batches), batches);
   const drawn = cluster.hasBank ? withBank(usual, batches) : usual;
   const plan = cluster.isDistant ? withHangs(drawn, batches) : drawn;
   const whole = cluster.archives ? withArchive(plan, batches) : plan;
@@ -113,6 +113,7 @@ export async function outcomeOf(scene: Scene, work?: (scene: Scene) => Promise<v
     else await deleteLogs(scene);
   } catch (error) {
     await scene.end().catch(() => undefined);
+    if (history === null) findings.push(...scene.faults);
     findings.push(`the run broke: ${describeError(error)}`);
   }
   return { history, findings };

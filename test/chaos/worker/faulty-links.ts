@@ -6,7 +6,7 @@
 import { firstSlotOf, shardNameAt } from "../../../src/log/slot.ts";
 import { readNodeRow } from "../../../src/node/database/node-row.ts";
 import { nodePaths } from "../../../src/protocol/transport/rpcs.ts";
-import { type CallFaultCounts, type Network, OTHER_SHARDS } from "./network.ts";
+import { type CallFaultCounts, type Network, OTHER_SHARDS, WORKER } from "./network.ts";
 
 /** One end of a call. The shard of a Worker is null. */
 interface End {
@@ -42,6 +42,7 @@ export function reachedFrom(
     const stub = nodes.get(id, options);
     const [here, there] = [{ place, shard }, nodeNamed(id.name)];
     const fetch = async (url: string, init: RequestInit = {}): Promise<Response> => {
+      if (place === WORKER && url.endsWith(nodePaths.start)) network = { ...network, waitsForNewNode: false };
       await pass(here, there, init.signal);
       // Only messages of Raft may arrive twice: a call that appends would append twice.
       if (url.endsWith(nodePaths.messages) && strikes("doubled")) void again(stub, url, init);
@@ -107,7 +108,8 @@ function placeOf({ place, shard }: End): number {
  * Lets a call or an answer pass, perhaps late. Throws if it is lost, but only once its sender would notice.
  */
 async function pass(from: End, to: End, signal: AbortSignal | null | undefined): Promise<void> {
-  const isCut = network.cuts.some((cut) => cut.from === placeOf(from) && cut.to === placeOf(to));
+  const cuts = network.waitsForNewNode ? [] : network.cuts;
+  const isCut = cuts.some((cut) => cut.from === placeOf(from) && cut.to === placeOf(to));
   if (isCut || strikes("lost", 0.1)) {
     if (isCut) faultCounts.lost += 1;
     await sleep(lostMs, signal);

@@ -19,6 +19,11 @@ export const bothWays = (one: number, other: number): readonly Link[] => [
 export interface Network {
   /** The links that drop every call. */
   readonly cuts: readonly Link[];
+  /**
+   * Whether the cuts wait until the Worker sets up a new node. A membership change first confirms the leader,
+   * so with earlier cuts it would wait for the next one.
+   */
+  readonly waitsForNewNode?: boolean;
   /** The id of the shard whose links are cut; by default the first. */
   readonly shard?: string;
   /** Probability, for each call, that it is late, and that it is sent twice. A tenth as often it is lost. */

@@ -123,6 +123,21 @@ export function withHangs(plan: Plan, batches: number): Plan {
 }
 
 /**
+ * Adds faults that overlap with an election or a membership change. All others strike one at a time, so a
+ * follower has caught up before the next election, and every member hears of a change. A build that votes for
+ * an older log, or skips the joint configuration, would pass.
+ */
+export function withOverlaps(plan: Plan, batches: number): Plan {
+  const random = new Random(plan.seed ^ 0x0e_71);
+  const overlaps: readonly FaultKind[] = [
+    "cut off a follower, then the leader",
+    "replace a member in a partition",
+  ];
+  const added = overlaps.filter(() => random.chance(0.5)).map((kind) => drawFault(random, kind, batches));
+  return { ...plan, faults: inOrder([...plan.faults, ...added]) };
+}
+
+/**
  * The plan for a cluster with several shards. Each fault strikes one of them, most often a shard with a log
  * of the writers.
  */

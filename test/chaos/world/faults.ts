@@ -70,11 +70,12 @@ async function cause(
   const nodes = members.map(({ id }) => id);
   const node = nodes[place % nodes.length] ?? 0;
   const others = nodes.filter((one) => one !== node);
+  const followerOf = (leader: number): number => (leader === node ? (others[0] ?? 0) : node);
   switch (kind) {
     case "crash leader":
       return crash(scene, shard, [await leader()]);
     case "crash follower":
-      return crash(scene, shard, [(await leader()) === node ? (others[0] ?? 0) : node]);
+      return crash(scene, shard, [followerOf(await leader())]);
     case "crash two":
       return crash(scene, shard, others);
     case "crash all":
@@ -108,7 +109,17 @@ async function cause(
     case "cut off a node":
       return cut([WORKER, OTHER_SHARDS, ...others].flatMap((other) => bothWays(node, other)));
     case "cut off from peers":
-      return cut(others.flatMap((other) => bothWays(node, other)));
+      return cut(peerLinks(node, nodes));
+    case "cut off a follower, then the leader": {
+      const old = await leader();
+      await setNetwork(scene, { shard, cuts: peerLinks(followerOf(old), nodes), faultRate: 0 });
+      await setTimeout(disturbedMs);
+      return cut(peerLinks(old, nodes));
+    }
+    case "replace a member in a partition": {
+      const old = await leader();
+      return replace(scene, shard, followerOf(old), peerLinks(old, nodes));
+    }
     case "cut one way":
       return cut([{ from: node, to: others[0] ?? WORKER }]);
     case "hang":
@@ -142,6 +153,9 @@ async function cause(
   }
 }
 
+const peerLinks = (node: number, nodes: readonly number[]): Network["cuts"] =>
+  nodes.flatMap((other) => (other === node ? [] : bothWays(node, other)));
+
 async function crashRunners(scene: Scene, shard: string): Promise<void> {
   for (let time = 0; time < runnersLost.times; time += 1) {
     const names = (await ask(scene, "DELETE", `/chaos/runners?shard=${shard}`)) as readonly string[] | null;
@@ -174,12 +188,17 @@ async function crash(scene: Scene, shard: string, those: readonly number[]): Pro
   );
 }
 
-/** Replaces a node by a new one in the same region, and waits until the change is complete. */
-async function replace(scene: Scene, shard: string, node: number): Promise<void> {
+/**
+ * Replaces a node by a new one in the same region, and waits until the change is complete. If given, the
+ * `cuts` begin just before the leader gets the change.
+ */
+async function replace(scene: Scene, shard: string, node: number, cuts?: Network["cuts"]): Promise<void> {
   const { configuration, members } = await statusIn(scene, shard);
   const region = members.find(({ id }) => id === node)?.region;
   const change = { add: [{ region }], remove: [node], expected_index: configuration.index };
-  await ask(scene, "POST", `/v1/cluster/members${shardQuery(shard)}`, change);
+  const begin = () => ask(scene, "POST", `/v1/cluster/members${shardQuery(shard)}`, change);
+  if (cuts === undefined) await begin();
+  else await disturb(scene, { shard, cuts, waitsForNewNode: true, faultRate: 0 }, begin);
   const isComplete = async () => (await statusIn(scene, shard)).configuration.state === "stable";
   if (!(await until(isComplete, WAIT_TIMEOUT_MS))) throw new Error("a change of the members never ended");
 }
@@ -202,11 +221,14 @@ async function move(scene: Scene, shard: string, nodes: readonly number[]): Prom
   await statusIn(scene, shard);
 }
 
-/** Disturbs the calls of nodes and of the Worker, or their clock, for a while. */
-async function disturb(scene: Scene, network: Network): Promise<void> {
-  await ask(scene, "PUT", "/chaos/network", network);
+const setNetwork = (scene: Scene, network: Network) => ask(scene, "PUT", "/chaos/network", network);
+
+/** Disturbs the calls of nodes and of the Worker, or their clock, until a while after `meanwhile` ends. */
+async function disturb(scene: Scene, network: Network, meanwhile?: () => Promise<unknown>): Promise<void> {
+  await setNetwork(scene, network);
+  await meanwhile?.();
   await setTimeout(disturbedMs);
-  const faultCounts = await ask(scene, "PUT", "/chaos/network", { cuts: [], faultRate: 0 });
+  const faultCounts = await setNetwork(scene, { cuts: [], faultRate: 0 });
   for (const [kind, count] of Object.entries((faultCounts ?? {}) as Partial<CallFaultCounts>))
     if (count > 0) scene.coverage.count(`calls ${kind}`, count);
 }

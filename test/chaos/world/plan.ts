@@ -96,6 +96,10 @@ export type FaultKind =
   | "cut off a node"
   /** For a while, a node and its peers don't reach each other; the Worker reaches all. */
   | "cut off from peers"
+  /** A follower falls behind. It comes back just as the leader is cut off, and may ask for votes first. */
+  | "cut off a follower, then the leader"
+  /** A leader that has just lost its followers is asked to replace one. It can reach the new node. */
+  | "replace a member in a partition"
   /** For a while, nothing arrives on one way between two nodes. */
   | "cut one way"
   /** For a while, the calls and sockets of all objects in a region hang: in both directions, or in one. */

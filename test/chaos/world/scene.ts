@@ -54,7 +54,7 @@ export class Scene {
   readonly moves: Move[] = [];
   /** When each fault struck, in milliseconds since the beginning of the run. */
   readonly struckMs: number[] = [];
-  /** Impossible answers that clients got, and rules of the platform that were broken. */
+  /** Impossible answers that clients got, and invariants or rules of the platform that were broken. */
   readonly faults: string[] = [];
   /** Null unless the cluster runs the bank. */
   bank: RunningBank | null = null;
@@ -84,6 +84,9 @@ export class Scene {
     cluster.onLog = (message) => {
       this.say(() => `the Worker: ${message}`);
       if (message.startsWith(REFUSAL_NOTICE)) this.faults.push(message);
+      // The node restarts, and may recover before any client notices.
+      const [broken] = /(InvariantError|invariant violated): .*/.exec(message) ?? [];
+      if (broken !== undefined && !this.faults.includes(broken)) this.faults.push(broken);
       const [, fault] = /reports "(.+)": node \d+ replaces it/.exec(message) ?? [];
       if (fault !== undefined) this.coverage.count(`replaced by the cluster: ${fault}`);
       // The runtime starts again by itself.
