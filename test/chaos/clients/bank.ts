@@ -75,7 +75,8 @@ export class Bank implements RunningBank {
     await untilIdle(handler);
     const finals = new Map<string, Account>();
     for (const account of accounts) finals.set(account, await this.#read(handler, account));
-    const skewMs = coverage.counts.has("shift the clock") ? Infinity : 0;
+    const skewMs = this.#scene.clockSkewMs;
+    coverage.count(`${this.#name}: clock skew of ${skewMs} ms`);
     for (const finding of checkBank(this.#history, finals, skewMs)) faults.push(`${this.#name}: ${finding}`);
     for (const [account, final] of finals) {
       this.#scene.say(() => `${this.#name}: ${account} ends as ${JSON.stringify(final)}`);

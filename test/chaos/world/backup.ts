@@ -19,6 +19,7 @@ const tokenS = 600;
 export async function backUp(scene: Scene): Promise<void> {
   const { archives, isClosed, shards } = scene.cluster;
   const copy = new ChaosCluster({ archives, isClosed, shards });
+  copy.onLog = (message) => scene.noteClockLag(message);
   const file = join(copy.directory, "copy.backup");
   const acknowledged = scene.appends.filter(({ acknowledgedMs }) => acknowledgedMs !== null);
   const beganMs = scene.now();

@@ -75,6 +75,7 @@ export class Scene {
   readonly #clients: Promise<unknown>[] = [];
   readonly #over = new AbortController();
   readonly #beganAt = performance.now();
+  #clockLagMsMax = 0;
 
   constructor(plan: Plan, cluster: ChaosCluster) {
     this.plan = plan;
@@ -83,6 +84,7 @@ export class Scene {
     for (const one of [...writers, ...liveReaders, ...faults]) this.say(() => JSON.stringify(one));
     cluster.onLog = (message) => {
       this.say(() => `the Worker: ${message}`);
+      this.noteClockLag(message);
       if (message.startsWith(REFUSAL_NOTICE)) this.faults.push(message);
       // The node restarts, and may recover before any client notices.
       const [broken] = /(InvariantError|invariant violated): .*/.exec(message) ?? [];
@@ -105,6 +107,20 @@ export class Scene {
    */
   get mayMisdate(): boolean {
     return this.coverage.counts.has("shift the clock");
+  }
+
+  /**
+   * How far the clocks of two nodes may have differed. Suppose that a timer fires on time, and its record
+   * goes to a busy shard whose clock lags. By its timestamp, that record seems early.
+   */
+  get clockSkewMs(): number {
+    return this.mayMisdate ? Number.POSITIVE_INFINITY : this.#clockLagMsMax;
+  }
+
+  /** Takes a log line of the Worker, which may be a report from `worker/clock.ts`. */
+  noteClockLag(message: string): void {
+    const [, lagMs = 0] = /a clock lags by (\d+) ms/.exec(message) ?? [];
+    this.#clockLagMsMax = Math.max(this.#clockLagMsMax, Number(lagMs));
   }
 
   /** A signal that aborts a request after `ms`. The default is longer than the cluster's own timeout. */
