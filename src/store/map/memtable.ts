@@ -136,21 +136,19 @@ export class Memtable<Reference extends Sized = never> implements MapView<Uint8A
   *scan(from: string, until: string): Generator<KeyValue<Uint8Array | Reference>> {
     const changes = this.#values.entries(from);
     let change: [string, Uint8Array | Reference | null] | undefined = changes.next().value;
-    function* changesBefore(end: string): Generator<KeyValue<Uint8Array | Reference>> {
-      for (; change !== undefined && change[0] < end; change = changes.next().value)
-        if (change[1] !== null) yield [change[0], change[1]];
-    }
 
     // Each round scans the base up to the next deleted range, and then yields the newer keys in that range.
     for (let at = from; at < until && at < AFTER_KEYS; ) {
       const deleted = this.#rangeAfter(at);
       const visibleUntil = deleted.from < until ? deleted.from : until;
       for (const item of this.base.scan(at, visibleUntil)) {
-        if (change !== undefined && change[0] < item[0]) yield* changesBefore(item[0]);
+        for (; change !== undefined && change[0] < item[0]; change = changes.next().value)
+          if (change[1] !== null) yield [change[0], change[1]];
         if (change?.[0] !== item[0]) yield item;
       }
       at = deleted.until;
-      yield* changesBefore(at < until ? at : until);
+      for (; change !== undefined && change[0] < at && change[0] < until; change = changes.next().value)
+        if (change[1] !== null) yield [change[0], change[1]];
     }
   }
 }
