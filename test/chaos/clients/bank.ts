@@ -32,6 +32,8 @@ const thinkMsMax = 400;
 const rushChance = 0.02;
 /** How many new commands must be answered between two faults. */
 const answersMin = 10;
+/** With more skew between clocks, most timers could fire at once and still pass for punctual. */
+const SKEW_MS_MAX = 1_000;
 
 type Request = Pick<BankCall, "account" | "command">;
 
@@ -75,8 +77,11 @@ export class Bank implements RunningBank {
     await untilIdle(handler);
     const finals = new Map<string, Account>();
     for (const account of accounts) finals.set(account, await this.#read(handler, account));
-    const skewMs = this.#scene.clockSkewMs;
-    coverage.count(`${this.#name}: clock skew of ${skewMs} ms`);
+    const { clockSkewMs } = this.#scene;
+    const isConclusive = clockSkewMs <= SKEW_MS_MAX;
+    const verdict = isConclusive ? "checked" : `INCONCLUSIVE, clocks differed by over ${SKEW_MS_MAX} ms`;
+    coverage.count(`${this.#name}: early timers for other logs: ${verdict}`);
+    const skewMs = isConclusive ? clockSkewMs : Number.POSITIVE_INFINITY;
     for (const finding of checkBank(this.#history, finals, skewMs)) faults.push(`${this.#name}: ${finding}`);
     for (const [account, final] of finals) {
       this.#scene.say(() => `${this.#name}: ${account} ends as ${JSON.stringify(final)}`);
