@@ -204,8 +204,9 @@ async function change(route: string, region: string, body: string, env: Env): Pr
       network.jitter = factor;
       return null;
     case "PUT start":
+    case "PUT delay":
       if (!(Number(body) >= 0 && Number(body) <= 10_000)) return expected(["a number from 0 to 10000"]);
-      network.startMs = Number(body);
+      network[route === "PUT start" ? "startMs" : "delayMs"] = Number(body);
       return null;
     case "PUT scale":
       if (!(factor >= 0 && factor <= 3)) return expected(["a number from 0 to 3"]);

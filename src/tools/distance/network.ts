@@ -20,6 +20,8 @@ export const network = {
   scale: 1,
   /** Each delay is multiplied by a random factor from 1 up to this one. */
   jitter: 1,
+  /** What is added to every round trip, except between the objects of one region. */
+  delayMs: 0,
   /** How long a new instance of an object holds its RPCs, from the arrival of the first. */
   startMs: 0,
   /**
@@ -59,7 +61,7 @@ export class Path {
   /** The delay for a message sent now. Jitter never lets it overtake an earlier message. */
   nextDelayMs(): number {
     const factor = network.scale * (1 + Math.random() * (network.jitter - 1));
-    const slowMs = this.#has("slow") ? SLOW_MS : 0;
+    const slowMs = (this.#has("slow") ? SLOW_MS : 0) + (this.#isWithinRegion ? 0 : network.delayMs);
     const delayMs = (factor * roundTripMs(this.#from.region, this.#to.region) + slowMs) / 2;
     if (delayMs === 0) return 0;
     const now = machineNow();

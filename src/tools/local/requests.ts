@@ -181,6 +181,11 @@ export class Distance extends Control<{ readonly calls: Record<string, number> }
     await this.ask("PUT", "start", String(ms));
   }
 
+  /** From now on, each round trip to any region takes `ms` longer, up to 10,000. */
+  async slowLinks(ms: number): Promise<void> {
+    await this.ask("PUT", "delay", String(ms));
+  }
+
   /** Makes new sockets within a region cheap enough for thousands. Faults no longer reach them. */
   async useDirectSockets(): Promise<void> {
     await this.ask("PUT", "direct-sockets");
