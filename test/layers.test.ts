@@ -82,11 +82,12 @@ const above: Readonly<Record<string, RegExp>> = {
 
 /** The folders and files of `node/`, from the bottom up. Each imports only from the rows before its own. */
 const nodeLayers = [
-  ["history.ts", "measures.ts"],
+  ["history.ts", "measures.ts", "sliding-window.ts"],
   ["database"],
   ["backup.ts", "known-splits.ts", "transactions.ts"],
   ["propose.ts"],
   ["host.ts"],
+  ["timeouts.ts"],
   ["peer-rpcs.ts"],
   ["comparison", "sickness", "leader-contact.ts"],
   ["tasks", "damaged.ts", "failure-detector.ts", "salvage.ts", "redirector.ts"],

@@ -2,7 +2,7 @@
 
 import { aCount, aName, anObject, checkedOptions, checkedValue } from "./arguments.ts";
 import type { ClusterConfiguration, ClusterStatus, Region } from "./cluster-status.ts";
-import { type Connection, pathSegment } from "./connection.ts";
+import { type Connection, pathSegment, severalSteps } from "./connection.ts";
 import { checkedSignal, membersChangeRules, shardRules } from "./option-rules.ts";
 import type { Signalled } from "./options.ts";
 
@@ -135,7 +135,7 @@ export class Cluster {
     const json = { add: change.add, remove: change.remove, expected_index: change.expectedIndex };
     const isRepeatable = change.expectedIndex !== undefined;
     return this.#connection().ask("POST", "cluster/members", {
-      query: { shard },
+      query: { ...severalSteps, shard },
       json,
       signal,
       isRepeatable,
@@ -151,7 +151,7 @@ export class Cluster {
     checkedValue("node", node, aCount);
     const { shard, signal } = checkedOptions(options, shardRules);
     return this.#connection().ask("POST", "cluster/leader", {
-      query: { shard },
+      query: { ...severalSteps, shard },
       json: { node },
       signal,
       isRepeatable: true,

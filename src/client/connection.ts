@@ -42,6 +42,9 @@ const freshAnswers: RequestInit = "cache" in Request.prototype ? { cache: "no-st
 
 export type QueryParameters = Readonly<Record<string, string | number | boolean | undefined>>;
 
+/** The query of an operator's request that takes several commits in a row, each of which may be slow. */
+export const severalSteps = { timeout_ms: 30_000 };
+
 /** The attempts of a write so far. */
 export interface AttemptHistory {
   /** An attempt got no answer, so the write may have happened. */

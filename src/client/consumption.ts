@@ -106,8 +106,8 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
 const SAVE_MS = 1_000;
 const UNSAVED_MAX = 1_000;
 
-/** How long a finishing worker waits for its last write. */
-const END_MS = 5_000;
+/** How long a finishing worker waits for its last write. A slow cluster may need all of an attempt. */
+const END_MS = 15_000;
 
 /** The abort reason of a lease that has ended without a fault. */
 const takenOver = new Error("Another worker has taken the lease.");

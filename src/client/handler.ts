@@ -20,7 +20,7 @@ import {
   type RecordInput,
   type WireRecord,
 } from "./codec.ts";
-import { type Connection, logPath, pathSegment } from "./connection.ts";
+import { type Connection, logPath, pathSegment, severalSteps } from "./connection.ts";
 import { camelCased } from "./errors.ts";
 import type { HandlerStatus } from "./handler-status.ts";
 import { jsonMemberText, splitJson } from "./json-text.ts";
@@ -239,7 +239,11 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
    */
   async pause(options: Signalled = {}): Promise<void> {
     const signal = checkedSignal(options);
-    return this.#connection().ask("POST", `${this.#path}/pause`, { signal, isRepeatable: true });
+    return this.#connection().ask("POST", `${this.#path}/pause`, {
+      query: severalSteps,
+      signal,
+      isRepeatable: true,
+    });
   }
 
   /**
@@ -248,7 +252,11 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
    */
   async resume(options: Signalled = {}): Promise<void> {
     const signal = checkedSignal(options);
-    return this.#connection().ask("POST", `${this.#path}/resume`, { signal, isRepeatable: true });
+    return this.#connection().ask("POST", `${this.#path}/resume`, {
+      query: severalSteps,
+      signal,
+      isRepeatable: true,
+    });
   }
 
   /**
@@ -264,13 +272,18 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
     let records = 0;
     let cursor: string | undefined;
     for (let pages = 0; pages < COUNT_PAGES_MAX; pages += 1) {
-      const request = { query: { log, ...start, cursor }, signal };
+      const request = { query: { ...severalSteps, log, ...start, cursor }, signal };
       const page = await this.#connection().ask<Page<Omit<ReplayCount, "complete">>>("GET", path, request);
       records += page.records;
       cursor = page.cursor ?? undefined;
       if (cursor === undefined) break;
     }
-    if (!dryRun) await this.#connection().ask("POST", path, { json: { log, ...start, emit }, signal });
+    if (!dryRun)
+      await this.#connection().ask("POST", path, {
+        query: severalSteps,
+        json: { log, ...start, emit },
+        signal,
+      });
     return { records, complete: cursor === undefined };
   }
 
@@ -346,7 +359,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
     const connection = this.#connection();
     const { signal, uncovered } = checkedOptions(options, { signal: aSignal, uncovered: aBoolean });
     const history = { isUncertain: false };
-    const request = { signal, history, query: { uncovered }, isRepeatable: true };
+    const request = { signal, history, query: { ...severalSteps, uncovered }, isRepeatable: true };
     // Once a request has deleted a part, a later refusal must not suggest that nothing happened.
     while (!(await connection.ask<{ done: boolean }>("DELETE", this.#path, request)).done)
       history.isUncertain = true;
@@ -385,7 +398,8 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
     let cursor: string | undefined;
     do {
       // Once a page has changed something, a later refusal must not suggest that nothing happened.
-      const request = { json: { ...body, cursor }, signal, history: { isUncertain: count > 0 } };
+      const history = { isUncertain: count > 0 };
+      const request = { query: severalSteps, json: { ...body, cursor }, signal, history };
       const page = await connection.ask<Page<{ count: number }>>("POST", path, request);
       count += page.count;
       cursor = page.cursor ?? undefined;

@@ -23,7 +23,7 @@ import { apiUrl, errorMessage, handlerHref, useSession } from "./session.ts";
 import { formatTimeOfDay } from "./widgets.tsx";
 
 /** How long a node has to report its status before it counts as unreachable. */
-export const NODE_TIMEOUT_MS = 3_000;
+export const NODE_TIMEOUT_MS = 5_000;
 /** A status becomes stale once the next one is overdue by this long. */
 const LATE_MS = 5_000;
 

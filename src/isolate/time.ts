@@ -120,33 +120,41 @@ interface Exchange {
   readonly arrivedAt: number;
 }
 
-/**
- * A slower RPC says too little about the node's clock, because it could have arrived at any time in between.
- */
+/** A slower RPC could have arrived at any time in between, so its upper bound may be far too high. */
 const QUICK_MS = 1_000;
 
 /**
- * Estimates the clocks of nodes from the timestamps of quick RPCs (F. Cristian, 1989). Those clocks need not
- * agree with ours, and may jump.
+ * Estimates the clocks of nodes from the timestamps of RPCs (F. Cristian, 1989). Those clocks need not agree
+ * with ours, and may jump.
  */
 export class NodeClocks {
-  /** An upper bound on how far the clock of each node is ahead of ours, in ms. */
+  /** An upper bound on how far the clock of each node is ahead of ours, in ms. It needs a quick RPC. */
   readonly #aheadMs = new Map<string, number>();
+  /** A lower bound, for nodes that have only answered slowly. */
+  readonly #leastAheadMs = new Map<string, number>();
 
   /**
-   * Converts the time `at` from our clock to a node's clock. The result may be too late, by as much as the
-   * fastest RPC takes to reach the node. Returns null if the node's clock is unknown.
+   * Converts the time `at` from our clock to a node's clock. The result may be too late, by as much as a
+   * quick RPC takes to reach the node. If no RPC was quick, it may only be too early, so that a late request
+   * never looks fresh. Returns null if the node's clock is unknown.
    */
   there(node: string, at: number): number | null {
-    const aheadMs = this.#aheadMs.get(node);
+    const aheadMs = this.#aheadMs.get(node) ?? this.#leastAheadMs.get(node);
     return aheadMs === undefined ? null : at + aheadMs;
   }
 
+  /** Whether `there` rests on slow RPCs alone. */
+  mayBeEarly(node: string): boolean {
+    return !this.#aheadMs.has(node);
+  }
+
   /**
-   * Updates the estimate. If the RPC arrived later than the known bound allows, a clock has jumped, and we
-   * start over.
+   * Updates the estimate. If the RPC contradicts the known bound, a clock has jumped, and we start over.
+   *
+   * `isPrompt` says that the node has answered without waiting. After a long poll, the lower bound would be
+   * half a minute off, and fresh requests would be refused as late.
    */
-  heard(node: string, { sentAt, answeredAt, arrivedAt }: Exchange): void {
+  heard(node: string, { sentAt, answeredAt, arrivedAt }: Exchange, isPrompt = false): void {
     const knownMs = this.#aheadMs.get(node);
     // Add 1, because both clocks are rounded to whole milliseconds.
     const aheadMs = arrivedAt - sentAt + 1;
@@ -154,6 +162,12 @@ export class NodeClocks {
     if (isRight) this.#aheadMs.set(node, Math.min(knownMs, aheadMs));
     else if (answeredAt - sentAt <= QUICK_MS) this.#aheadMs.set(node, aheadMs);
     else this.#aheadMs.delete(node);
+
+    const leastMs = arrivedAt - answeredAt;
+    const knownLeastMs = this.#leastAheadMs.get(node) ?? Number.POSITIVE_INFINITY;
+    if (knownLeastMs <= aheadMs) this.#leastAheadMs.set(node, Math.max(knownLeastMs, leastMs));
+    else if (isPrompt) this.#leastAheadMs.set(node, leastMs);
+    else this.#leastAheadMs.delete(node);
   }
 }
 

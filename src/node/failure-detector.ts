@@ -1,6 +1,6 @@
 // Lets a follower find out that its leader is gone while a client is waiting, long before the election
 // timeout would (decision 31). A follower that has reason to doubt its leader pings it. To pass, the leader
-// must both answer and send a heartbeat within `pingMs`.
+// must both answer and send a heartbeat within `Timeouts.pingMs`.
 //
 // Invariants:
 // - A node gives up on its leader early only after its own ping has failed, never on hearsay. So a leader is
@@ -12,37 +12,40 @@ import type { Answer } from "../protocol/transport/requests.ts";
 import type { Message, PreVote } from "../raft/messages.ts";
 import type { NodeId, Term } from "../raft/types.ts";
 import type { NodeDeps } from "./host.ts";
+import { isHeartbeat, type PeerRpcs } from "./peer-rpcs.ts";
 import type { SicknessMonitor } from "./sickness/monitor.ts";
+import { rpcTimeoutMs, type Timeouts } from "./timeouts.ts";
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "options" | "counters" | "write" | "enter" | "now"> & {
   readonly sickness: SicknessMonitor;
+  readonly timeouts: Timeouts;
+  readonly peerRpcs: PeerRpcs;
 };
 
 /** While a request waits, a leader that has been silent for this fraction of `pingMs` gets a ping. */
 const SILENCE_SHARE = 0.8;
 
-/** For this many election timeouts after a false alarm, the pre-votes of others cause no ping. */
-const FALSE_ALARM_TIMEOUTS = 2;
-
 /** A ping in flight. */
 interface Ping {
   readonly leader: NodeId;
   readonly term: Term;
+  readonly sentAt: number;
   isAnswered: boolean;
   /**
    * Whether the leader has sent an AppendEntries since the ping began. An answer alone is not enough: a
    * leader whose outgoing RPCs hang can still answer, but can't replicate.
    */
   isHeard: boolean;
-  readonly cancelTimer: () => void;
   readonly waiters: (() => void)[];
 }
 
 /** All times in this class are on Raft's clock (`NodeDeps.now`). */
 export class FailureDetector {
   readonly #deps: Deps;
-  readonly #pingMs: number;
   #ping: Ping | null = null;
+  #cancelTimer = (): void => {};
+  /** The ping whose answer still counts if it comes late. */
+  #awaited: Ping | null = null;
   /** Whether the RPC of `#checkAsleep` is in flight. */
   #isChecking = false;
   /** The node that got the last ping. */
@@ -53,22 +56,20 @@ export class FailureDetector {
   #endedAt = 0;
   /** The pinged leader's messages are dropped until this time. See `ignores`. */
   #ignoreUntil = Number.NEGATIVE_INFINITY;
+  /** Whether another voter has answered a pre-vote since that period began. */
+  #hasFasterPeer = false;
   /** When this detector last started a campaign. */
   #campaignedAt = Number.NEGATIVE_INFINITY;
-  /** When a leader that had failed a ping last turned out to be alive. */
-  #falseAlarm: { readonly term: Term; readonly at: number } | null = null;
 
   constructor(deps: Deps) {
     this.#deps = deps;
-    this.#pingMs = deps.options.pingMs;
   }
 
   /** Whether the leader has just failed a ping. A request that is forwarded now would probably be lost. */
   get isLeaderLost(): boolean {
     const { raft, now } = this.#deps;
     return (
-      this.#failedTerm === raft.state.currentTerm &&
-      now() - this.#endedAt < raft.state.options.electionTimeoutMs
+      this.#failedTerm === raft.state.currentTerm && now() - this.#endedAt < raft.state.electionTimeoutMs
     );
   }
 
@@ -79,12 +80,17 @@ export class FailureDetector {
    * make the followers call off their election. So a follower ignores a leader that has left a ping
    * unanswered. The fault may be the follower's own, so this lasts only briefly, and ends as soon as the
    * leader answers.
+   *
+   * Entries still pass until another voter has answered sooner than the leader. All links may just have
+   * become slow, and the leader would need two more round trips to repair the gap.
    */
-  ignores({ type, term, from }: Message): boolean {
-    const isFromSuspect = type === "AppendEntries" && term === this.#failedTerm && from === this.#pinged;
+  ignores(message: Message): boolean {
+    const { term, from } = message;
+    const mayDrop = this.#hasFasterPeer ? message.type === "AppendEntries" : isHeartbeat(message);
+    const isFromSuspect = mayDrop && term === this.#failedTerm && from === this.#pinged;
     if (!isFromSuspect || this.#deps.now() >= this.#ignoreUntil) return false;
     this.ping(from);
-    if (this.#ping !== null) this.#ping.isHeard = true;
+    this.#heard(from);
     return true;
   }
 
@@ -92,12 +98,12 @@ export class FailureDetector {
    * Called for each request that needs the leader. `suspects` are the nodes that its sender couldn't reach.
    */
   needLeader(suspects: readonly NodeId[] = []): void {
-    const { raft, now } = this.#deps;
+    const { raft, timeouts, now } = this.#deps;
     const { leader, role } = raft.state;
     if (leader !== null && (this.isLeaderLost || suspects.includes(leader))) this.ping();
     // Try again: the others may have rejected the last pre-vote because they had only just heard from the
     // leader.
-    else if (role.name === "pre-candidate" && now() - this.#campaignedAt >= this.#pingMs) this.#campaign();
+    else if (role.name === "pre-candidate" && now() - this.#campaignedAt >= timeouts.pingMs) this.#campaign();
   }
 
   /** Calls `done` when the ping of the current leader has ended, or immediately if none is in flight. */
@@ -113,19 +119,20 @@ export class FailureDetector {
    * A request that can't be repeated waits longer, because the old leader's answer may still arrive.
    */
   watch(abandon: () => void, isRepeatable: boolean): () => void {
-    const { host, raft, now, enter } = this.#deps;
+    const { host, raft, options, timeouts, now, enter } = this.#deps;
     const { currentTerm: term } = raft.state;
-    const silenceMs = this.#pingMs * SILENCE_SHARE;
-    const overdueAt = now() + (isRepeatable ? 0 : 2 * this.#pingMs);
+    const silenceMs = options.pingMs * SILENCE_SHARE;
+    const since = now();
+    const isOverdue = (): boolean => isRepeatable || now() - since >= 2 * timeouts.pingMs;
     let checks = 0;
     const check = (): void => {
-      cancel = host.after(this.#pingMs - silenceMs, check);
+      cancel = host.after(options.pingMs - silenceMs, check);
       checks += 1;
       const { currentTerm, leaderHeardAt } = raft.state;
       // A leader may be unreachable even though its heartbeats arrive, so the second check always pings.
       const isPingDue = (): boolean => checks === 2 || now() - leaderHeardAt >= silenceMs;
       if (currentTerm === term && isPingDue()) enter(() => this.ping());
-      else if (currentTerm !== term && now() >= overdueAt) abandon();
+      else if (currentTerm !== term && isOverdue()) abandon();
     };
     let cancel = host.after(silenceMs, check);
     return () => cancel();
@@ -133,24 +140,74 @@ export class FailureDetector {
 
   /** Pings the leader, unless a ping is already in flight. Must be called within a cycle. */
   ping(leader = this.#deps.raft.state.leader): void {
-    const { host, raft, enter, counters, now, write } = this.#deps;
+    const { raft, sickness, now, write } = this.#deps;
     const { id, currentTerm: term } = raft.state;
     if (this.#ping !== null || leader === null || leader === id) return;
+    // The target of a transfer still names the old leader, which has stepped down for it. If votes are slow,
+    // a failed ping would start this election all over.
+    if (raft.state.role.name === "candidate") return;
     raft.wake(now());
     write();
-    const cancelTimer = host.after(this.#pingMs, () => enter(() => this.#end(ping)));
-    const ping: Ping = { leader, term, isAnswered: false, isHeard: false, cancelTimer, waiters: [] };
+    const ping: Ping = { leader, term, sentAt: now(), isAnswered: false, isHeard: false, waiters: [] };
     this.#ping = ping;
     this.#pinged = leader;
-    this.#deps.sickness.doubtLeader();
+    sickness.doubtLeader();
+    this.#endWhenOverdue(ping);
+    this.#send(ping);
+    this.#probeIfSlow(leader);
+  }
+
+  /** The time limit can change while a ping waits, for example because this node's own write is slow. */
+  #endWhenOverdue(ping: Ping): void {
+    const { host, options, timeouts, enter, now } = this.#deps;
+    if (this.#ping !== ping) return;
+    const leftMs = Math.round(ping.sentAt + timeouts.pingMs - now());
+    const check = (): void => enter(() => this.#endWhenOverdue(ping));
+    if (leftMs > 0) this.#cancelTimer = host.after(Math.min(leftMs, options.pingMs), check);
+    else this.#end(ping);
+  }
+
+  /** Only one RPC at a time may outlast its ping, or those to a leader that hangs would pile up. */
+  #send(ping: Ping): void {
+    const { host, options, timeouts, counters, enter, now } = this.#deps;
+    const { leader } = ping;
+    this.#awaited ??= ping;
+    const timeoutMs = this.#awaited === ping ? rpcTimeoutMs(options) : timeouts.pingMs;
     counters.calls += 1;
-    host.forward(leader, { kind: "leader", suspects: [leader] }, this.#pingMs, (answer) =>
+    host.forward(leader, { kind: "leader", suspects: [leader] }, timeoutMs, (answer) => {
+      if (answer?.kind === "leader") timeouts.answered(leader, now() - ping.sentAt);
       enter(() => {
+        if (this.#awaited === ping) this.#awaited = null;
         ping.isAnswered = leaderIn(answer) === leader;
         if (ping.isAnswered) this.#ignoreUntil = Number.NEGATIVE_INFINITY;
-        if (!ping.isAnswered || ping.isHeard) this.#end(ping);
-      }),
-    );
+        if (this.#ping !== ping) this.#answeredLate(ping);
+        else if (!ping.isAnswered || ping.isHeard) this.#end(ping);
+      });
+    });
+  }
+
+  /**
+   * Calls off the campaign that a ping has caused. Suppose that all links have just become slow. The ping
+   * left before the pre-votes did, so its answer comes first. If only the leader is slow, the votes come
+   * first.
+   */
+  #answeredLate({ isAnswered, isHeard, term }: Ping): void {
+    const { raft, now } = this.#deps;
+    if (!isAnswered || !isHeard || term !== raft.state.currentTerm) return;
+    this.#failedTerm = null;
+    raft.withdraw(now());
+    if (this.#ping !== null) this.#end(Object.assign(this.#ping, { isAnswered, isHeard }));
+  }
+
+  /**
+   * A follower makes few RPCs, so its estimate may be out of date. Suppose that all links were slow, and now
+   * the leader hangs. One quick answer of another voter shortens this ping again.
+   */
+  #probeIfSlow(leader: NodeId): void {
+    const { raft, options, timeouts, peerRpcs } = this.#deps;
+    if (timeouts.pingMs === options.pingMs) return;
+    const { id, configuration } = raft.state;
+    for (const peer of configuration.voters) if (peer !== id && peer !== leader) peerRpcs.send(peer, []);
   }
 
   /** Called after Raft has handled a message and the effects have been written. */
@@ -159,25 +216,40 @@ export class FailureDetector {
     if (message.type === "PreVoteResponse" && message.from === this.#pinged) {
       // The suspect has answered a pre-vote, so it can receive after all.
       this.#ignoreUntil = Number.NEGATIVE_INFINITY;
-      if (!message.granted && this.isLeaderLost)
-        this.#falseAlarm = { term: message.term, at: this.#deps.now() };
-    } else if (message.type === "PreVote") this.#preVoted(message);
-    else if (message.type === "AppendEntries" && ping !== null) {
-      ping.isHeard ||= message.from === ping.leader;
+    } else if (message.type === "PreVoteResponse") this.#peerAnswered();
+    else if (message.type === "PreVote") this.#preVoted(message);
+    else if (message.type === "AppendEntries") {
+      this.#heard(message.from);
+      if (ping === null) return;
       if ((ping.isAnswered && ping.isHeard) || ping.term !== this.#deps.raft.state.currentTerm)
         this.#end(ping);
     }
   }
 
+  /** An entry that has passed meanwhile has called off the campaign, so that begins again. */
+  #peerAnswered(): void {
+    const { raft, now } = this.#deps;
+    this.#hasFasterPeer = true;
+    if (now() < this.#ignoreUntil && this.isLeaderLost && raft.state.leader !== null) this.#campaign();
+  }
+
+  #heard(leader: NodeId): void {
+    for (const ping of [this.#ping, this.#awaited]) if (ping?.leader === leader) ping.isHeard = true;
+  }
+
   #end(ping: Ping): void {
     if (this.#ping !== ping) return;
     this.#ping = null;
-    ping.cancelTimer();
-    const { currentTerm, leader } = this.#deps.raft.state;
+    this.#cancelTimer();
+    const { raft, timeouts, now } = this.#deps;
+    const { currentTerm, leader } = raft.state;
     // Only the first of several unanswered pings starts this period. Each ignored heartbeat causes another
     // ping, so a follower that can't reach a healthy leader would otherwise ignore that leader forever.
-    if (!ping.isAnswered && !this.isLeaderLost) this.#ignoreUntil = this.#deps.now() + 2 * this.#pingMs;
-    this.#endedAt = this.#deps.now();
+    if (!ping.isAnswered && !this.isLeaderLost) {
+      this.#ignoreUntil = now() + 2 * timeouts.pingMs;
+      this.#hasFasterPeer = false;
+    }
+    this.#endedAt = now();
     this.#failedTerm = ping.isAnswered && ping.isHeard ? null : ping.term;
     if (this.#failedTerm === currentTerm && leader === ping.leader) this.#campaign();
     for (const done of ping.waiters) done();
@@ -199,8 +271,7 @@ export class FailureDetector {
     else if (leader !== null) {
       // Ping only if this node has refused the pre-vote, because it heard the leader recently or has the
       // newer log. Otherwise the sender already has its support.
-      const isWorthPing = raft.hasLiveLeader(now()) ? !this.#expectsFalseAlarm() : aheadBy > 0;
-      if (isWorthPing) this.ping();
+      if (raft.hasLiveLeader(now()) || aheadBy > 0) this.ping();
     } else if (aheadBy > 0) {
       // The sender's log is older, so it can't get this node's vote, but this node can get the sender's.
       if (role.name !== "candidate") this.#campaign();
@@ -221,19 +292,6 @@ export class FailureDetector {
       this.#isChecking = false;
       if (leaderIn(answer) !== leader) enter(() => this.ping());
     });
-  }
-
-  /**
-   * Suppose that round trips take longer than `pingMs` for a while. One follower's pre-vote makes the others
-   * ping. Their pings time out, so they send pre-votes too, and the first follower pings again. That would go
-   * on without any client, and the shard would never sleep.
-   */
-  #expectsFalseAlarm(): boolean {
-    const { raft, now, options } = this.#deps;
-    if (this.#falseAlarm?.term !== raft.state.currentTerm) return false;
-    const isRecent = now() - this.#falseAlarm.at < FALSE_ALARM_TIMEOUTS * options.electionTimeoutMs;
-    const hearsHeartbeats = now() - raft.state.leaderHeardAt < 2 * options.heartbeatMs;
-    return isRecent && hearsHeartbeats;
   }
 
   #campaign(): void {

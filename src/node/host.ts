@@ -42,9 +42,10 @@ export interface Host {
   random(): number;
   /**
    * Sends messages to a peer, or none as a probe. The host then calls `Node.answered` and passes the replies
-   * to `Node.receive`, or it calls `Node.unreachable`. Only `PeerRpcs` may use this.
+   * to `Node.receive`, or it calls `Node.unreachable`, after `timeoutMs` at the latest. Only `PeerRpcs` may
+   * use this.
    */
-  send(to: NodeId, messages: readonly Message[]): PeerRpc;
+  send(to: NodeId, messages: readonly Message[], timeoutMs: number): PeerRpc;
   /**
    * Sends a request to a peer. `answer` is called at most once, with null if the peer is unreachable or times
    * out.

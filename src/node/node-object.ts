@@ -153,7 +153,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
       bucket: env.TIMBERLINE_ARCHIVE ?? null,
       sync: () => ctx.storage.sync(),
       restart: () => this.#endWhenDurable(() => ctx.abort("the node was decommissioned")),
-      messageTimeoutMs: options.electionTimeoutMs,
+      linkTimeoutMs: options.electionTimeoutMs,
       node: () => this.#node,
       trace:
         env.TIMBERLINE_TRACE === "on"
@@ -292,6 +292,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
       env: this.env,
       node: this.#node,
       host: this.#host,
+      startTimer: startPlainTimer,
       guard: (run) => this.#guard(run),
       fanOutOptions: this.fanOutOptions(),
     });

@@ -38,8 +38,8 @@ export interface ObjectDeps
   readonly bucket: R2Bucket | null;
   /** Resolves once all writes so far are durable. */
   sync(): Promise<void>;
-  /** How long to wait for a peer's reply to Raft messages. */
-  readonly messageTimeoutMs: number;
+  /** A link is replaced if an RPC on it was aborted after this long without an answer. */
+  readonly linkTimeoutMs: number;
   node(): Node;
   /** Runs a callback into the node, and restarts the object if it throws. */
   guard(run: () => void): void;
@@ -119,19 +119,19 @@ export class ObjectHost implements HostWithLayer {
     return Math.random();
   }
 
-  send(to: NodeId, messages: readonly Message[]): PeerRpc {
-    const rpc = new MessageRpc(this.#deadlines.after);
+  send(to: NodeId, messages: readonly Message[], timeoutMs: number): PeerRpc {
+    const rpc = new MessageRpc(this.#deadlines.after, timeoutMs);
     this.#send(to, messages, rpc);
     return rpc;
   }
 
   #send(to: NodeId, messages: readonly Message[], rpc: MessageRpc): void {
-    const { messageTimeoutMs, guard, node, counters } = this.#deps;
+    const { linkTimeoutMs, guard, node, counters } = this.#deps;
     const previous = this.#links.get(to);
     const link = this.#keptLink(to);
     const isKept = link === previous;
     const sentAt = this.now();
-    this.until(sendMessages({ ...link, after: rpc.after }, messages, messageTimeoutMs)).then(
+    this.until(sendMessages({ ...link, after: rpc.after }, messages, rpc.timeoutMs)).then(
       (answers) => {
         rpc.isOpen = false;
         const tookMs = this.now() - sentAt;
@@ -142,7 +142,7 @@ export class ObjectHost implements HostWithLayer {
       (error: unknown) => {
         // Each new link may be one RPC deeper (see `#keptLink`). So an RPC that we have aborted early does
         // not cost its link, and the failures of an old link don't cost its successor.
-        const wasCutShort = !rpc.isOpen && this.now() - sentAt < messageTimeoutMs;
+        const wasCutShort = !rpc.isOpen && this.now() - sentAt < linkTimeoutMs;
         if (!wasCutShort && this.#links.get(to) === link) this.#links.delete(to);
         // A reused link breaks when the peer restarts, so the peer may well be healthy. Retry on a new link,
         // which is safe because Raft tolerates duplicate messages.
@@ -250,9 +250,11 @@ export class ObjectHost implements HostWithLayer {
 class MessageRpc implements PeerRpc {
   isOpen = true;
   readonly after: StartTimer;
+  readonly timeoutMs: number;
   #expire: (() => void) | null = null;
 
-  constructor(after: StartTimer) {
+  constructor(after: StartTimer, timeoutMs: number) {
+    this.timeoutMs = timeoutMs;
     this.after = (ms, expire) => {
       const cancel = after(ms, expire);
       this.#expire = expire;

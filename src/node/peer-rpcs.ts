@@ -12,8 +12,11 @@
 import type { Message } from "../raft/messages.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { NodeDeps, PeerRpc } from "./host.ts";
+import { rpcTimeoutMs, type Timeouts } from "./timeouts.ts";
 
-type Deps = Pick<NodeDeps, "host" | "options" | "counters" | "now">;
+type Deps = Pick<NodeDeps, "host" | "raft" | "options" | "counters" | "now"> & {
+  readonly timeouts: Timeouts;
+};
 
 /**
  * For this share of `heartbeatMs`, no heartbeat replaces the newest RPC. With 30 read rounds a second, each
@@ -21,16 +24,17 @@ type Deps = Pick<NodeDeps, "host" | "options" | "counters" | "now">;
  */
 const ANSWER_SHARE = 0.75;
 
-/** The RPCs to a peer since its last answer. Times are on Raft's clock. */
-interface Unanswered {
-  readonly since: number;
-  /** Oldest first. */
-  rpcs: { readonly rpc: PeerRpc; readonly sentAt: number }[];
+/** Times are on Raft's clock. */
+interface SentRpc {
+  readonly rpc: PeerRpc;
+  readonly sentAt: number;
+  readonly timeoutMs: number;
 }
 
 export class PeerRpcs {
   readonly #deps: Deps;
-  readonly #unanswered = new Map<NodeId, Unanswered>();
+  /** By peer, oldest first. */
+  readonly #sent = new Map<NodeId, SentRpc[]>();
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -38,42 +42,69 @@ export class PeerRpcs {
 
   /** Sends messages to a peer, or none as a probe. */
   send(to: NodeId, messages: readonly Message[]): void {
-    const { host, options, counters, now } = this.#deps;
+    const { host, options, counters, timeouts, now } = this.#deps;
     const sentAt = now();
-    const peer = this.#unanswered.get(to) ?? { since: sentAt, rpcs: [] };
-    this.#unanswered.set(to, peer);
-    const newest = this.#limit(peer, sentAt) ? peer.rpcs[1] : undefined;
-    if (newest !== undefined) {
-      const mayBeAnswered = sentAt - newest.sentAt < ANSWER_SHARE * options.heartbeatMs;
-      if (mayBeAnswered && messages.every(isHeartbeat)) return;
-      newest.rpc.abort();
+    this.#abortIfIdle(to);
+    const timeoutMs = this.#limitFor(to);
+    const open = this.#openTo(to);
+    if (timeouts.isSilent(to) && open.length > 1) {
+      const mayBeAnswered = sentAt - (open.at(-1)?.sentAt ?? 0) < ANSWER_SHARE * options.heartbeatMs;
+      const isSkipped = mayBeAnswered && messages.every(isHeartbeat);
+      for (const { rpc } of open.slice(1, isSkipped ? -1 : undefined)) rpc.abort();
+      if (isSkipped) return;
     }
     counters.sent(messages);
-    peer.rpcs.push({ rpc: host.send(to, messages), sentAt });
+    timeouts.sent(to);
+    open.push({ rpc: host.send(to, messages, timeoutMs), sentAt, timeoutMs });
   }
 
-  /** The RPCs that are still open time out before the peer can count as silent again. */
-  answered(peer: NodeId): void {
-    this.#unanswered.delete(peer);
+  /**
+   * An RPC that a much later one has overtaken is lost rather than slow, and need not wait for its timeout.
+   */
+  answered(peer: NodeId, tookMs: number): void {
+    const { raft, timeouts, now } = this.#deps;
+    timeouts.answered(peer, tookMs);
+    this.#abortUpTo(peer, now() - tookMs - raft.state.electionTimeoutMs);
   }
 
-  /** The first timeout marks the moment at which a peer becomes silent, so that needs no timer. */
-  failed(id: NodeId): void {
-    const peer = this.#unanswered.get(id);
-    if (peer !== undefined) this.#limit(peer, this.#deps.now());
+  /**
+   * A leader without work gives up on a peer that is much slower than its majority. Suppose that one
+   * follower's round trips take 7 s. It would keep a quiet shard awake for 14 s after each request, instead
+   * of becoming absent. A busy leader does wait, so that this follower has the log when the majority needs
+   * it.
+   */
+  #abortIfIdle(peer: NodeId): void {
+    const { role } = this.#deps.raft.state;
+    const since = this.#deps.now() - this.#deps.timeouts.optionalPeerMs;
+    if (role.name === "leader" && role.workedAt <= since) this.#abortUpTo(peer, since);
   }
 
-  /** Returns whether a peer is silent. If it is, only its oldest and its newest open RPC remain. */
-  #limit(peer: Unanswered, now: number): boolean {
-    const { electionTimeoutMs } = this.#deps.options;
-    if (now - peer.since < electionTimeoutMs) return false;
-    for (const { rpc, sentAt } of peer.rpcs) if (rpc.isOpen && now - sentAt >= electionTimeoutMs) rpc.abort();
-    peer.rpcs = peer.rpcs.filter(({ rpc }) => rpc.isOpen);
-    for (const { rpc } of peer.rpcs.splice(1, peer.rpcs.length - 2)) rpc.abort();
-    return true;
+  #abortUpTo(peer: NodeId, time: number): void {
+    for (const { rpc, sentAt } of this.#openTo(peer)) if (sentAt <= time) rpc.abort();
+  }
+
+  /**
+   * The majority does without an absent peer, so its RPCs get less time. An open RPC is billed,
+   * and a sleeping leader may probe for hours.
+   *
+   * Its earlier RPCs end too. Suppose that its writes take 15 s. A late answer would make it present, its
+   * next write would make it absent again, and the shard would never sleep.
+   */
+  #limitFor(peer: NodeId): number {
+    const { role } = this.#deps.raft.state;
+    const { optionalPeerMs } = this.#deps.timeouts;
+    if (role.name !== "leader" || !role.peers.get(peer)?.isAbsent) return rpcTimeoutMs(this.#deps.options);
+    for (const { rpc, timeoutMs } of this.#openTo(peer)) if (timeoutMs > optionalPeerMs) rpc.abort();
+    return optionalPeerMs;
+  }
+
+  #openTo(peer: NodeId): SentRpc[] {
+    const open = this.#sent.get(peer)?.filter(({ rpc }) => rpc.isOpen) ?? [];
+    this.#sent.set(peer, open);
+    return open;
   }
 }
 
 /** The next heartbeat says all that this one does, including its read round. */
-const isHeartbeat = (message: Message): boolean =>
+export const isHeartbeat = (message: Message): boolean =>
   message.type === "AppendEntries" && message.entries.length === 0;

@@ -109,7 +109,7 @@ function differingOf({ raft, divergence: { differences, divergedNodes } }: Deps)
 function peersOf(member: Deps): readonly PeerStatus[] {
   const { role, lastIndex, configuration } = member.raft.state;
   if (role.name !== "leader") return [];
-  const silentMsMax = CUT_OFF_TIMEOUTS * member.options.electionTimeoutMs;
+  const silentMsMax = CUT_OFF_TIMEOUTS * member.raft.state.electionTimeoutMs;
   return membersOf(configuration).map((id) => {
     const region = configuration.regions[id] ?? "";
     const progress = role.peers.get(id);

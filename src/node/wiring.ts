@@ -44,6 +44,7 @@ import { leaderRankOf } from "./tasks/placement.ts";
 import type { StorageLimit } from "./tasks/storage-limit.ts";
 import type { TrimPermit } from "./tasks/sweeper.ts";
 import type { BackgroundTask } from "./tasks/task.ts";
+import { Timeouts } from "./timeouts.ts";
 import { Transactions } from "./transactions.ts";
 
 /** A node that has started and takes part in its shard's Raft group, as `Node` sees it. */
@@ -71,7 +72,7 @@ type LoopAccess = Pick<NodeDeps, "enter" | "write">;
 export function createMember(host: HostWithLayer, options: NodeOptions, boot: BootState): Member {
   const access: LoopAccess = { enter: (input) => loop.enter(input), write: () => loop.takeReady() };
   const components = createComponents(host, options, boot, access);
-  const { raft, storage, now } = components;
+  const { raft, storage, timeouts, now } = components;
   const persistence = new Persistence(components);
   const peers = new Peers({ ...components, persistence });
   const piggyback = new Piggyback(components);
@@ -82,6 +83,7 @@ export function createMember(host: HostWithLayer, options: NodeOptions, boot: Bo
     raft,
     storage,
     now,
+    timeouts,
     persistence,
     peers,
     piggyback,
@@ -180,6 +182,7 @@ function createComponents(host: HostWithLayer, options: NodeOptions, boot: BootS
     propose,
     transaction,
     divergence,
+    timeouts: new Timeouts({ host, raft, options, now }),
   };
 
   const hints = readSleepHints(boot.hints);
@@ -198,12 +201,12 @@ function createComponents(host: HostWithLayer, options: NodeOptions, boot: BootS
   const background = createTasks({ ...node, permitted, sickness }, hints, splitter, quotas);
   const { storageLimit, sweeper, growth } = background;
   const replica = new Replica(node, new BlockCache(host.archive, limiter), limiter, host.layer.states);
-  const detector = new FailureDetector({ ...node, sickness });
+  const detector = new FailureDetector({ ...node, sickness, peerRpcs });
   const layer = new LayerDriver(
     { ...node, propose: proposeToRaft, replica, limiter, quotas, storageLimit, sharedCycles, detector },
     hints,
   );
-  const roundTrips = new RoundTrips(node);
+  const roundTrips = new RoundTrips({ ...node, limiter });
   const comparison = new Comparison(node);
   const tasks: readonly BackgroundTask[] = [comparison, layer, ...background.tasks, roundTrips, callRates];
   const contact = new LeaderContact(node);

@@ -67,6 +67,8 @@ export function boot(init: RaftInit, now: number): State {
     leader: null,
     leaderHeardAt: Number.NEGATIVE_INFINITY,
     leaderDurableIndex: toIndex(0),
+    electionTimeoutMs: init.options.electionTimeoutMs,
+    electionTimerStartedAt: now,
     electionDeadline: 0,
     isRemoved: hardState.isRemoved === true,
     sleepState: null,

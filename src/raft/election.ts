@@ -131,10 +131,14 @@ export function isLaggingPreVote(state: State, message: Message): boolean {
  * Whether this node has heard from a leader within an election timeout. If so, it supports no candidate
  * except in a leadership transfer, so that one node with a bad link can't depose a leader that the others can
  * reach (thesis §4.2.3).
+ *
+ * A follower goes by the configured timeout. Slow links delay its heartbeats, but leave no longer gaps
+ * between them. If it waited longer, one slow follower would hold up the election that needs its vote.
  */
 export function hasLiveLeader(state: State, now: number): boolean {
-  const heardAt = state.role.name === "leader" ? quorumHeardAt(state, state.role, now) : state.leaderHeardAt;
-  return state.leader !== null && now - heardAt < state.options.electionTimeoutMs;
+  if (state.role.name === "leader")
+    return now - quorumHeardAt(state, state.role, now) < state.electionTimeoutMs;
+  return state.leader !== null && now - state.leaderHeardAt < state.options.electionTimeoutMs;
 }
 
 export function onPreVote(state: State, message: PreVote, now: number): void {

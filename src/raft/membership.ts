@@ -87,7 +87,7 @@ export function nextConfiguration(
  * voters that answer must form a majority.
  */
 export function dueReplacement(state: State, now: number): Pick<Replacement, "member" | "fault"> | null {
-  const { role, configuration, configurationIndex, commitIndex, sleepState, options } = state;
+  const { role, configuration, configurationIndex, commitIndex, sleepState, electionTimeoutMs } = state;
   if (role.name !== "leader" || sleepState !== null || role.transfer !== null) return null;
   const isChanging = isJoint(configuration) || configuration.learners.length > 0;
   if (isChanging || commitIndex < Math.max(role.termStart, configurationIndex)) return null;
@@ -96,7 +96,7 @@ export function dueReplacement(state: State, now: number): Pick<Replacement, "me
     const progress = role.peers.get(id);
     return progress?.fault ? Number.NEGATIVE_INFINITY : (progress?.answeredAt ?? now);
   });
-  if (now - heardAt >= options.electionTimeoutMs) return null;
+  if (now - heardAt >= electionTimeoutMs) return null;
   for (const [member, { fault }] of role.peers) if (fault !== null) return { member, fault };
   return null;
 }
@@ -107,14 +107,14 @@ export function dueReplacement(state: State, now: number): Pick<Replacement, "me
  * counts.
  */
 function isAlive(
-  { options }: State,
+  { electionTimeoutMs }: State,
   leader: Leader,
   voters: readonly NodeId[],
   now: number,
   by: "answeredAt" | "ackedAt" = "answeredAt",
 ): boolean {
   const heardAt = reachedByMajority({ voters, outgoing: [] }, (id) => leader.peers.get(id)?.[by] ?? now);
-  return now - heardAt < options.electionTimeoutMs;
+  return now - heardAt < electionTimeoutMs;
 }
 
 function refusalOf(
@@ -206,7 +206,7 @@ export function noteCatchUp(state: State, leader: Leader, learner: NodeId, now: 
   const catchUp = leader.catchUps.get(learner);
   const matchIndex = leader.peers.get(learner)?.matchIndex ?? 0;
   if (catchUp === undefined || matchIndex < catchUp.roundEnd) return;
-  catchUp.isDone = now - catchUp.roundBeganAt <= state.options.electionTimeoutMs;
+  catchUp.isDone = now - catchUp.roundBeganAt <= state.electionTimeoutMs;
   catchUp.roundEnd = state.lastIndex;
   catchUp.roundBeganAt = now;
 }
@@ -228,10 +228,10 @@ export function advanceMembership(state: State, leader: Leader, now: number): vo
   }
 }
 
-function haveCaughtUp({ options }: State, leader: Leader, now: number): boolean {
+function haveCaughtUp({ electionTimeoutMs }: State, leader: Leader, now: number): boolean {
   return Array.from(leader.catchUps).every(([id, { isDone }]) => {
     const silentMs = now - (leader.peers.get(id)?.ackedAt ?? Number.NEGATIVE_INFINITY);
-    return isDone && silentMs < options.electionTimeoutMs;
+    return isDone && silentMs < electionTimeoutMs;
   });
 }
 

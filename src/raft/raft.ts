@@ -37,6 +37,7 @@ import {
   type Leader,
   type ReadRequester,
   type State,
+  setElectionTimeout,
   termAt,
 } from "./state.ts";
 import { type Entry, type Index, invariant, type NodeId, type Term } from "./types.ts";
@@ -287,6 +288,11 @@ export class Raft {
     this.#state.hasReaders = hasReaders;
   }
 
+  /** Sets the shortest election timeout, which must stay well above a majority's round trip (paper §5.6). */
+  setElectionTimeout(ms: number): void {
+    setElectionTimeout(this.#state, ms);
+  }
+
   /** Sets the size of this node's storage, which its answers report to the leader. */
   reportStorage(bytes: number): void {
     this.#state.storageBytes = bytes;
@@ -377,7 +383,8 @@ function doWhatIsDue(state: State, now: number): void {
  * partitioned leader would keep its clients waiting, although another leader could serve them.
  */
 function quorumDeadline(state: State, leader: Leader, now: number): number {
-  const { checkQuorum, electionTimeoutMs } = state.options;
+  const { electionTimeoutMs } = state;
+  const { checkQuorum } = state.options;
   return checkQuorum ? quorumHeardAt(state, leader, now) + electionTimeoutMs : Number.POSITIVE_INFINITY;
 }
 

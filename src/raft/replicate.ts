@@ -192,7 +192,7 @@ function send(
 /** Begins to hand over to a peer. This replaces a transfer that was in progress. */
 export function beginTransfer(state: State, leader: Leader, to: NodeId, now: number): void {
   if (leader.transfer?.to === to) return;
-  leader.transfer = { to, deadline: now + state.options.electionTimeoutMs, sentTimeoutNow: false };
+  leader.transfer = { to, deadline: now + state.electionTimeoutMs, sentTimeoutNow: false };
 }
 
 /**

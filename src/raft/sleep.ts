@@ -76,7 +76,8 @@ const staysAwakeUntil = ({ options }: State, { workedAt, isBusy }: Leader): numb
  * to store its sleep state. The leader would wake it each time, just before it could confirm.
  */
 export function maySleep(state: State, leader: Leader, now: number): boolean {
-  const { sleepAfterMs, electionTimeoutMs } = state.options;
+  const { electionTimeoutMs } = state;
+  const { sleepAfterMs } = state.options;
   if (sleepAfterMs === 0 || now < staysAwakeUntil(state, leader) || !isSettled(state, leader)) return false;
   if (leader.sleepRound !== null) return true;
   return presentPeers(leader).every(
@@ -92,7 +93,8 @@ export function maySleep(state: State, leader: Leader, now: number): boolean {
  * lately, so they would elect the peer if its log were up to date. The extra entry ensures that it isn't.
  */
 export function markAbsent(state: State, leader: Leader, now: number): boolean {
-  const { sleepAfterMs, electionTimeoutMs } = state.options;
+  const { electionTimeoutMs } = state;
+  const { sleepAfterMs } = state.options;
   // The target of a leadership transfer needs the whole log, and the extra entry would put it behind again.
   if (sleepAfterMs === 0 || leader.transfer !== null) return false;
   const gone = presentPeers(leader).filter(

@@ -88,9 +88,8 @@ function baseFor({ snapshot, map }: State, { stalledBase }: Progress, reported: 
 }
 
 /** The peer has answered without progress. Only an answer causes a resend, so a silent peer gets none. */
-export function resendIfLost({ options }: State, { snapshot }: Progress, now: number): void {
-  if (snapshot === null || snapshot.sent === null || now - snapshot.sent.at < options.electionTimeoutMs)
-    return;
+export function resendIfLost({ electionTimeoutMs }: State, { snapshot }: Progress, now: number): void {
+  if (snapshot === null || snapshot.sent === null || now - snapshot.sent.at < electionTimeoutMs) return;
   snapshot.sent = null;
   snapshot.burst = 1;
 }
@@ -142,7 +141,7 @@ export function releasePin(state: State, progress: Progress, now: number): void 
   if (snapshot === null) return;
   if (mode === "replicate" && nextIndex > state.commitIndex) snapshot.lastPinned ??= state.commitIndex;
   const hasCaughtUp = progress.matchIndex >= (snapshot.lastPinned ?? Infinity);
-  const hasStalled = now - snapshot.advancedAt >= STALLED_AFTER_TIMEOUTS * state.options.electionTimeoutMs;
+  const hasStalled = now - snapshot.advancedAt >= STALLED_AFTER_TIMEOUTS * state.electionTimeoutMs;
   // The shard may fall asleep without an absent peer, and then no timer would end the pin.
   if (!hasCaughtUp && !hasStalled && !isAbsent) return;
   progress.snapshot = null;

@@ -70,6 +70,10 @@ export interface State {
   leaderHeardAt: number;
   /** How far the current leader has reported its own log as durable. See `follower-commit.ts`. */
   leaderDurableIndex: Index;
+  /** The shortest election timeout in force. The host raises it above `Options` while a majority is slow. */
+  electionTimeoutMs: number;
+  /** When `electionDeadline` was drawn. */
+  electionTimerStartedAt: number;
   /** When this node will campaign, unless it hears from a leader first. */
   electionDeadline: number;
   /** This node knows that it was removed. It takes no further part in consensus. */
@@ -302,8 +306,20 @@ export function adoptIfConfiguration(state: State, { kind, index, data }: Entry)
  * Draws a new random election timeout (paper §5.2) from this node's part of the range: see `Options.rank`.
  */
 export function resetElectionDeadline(state: State, now: number): void {
-  const { electionTimeoutMs, rank, ranks } = state.options;
-  state.electionDeadline = now + electionTimeoutMs * (1 + (rank + state.random()) / ranks);
+  const { rank, ranks } = state.options;
+  state.electionTimerStartedAt = now;
+  state.electionDeadline = now + state.electionTimeoutMs * (1 + (rank + state.random()) / ranks);
+}
+
+/**
+ * Changes the election timeout, also for the timer that is running. A candidate only learns that writes are
+ * slow while it waits for its own vote to become durable.
+ */
+export function setElectionTimeout(state: State, ms: number): void {
+  const { electionTimeoutMs, electionTimerStartedAt: since, electionDeadline } = state;
+  if (ms === electionTimeoutMs) return;
+  state.electionDeadline = since + ((electionDeadline - since) * ms) / electionTimeoutMs;
+  state.electionTimeoutMs = ms;
 }
 
 export function enterTerm(state: State, term: Term, votedFor: NodeId | null, why: TermReason): void {

@@ -11,13 +11,21 @@ import { ProblemError } from "../protocol/http/problem.ts";
 import { type AccountLimitName, describeLimit } from "../protocol/transport/account-limit.ts";
 import type { FailureReason } from "../protocol/transport/failures.ts";
 import { failureRules } from "../protocol/transport/failures.ts";
-import type { Failure } from "../protocol/transport/requests.ts";
+import type { Failure, NodeAddress } from "../protocol/transport/requests.ts";
+import type { SilentNodes } from "./hedging.ts";
+import type { LeaderSearch } from "./leader-search.ts";
 import type { NodeRpcs } from "./node-rpcs.ts";
 import { Throttle, type TrafficClass } from "./throttle.ts";
 import type { RequestScope, World } from "./world.ts";
 
 /** The shortest time limit of an attempt, unless the deadline is even closer. */
 const ATTEMPT_MS_MIN = 500;
+
+/**
+ * The share of its time that a request gives to an attempt at a node whose speed is unknown. On a slow
+ * platform, only that attempt can succeed. On a healthy one, the rest is enough for another.
+ */
+const UNMEASURED_SHARE = 0.75;
 
 /**
  * The problem for a shard whose members have all lost their storage. Its `cause` distinguishes it from a
@@ -79,7 +87,10 @@ function howToMakeRoom(holder: SpaceHolder | undefined): string {
 /** Tracks the attempts to get one request served by one shard. */
 export class Attempts {
   readonly #world: World;
+  readonly #silent: SilentNodes;
   readonly #scope: RequestScope;
+  readonly #search: LeaderSearch;
+  readonly #shard: string;
   readonly #cluster: string;
   readonly #throttle: Throttle;
   readonly #members: number;
@@ -97,12 +108,18 @@ export class Attempts {
   /** Whether these attempts are made because another RPC is slow. */
   readonly isHedge: boolean;
 
-  constructor({ state: { world }, scope, shard, traffic, present }: NodeRpcs, trafficClass: TrafficClass) {
+  constructor(
+    { state: { world, silent }, scope, shard, traffic, present }: NodeRpcs,
+    trafficClass: TrafficClass,
+  ) {
     this.isHedge = trafficClass === "hedge";
     this.#throttle = new Throttle({ traffic, world, scope, members: present.members.length }, trafficClass);
     this.#members = present.members.length;
     this.#world = world;
+    this.#silent = silent;
     this.#scope = scope;
+    this.#search = traffic.search;
+    this.#shard = shard.name;
     this.#cluster = clusterNameOf(shard.name);
     this.#mayHaveHappened = scope.mayHaveHappened === true;
   }
@@ -116,12 +133,16 @@ export class Attempts {
    *
    * A request that may be repeated gets half of the remaining time, so that another node can be tried if this
    * one hangs. `waitMs`, the time that a long poll may wait for records, is not halved.
+   *
+   * Suppose that a commit takes six of the ten seconds. Ever shorter attempts would all fail, so each gets at
+   * least twice the time that its node is expected to need.
    */
-  attemptMs(mayRepeat: boolean, waitMs = 0): number {
+  attemptMs(node: NodeAddress, mayRepeat: boolean, waitMs: number): number {
     const leftMs = this.leftMs();
     if (leftMs <= 0) throw this.problem();
     if (!mayRepeat) return leftMs;
-    return Math.min(leftMs, waitMs + Math.max((leftMs - waitMs) / 2, ATTEMPT_MS_MIN));
+    const shareMs = (leftMs - waitMs) * (this.#silent.isUnmeasured(node) ? UNMEASURED_SHARE : 0.5);
+    return Math.min(leftMs, waitMs + Math.max(shareMs, 2 * this.#silent.expectedMs(node), ATTEMPT_MS_MIN));
   }
 
   /** Whether the last failure has shown that the shard is overloaded. */
@@ -200,7 +221,8 @@ export class Attempts {
   problem(known?: ProblemError): ProblemError {
     if (this.#mayHaveHappened) return failureProblem("outcome-unknown", this.#cluster, this.#limit);
     if (this.#limit !== undefined) return accountLimitProblem(this.#limit);
-    return known ?? failureProblem(this.#last, this.#cluster, undefined, this.#details);
+    const own = known ?? failureProblem(this.#last, this.#cluster, undefined, this.#details);
+    return own.kind === "no-leader" && this.#search.isShardLost ? shardLostProblem(this.#shard) : own;
   }
 
   /** Milliseconds until the deadline; negative after it. */

@@ -14,6 +14,7 @@ import { awaitWithTimeout } from "../isolate/time.ts";
 import { clusterNameOf } from "../log/slot.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
+import { CONTROL_TIMEOUT_MS } from "../protocol/transport/rpcs.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { bootstrapIdentity, type Identity, isMember } from "../raft/configuration.ts";
@@ -46,17 +47,17 @@ export async function bootstrap(
   onNew?: () => void,
 ): Promise<void> {
   const incomplete = `Not all nodes of the shard ${shard.name} could be reached.`;
-  await requireAllNodes(timeoutMs, setUpAll(nodes, shard, timeoutMs, onNew), incomplete);
+  await requireAllNodes(timeoutMs, setUpAll(nodes, shard, onNew), incomplete);
 }
 
-async function setUpAll(nodes: Nodes, shard: Shard, timeoutMs: number, onNew?: () => void): Promise<void> {
+async function setUpAll(nodes: Nodes, shard: Shard, onNew?: () => void): Promise<void> {
   // Only its split may initialize a shard that was split off. If we bootstrapped it here, it would own its
   // slots without having their logs.
   if (!initialShards(shard).some(({ name }) => name === shard.name)) return;
-  const shards = await setUp(nodes, shard, timeoutMs, onNew);
+  const shards = await setUp(nodes, shard, onNew);
   // We are called for another shard than the first only if an earlier bootstrap did not get that far.
   const others = clusterNameOf(shard.name) === shard.name ? initialShards(shard, shards).slice(1) : [];
-  await Promise.all(others.map((other) => setUp(nodes, other, timeoutMs)));
+  await Promise.all(others.map((other) => setUp(nodes, other)));
 }
 
 /** Awaits `work`. Throws the problem `cluster-incomplete` if it times out or can't reach a node. */
@@ -75,8 +76,9 @@ export async function requireAllNodes<T>(
 }
 
 /** Returns how many shards the cluster has. That may differ from the configured number. */
-async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number, onNew?: () => void): Promise<number> {
-  const seen = await shardStatus(nodes, wanted.members, timeoutMs);
+async function setUp(nodes: Nodes, wanted: Shard, onNew?: () => void): Promise<number> {
+  // The steps go on after the caller has stopped waiting. On slow links, each request only gets a few done.
+  const seen = await shardStatus(nodes, wanted.members, CONTROL_TIMEOUT_MS);
   const shards = shardsSeen(seen) ?? wanted.shards;
   const shard = { ...wanted, shards };
   const present = reportedMembers(seen, shard);

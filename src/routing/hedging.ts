@@ -94,6 +94,8 @@ interface Liveness {
   /** When a slow RPC last caused a probe of the node. `confirmedAt` is when one last succeeded. */
   probedAt: number;
   confirmedAt: number;
+  /** How long its last request that needs a leader took. Unlike `usualMs`, this has no cap. */
+  lastMs: number;
 }
 
 /** An RPC whose node is watched. */
@@ -131,6 +133,7 @@ export class SilentNodes {
   readonly #failed = new Set<string>();
   /** The sick members of each shard that has any. */
   readonly #sick = new Map<string, readonly NodeId[]>();
+  #lastAnswerMs = 0;
 
   /** Records which members an answer has named as sick. */
   heardSick(from: NodeAddress, sick: readonly NodeId[] | undefined): void {
@@ -173,6 +176,32 @@ export class SilentNodes {
     const liveness = this.#livenessOf(node);
     liveness.servedAt = now;
     if (tookMs !== null) liveness.usualMs += (Math.min(tookMs, hedgeMs) - liveness.usualMs) / 8;
+  }
+
+  /** Records how long any node has taken for any answer. */
+  timedAnswer(tookMs: number): void {
+    this.#lastAnswerMs = tookMs;
+  }
+
+  /**
+   * Records the time of a request that needs a majority. A failure only shows that it takes at least that.
+   */
+  timedRequest(node: NodeAddress, tookMs: number, hasFailed: boolean): void {
+    const liveness = this.#livenessOf(node);
+    liveness.lastMs = hasFailed ? Math.max(liveness.lastMs, tookMs) : tookMs;
+  }
+
+  /**
+   * How long the next request to a node may take. A new isolate may only have seen another node's redirect,
+   * which takes one round trip. A commit takes two.
+   */
+  expectedMs(node: NodeAddress): number {
+    return Math.max(2 * this.#lastAnswerMs, this.#livenessOf(node).lastMs);
+  }
+
+  /** Whether `expectedMs` may be far too low: the node has served nothing yet, or has just been slow. */
+  isUnmeasured(node: NodeAddress): boolean {
+    return !Number.isFinite(this.#livenessOf(node).servedAt) || this.isSuspect(node);
   }
 
   /**
@@ -223,7 +252,7 @@ export class SilentNodes {
     const known = this.#liveness.get(nameOf(node));
     if (known !== undefined) return known;
     const never = Number.NEGATIVE_INFINITY;
-    const liveness = { servedAt: never, usualMs: 0, probedAt: never, confirmedAt: never };
+    const liveness = { servedAt: never, usualMs: 0, probedAt: never, confirmedAt: never, lastMs: 0 };
     this.#liveness.set(nameOf(node), liveness);
     return liveness;
   }

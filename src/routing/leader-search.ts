@@ -35,6 +35,10 @@ export class LeaderSearch {
   readonly #named = new Set<NodeId>();
   /** How often the leader was found. A backoff can end when this grows. */
   successes = 0;
+  /**
+   * Whether a search has found that all members have lost their storage. Most requests get no turn to look.
+   */
+  isShardLost = false;
 
   /** Whether the budget is used up. `abs` allows for a clock that was set back. */
   isOn(now: number): boolean {
@@ -66,6 +70,7 @@ export class LeaderSearch {
     this.#failures = 0;
     this.#nextTurnAt = 0;
     this.successes += 1;
+    this.isShardLost = false;
   }
 
   /**

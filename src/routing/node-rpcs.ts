@@ -105,6 +105,7 @@ export class NodeRpcs {
       silent.answered(node, isLeaderless(answer) || (isLocal(request) ? null : false));
       if (provesLeader(request, answer))
         silent.served(node, now(), runsHandler ? null : now() - sentAt, hedgeMs);
+      this.#noteTime(node, request, now() - sentAt, answer);
       this.#noteTraffic(request, answer);
       if (members !== null) membership.learn(shard, members);
       const { splitPoints, sick }: Answer = answer;
@@ -119,6 +120,7 @@ export class NodeRpcs {
       if (error instanceof UnusableStorageError) this.noteUnusable(node, error);
       else if (!(error instanceof TransportError)) throw error;
       silent.missed(node, now());
+      this.#noteTime(node, request, now() - sentAt, lostAnswer);
       void this.discover();
       return error instanceof TransportError ? lostAnswer : { ...lostAnswer, reason: "not-leader" };
     }
@@ -131,6 +133,13 @@ export class NodeRpcs {
   noteUnusable(node: NodeAddress, error: UnusableStorageError): void {
     this.#unusable = [...this.#unusable.filter(({ id }) => id !== node.id), node];
     if (2 * this.#unusable.length >= this.present.members.length) throw error;
+  }
+
+  #noteTime(node: NodeAddress, request: Request, tookMs: number, answer: Answer): void {
+    const { silent } = this.state;
+    if (waitMsOf(request) > 0) return;
+    if (answer !== lostAnswer) silent.timedAnswer(tookMs);
+    if (!isLocal(request)) silent.timedRequest(node, tookMs, answer.kind === "failure");
   }
 
   /** Ends the search if an answer comes from a leader, or names a new one. */

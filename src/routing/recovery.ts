@@ -66,6 +66,17 @@ async function tryBootstrap({ state, scope, shard }: NodeRpcs, attempts: Attempt
   }
 }
 
+const HEAD_START_MS = 1_000;
+
+/**
+ * Looks for other members before a request's first attempt, and goes on beside it. Suppose that one region
+ * hangs and the others are slow. If the request waited for the whole check, it would run out of time. That
+ * would leave all members silent, so the next request would do the same.
+ */
+export async function beginStatusCheck(rpcs: NodeRpcs, attempts: Attempts): Promise<void> {
+  await awaitOrFallback(HEAD_START_MS, checkStatus(rpcs, attempts.leftMs() / 2), null);
+}
+
 /**
  * Collects the status of a shard, and updates the membership cache from it. The check widens in steps:
  *
@@ -105,5 +116,6 @@ export async function checkStatus(
   const searching = searchForMembers(scope.nodes, shard, rpcs.present.members, learn);
   const found = await awaitOrFallback(until - world.now(), searching, null);
   if (found?.shards) membership.learnShards(shard, found.shards);
+  if (found !== null) rpcs.traffic.search.isShardLost = found.seen.emptiness === "lost";
   return found?.seen ?? seen;
 }

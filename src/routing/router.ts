@@ -27,7 +27,7 @@ import type { MembershipCache } from "./membership-cache.ts";
 import { NearestMember } from "./nearest-member.ts";
 import { lostAnswer, NodeRpcs, type RoutingState, trafficClassOf } from "./node-rpcs.ts";
 import { prestart } from "./prestart.ts";
-import { checkStatus } from "./recovery.ts";
+import { beginStatusCheck, checkStatus } from "./recovery.ts";
 import type { Shard } from "./shard.ts";
 import type { ShardStatus } from "./shard-status.ts";
 import { askAnyNode, openSocketToAnyNode, readOrder } from "./to-any.ts";
@@ -89,7 +89,7 @@ export class Router {
     const request = build();
     const attempts = new Attempts(rpcs, trafficClassOf(request));
     const isServableLocally = needsNoLeader(request) && rpcs.present.members.some((one) => !silent.has(one));
-    if (!isServableLocally && rpcs.takeStatusCheck()) await checkStatus(rpcs, attempts.leftMs() / 2);
+    if (!isServableLocally && rpcs.takeStatusCheck()) await beginStatusCheck(rpcs, attempts);
     rpcs.probeSilent();
     if (request.consistency !== "local") prestart(rpcs, () => readOrder(rpcs)[0]);
     try {

@@ -50,6 +50,12 @@ export type NodeDiscovery = (
 ) => Promise<unknown>;
 
 /**
+ * The further waits for the leader that a majority names. It may only be slow, and without its answer, a
+ * shard that serves would seem to have no leader. After each wait, the others may have a new one.
+ */
+const leaderGrace = { waitsMax: 4, ms: 600 };
+
+/**
  * Asks the given nodes for their status, and then every member that they name. Throws
  * `UnusableStorageError` if a node can't start, and the others are no majority.
  *
@@ -82,17 +88,28 @@ export async function shardStatus(
   };
   const asked = askAll(members, timeoutMs);
   const all = Promise.all([asked, discover?.(askAll, asked, found)]);
-  const agreed = majority.promise.then(() => awaitOrFallback(graceMs ?? 0, all, null));
+  const askAgain = async (): Promise<void> => {
+    const again = members.filter(({ id }) => typeof found.get(id) === "object");
+    for (const status of await Promise.all(again.map((one) => fetchNodeStatus(nodes, one, graceMs ?? 0))))
+      if (typeof status === "object") found.set(status.identity.id, status);
+  };
+  const awaitLeader = async (): Promise<void> => {
+    const hasLeader = () =>
+      [...found.values()].some((one) => typeof one === "object" && one.role === "leader");
+    for (let waits = 0; waits < leaderGrace.waitsMax && !hasLeader(); waits += 1)
+      if ((await awaitOrFallback(leaderGrace.ms, all, null)) === null) await askAgain();
+  };
+  const agreed = majority.promise.then(() => awaitOrFallback(graceMs ?? 0, all, null)).then(awaitLeader);
   const afterElection = async (): Promise<unknown> => {
     if (graceMs === undefined) return all;
     if ((await awaitOrFallback(1.5 * graceMs, Promise.race([all, majority.promise]), null)) !== null)
       return all;
     // No majority agrees yet, but the nodes may have answered during an election. Ask them again, rather than
     // wait out the time limit for a node that hangs.
-    const again = members.filter(({ id }) => typeof found.get(id) === "object");
-    for (const status of await Promise.all(again.map((one) => fetchNodeStatus(nodes, one, graceMs))))
-      if (typeof status === "object") found.set(status.identity.id, status);
-    return [...found.values()].some((one) => typeof one === "object" && agreesWith(one, found)) ? null : all;
+    await askAgain();
+    return [...found.values()].some((one) => typeof one === "object" && agreesWith(one, found))
+      ? awaitLeader()
+      : all;
   };
   await Promise.race([all, agreed, afterElection()]);
   const unusable = [...errors.values()].find(({ cause }) => cause instanceof UnusableStorageError);
@@ -123,7 +140,7 @@ function overtakes(node: Status, stale: Status): boolean {
 }
 
 /** Whether a majority of some node's voters has answered. */
-function hasStartedMajority(found: ShardStatus["found"]): boolean {
+export function hasStartedMajority(found: ShardStatus["found"]): boolean {
   return [...found.values()].some((one) => {
     const voters = typeof one === "object" ? one.configuration.voters : [];
     return voters.filter((id) => typeof found.get(id) === "object").length > voters.length / 2;
@@ -244,7 +261,7 @@ export function nodesInBootstrapRecord(
  * How long a search waits for one node. This is independent of the caller's time limit, because a short limit
  * would make the search skip a node that is only slow.
  */
-const SEARCH_STEP_MS = 3_000;
+const SEARCH_STEP_MS = 5_000;
 
 /**
  * A search stops after this many unreachable nodes. They may be the current members, in which case the ids

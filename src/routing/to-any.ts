@@ -62,7 +62,7 @@ export async function askAnyNode<R extends QueryRequest | { readonly kind: "lead
     if (request.kind === "leader") ifLost = "not-leader";
     // After the deadline `attemptMs` throws, but an RPC that is in flight may still bring an answer.
     if (attempts.leftMs() <= 0 && hedged.size > 0) return;
-    const ms = attempts.attemptMs(true, waitMsOf(request));
+    const ms = attempts.attemptMs(node, true, waitMsOf(request));
     const isHedge = hedged.size > 0 || attempts.isHedge;
     hedged.start(node, async (onSlow) => {
       const answer = await rpcs.ask({ node, mayForward: true }, request, ms, onSlow, isHedge);
@@ -111,9 +111,6 @@ export function readOrder(rpcs: NodeRpcs): readonly NodeAddress[] {
   return rpcs.state.silent.last(rpcs.nearestFirst().toSorted((a, b) => rank(a) - rank(b)));
 }
 
-/** How long one node may take to accept a socket. */
-const OPENING_MS_MAX = 2_000;
-
 /**
  * Opens a WebSocket to the first node that accepts it. This hedges like `askAnyNode`, but asks each node only
  * once. If a slower node accepts too, its socket is closed.
@@ -155,7 +152,7 @@ export async function openSocketToAnyNode(
       // A session begins with an append or a linearizable read. Other sockets need only their own node.
       if (isSession) prestart(rpcs, () => node);
       asked.add(node.id);
-      hedged.start(node, (onSlow) => open(node, Math.min(leftMs, OPENING_MS_MAX), onSlow));
+      hedged.start(node, (onSlow) => open(node, leftMs, onSlow));
     }
     if (hedged.size === 0 && !hedged.hasResult)
       throw failureProblem(isFull ? "too-many-readers" : "not-leader", clusterNameOf(shard.name));

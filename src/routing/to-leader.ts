@@ -36,7 +36,7 @@ import { hedgeMsOf } from "./hedging.ts";
 import type { Target } from "./leader-hints.ts";
 import { lostAnswer, type NodeRpcs, trafficClassOf, waitMsOf } from "./node-rpcs.ts";
 import { prestart } from "./prestart.ts";
-import { beforeRetry, checkStatus } from "./recovery.ts";
+import { beforeRetry, beginStatusCheck } from "./recovery.ts";
 import { nodeNotFound } from "./refusal.ts";
 import { askAnyNode, readOrder } from "./to-any.ts";
 
@@ -64,6 +64,8 @@ export class RequestToLeader<R extends RoutedRequest> {
   readonly #beganAt: number;
   /** Lets the leader deduplicate the copies of an append. It is set when a shortcut is first found. */
   #identity: Pick<CommandRequest, "id" | "window"> | null = null;
+  /** Ends the request with the answer to an RPC that was given up. Null once the request is over. */
+  #succeed: ((answer: DoneAnswer<R>) => void) | null = null;
 
   constructor(rpcs: NodeRpcs, request: R) {
     const { state, scope } = rpcs;
@@ -80,12 +82,16 @@ export class RequestToLeader<R extends RoutedRequest> {
   async send(): Promise<DoneAnswer<R>> {
     const attempts = this.#attempts;
     try {
-      const answer = await this.#untilAnswered();
+      const answer = await new Promise<DoneAnswer<R>>((resolve, reject) => {
+        this.#succeed = resolve;
+        this.#untilAnswered().then(resolve, reject);
+      });
       if (!attempts.mayHaveHappened || this.#coversAllCopies(answer)) return answer;
     } catch (error) {
       const saysNothingHappened = error instanceof ProblemError || error instanceof UnusableStorageError;
       if (!attempts.mayHaveHappened || !saysNothingHappened) throw error;
     } finally {
+      this.#succeed = null;
       attempts.end();
     }
     throw attempts.problem();
@@ -103,15 +109,16 @@ export class RequestToLeader<R extends RoutedRequest> {
     const rpcs = this.#rpcs;
     const attempts = this.#attempts;
     const { hints, world } = rpcs.state;
-    if (rpcs.takeStatusCheck()) await checkStatus(rpcs, attempts.leftMs() / 2);
+    if (rpcs.takeStatusCheck()) await beginStatusCheck(rpcs, attempts);
     rpcs.probeSilent();
     await attempts.admit();
     let target = this.#firstTarget();
-    for (;;) {
+    while (this.#succeed !== null) {
       if (!this.#isRepeatable && !this.#isKnownLeader(target)) target = await this.#findLeader();
       const follower = this.#takeShortcut(target);
       prestart(rpcs, () => follower ?? target.node, handlerOf(this.#request));
       const answer = await (follower === null ? this.#askLeader(target) : this.#askFollower(follower));
+      if (this.#succeed === null) break;
       if (answer.kind === "failure") target = await this.#nextTarget(answer, target, follower !== null);
       else {
         const { window }: Answer = answer;
@@ -119,6 +126,8 @@ export class RequestToLeader<R extends RoutedRequest> {
         return answer;
       }
     }
+    // An earlier attempt has ended the request, so nobody sees this.
+    throw attempts.problem();
   }
 
   #firstTarget(): Target {
@@ -249,8 +258,21 @@ export class RequestToLeader<R extends RoutedRequest> {
   /** Asks a follower, and counts the RPC as lost as soon as it is slow. */
   #askFollower(node: NodeAddress): Promise<AnswerOf<R>> {
     return new Promise((resolve, reject) => {
-      this.#ask({ node, mayForward: true }, () => resolve(lostAnswer)).then(resolve, reject);
+      const rpc = this.#ask({ node, mayForward: true }, () => resolve(this.#giveUp(rpc)));
+      rpc.then(resolve, reject);
     });
+  }
+
+  /**
+   * Counts a slow RPC as lost, but still takes its success. Suppose that all links are slow. The next attempt
+   * is no faster than this one, and has less time left.
+   */
+  #giveUp(rpc: Promise<AnswerOf<R>>): Failure {
+    const take = (answer: AnswerOf<R>): void => {
+      if (answer.kind !== "failure" && isSettled(answer)) this.#succeed?.(answer);
+    };
+    rpc.then(take, () => {});
+    return lostAnswer;
   }
 
   /**
@@ -273,9 +295,10 @@ export class RequestToLeader<R extends RoutedRequest> {
         const leader = await this.#otherLeader(target.node, sentAt, hedge, isOver);
         if (isOver()) return;
         state = leader === null ? "waiting" : "over";
-        if (leader !== null) resolve({ ...lostAnswer, leader });
+        if (leader !== null) resolve({ ...this.#giveUp(rpc), leader });
       };
-      this.#ask(target, () => void watch().catch(reject)).then((answer) => {
+      const rpc = this.#ask(target, () => void watch().catch(reject));
+      rpc.then((answer) => {
         state = "over";
         hedge?.end();
         // A follower whose forwarded RPC was lost still names the leader that did not answer. Drop that
@@ -322,7 +345,7 @@ export class RequestToLeader<R extends RoutedRequest> {
     const sent = isWrite
       ? { ...request, ...this.#identity, beganAt: this.#beganAt, ...this.#nearest() }
       : request;
-    const timeoutMs = this.#attempts.attemptMs(this.#isRepeatable, waitMsOf(request));
+    const timeoutMs = this.#attempts.attemptMs(target.node, this.#isRepeatable, waitMsOf(request));
     return this.#rpcs.ask(target, sent, timeoutMs, onSlow);
   }
 

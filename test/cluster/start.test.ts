@@ -120,14 +120,11 @@ describe("npm start", () => {
 
   test("does not begin again empty if all nodes are lost", async () => {
     const { server, url } = await startAfterLoss();
-    // Requests take turns to search for a leader, and the server keeps sending its own until it is ready. If
-    // those get every turn, ours times out without having seen the empty nodes. So it is always refused, but
-    // it may take several requests to learn why.
-    for (let reason = ""; !reason.includes("lost their storage"); ) {
-      const refused = await fetch(`${url}/v1/logs/a`, { method: "PUT" });
-      reason = await refused.text();
-      expect(JSON.parse(reason)).toMatchObject({ status: 503, type: "/problems/no-leader" });
-    }
+    const refused = await fetch(`${url}/v1/logs/a`, { method: "PUT" });
+    expect(await refused.json()).toMatchObject({
+      status: 503,
+      detail: expect.stringContaining("lost their storage"),
+    });
     expect((await run(directory, "status", "--url", url).ended).stdout).toContain(
       "All nodes have lost their storage",
     );

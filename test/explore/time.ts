@@ -32,6 +32,7 @@ export function rebase(core: Core, now: number): void {
   const hearsAnother = core.leader !== null && core.leader !== core.id;
   // When an unknown leader was heard does not matter.
   core.leaderHeardAt = hearsAnother ? recent(core.leaderHeardAt) : longAgo;
+  core.electionTimerStartedAt = 0;
   core.electionDeadline = electionDue;
   if (core.role.name !== "leader") return;
   // Only the input `rest` lets a cluster fall asleep, or makes a peer absent.

@@ -10,12 +10,13 @@ function listen(
   clocks: NodeClocks,
   aheadMs: number,
   made: typeof calls extends fc.Arbitrary<infer T> ? T : never,
+  isPrompt = false,
 ) {
   let now = 0;
   for (const { pause, there, back } of made) {
     const sentAt = now + pause;
     now = sentAt + there + back;
-    clocks.heard("a/1", { sentAt, arrivedAt: sentAt + there + aheadMs, answeredAt: now });
+    clocks.heard("a/1", { sentAt, arrivedAt: sentAt + there + aheadMs, answeredAt: now }, isPrompt);
   }
   return now;
 }
@@ -33,6 +34,23 @@ it("a moment here was on a node's clock at most as late as said, and earlier by 
       expect(said).toBeLessThanOrEqual(now + aheadMs + 1_001);
     }),
   );
+});
+
+it("slow calls date a moment only earlier, by no more than the fastest answer took", () => {
+  fc.assert(
+    fc.property(fc.integer({ min: -1e9, max: 1e9 }), calls, (aheadMs, made) => {
+      const slow = made.map((call) => ({ ...call, there: Math.max(call.there, 1_001 - call.back) }));
+      const clocks = new NodeClocks();
+      const now = listen(clocks, aheadMs, slow, true);
+      expect(clocks.there("a/1", now)).toBe(now + aheadMs - Math.min(...slow.map(({ back }) => back)));
+    }),
+  );
+});
+
+it.each([3_600_000, -3_600_000])("slow calls follow a clock that jumps by %i ms", (jumpMs) => {
+  const clocks = new NodeClocks();
+  for (const aheadMs of [0, jumpMs]) listen(clocks, aheadMs, [{ pause: 0, there: 900, back: 900 }], true);
+  expect(clocks.there("a/1", 1_000)).toBe(100 + jumpMs);
 });
 
 it.each([3_600_000, -3_600_000])(

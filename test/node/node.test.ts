@@ -49,7 +49,7 @@ describe("a disk that hangs", () => {
     const leader = new Leader({ voters: 3 });
     leader.send(create);
     expect(leader.machine.gate.pendingSyncs).toBe(1);
-    leader.fireAlarm(999);
+    leader.fireAlarm(1_499);
     expect(leader.node.status()?.role).toBe("leader");
     leader.fireAlarm(1);
     expect(leader.node.status()?.role).toBe("follower");

@@ -33,7 +33,7 @@ describe("a leader that is behind", () => {
     ["appends", append()],
     ["reads", read],
   ])("with %s sheds appends and linearizable reads, and writes nothing for them", (_, request) => {
-    const leader = behind(request, 40, 800);
+    const leader = behind(request, 600, 800);
     const lastIndex = leader.node.status()?.lastIndex;
     expect([leader.send(append()), leader.send(read)]).toEqual([shed, shed]);
     expect(leader.node.status()?.lastIndex).toBe(lastIndex);
@@ -41,7 +41,7 @@ describe("a leader that is behind", () => {
 
   test("sheds when its own disk is slow", () => {
     const leader = leading();
-    sendMany(leader, append(), 40);
+    sendMany(leader, append(), 100);
     leader.pass(800);
     expect(leader.send(append())).toEqual(shed);
   });
@@ -75,10 +75,14 @@ test.each([
   leader.flush();
   leader.pass(420);
   leader.acknowledge();
-  sendMany(leader, append(), 40);
+  sendMany(leader, append(), 100);
   leader.flush();
   leader.pass(700);
   expect(leader.send(append())).toEqual(expected);
+});
+
+test("a leader with little work takes a long wait for a slow majority, and sheds nothing", () => {
+  expect(behind(read, 40, 800).send(append())).toEqual([]);
 });
 
 test("a leader sheds nothing because of the appends that it lost in an earlier term", () => {

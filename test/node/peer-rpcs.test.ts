@@ -23,8 +23,8 @@ class LoadedShard extends DistantShard {
     this.network.latencyMs = ROUND_TRIP_MS / 2;
     for (const machine of this.machines) {
       const send = machine.send.bind(machine);
-      machine.send = (to, messages) => {
-        const rpc = send(to, messages);
+      machine.send = (to, ...call) => {
+        const rpc = send(to, ...call);
         this.#rpcs.add({ from: machine.id, to, rpc });
         return rpc;
       };

@@ -141,6 +141,7 @@ test("what it does is counted", () => {
     answer({ kind: "failure", reason: "busy", leader: 1 });
   follower.send({ kind: "command", command: createCommand("b") });
   expect(follower.node.status()?.counters).toEqual({ alarms: 0, calls: 1, rows: 1 });
+  follower.flush();
   follower.fireAlarm(2_000);
   expect(follower.sent.map(({ type }) => type)).toEqual(["PreVote", "PreVote"]);
   expect(follower.node.status()?.counters).toEqual({ alarms: 1, calls: 3, rows: 1 });

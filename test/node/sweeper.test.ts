@@ -79,9 +79,10 @@ it("a quiet log has its turn beside more busy ones than one step takes", () => {
 it("a node that does not lead writes nothing", () => {
   const leader = new Leader({ voters: 3 });
   leader.send(createWith("a", { ttlS: 1 }));
+  leader.flush();
   const before = leader.machine.database.written;
   // No answer comes from the others: it steps down before the time is over.
-  leader.fireAlarm(1_100);
+  leader.fireAlarm(1_500);
   leader.fireAlarm(1_100);
   expect(leader.node.status()?.role).not.toBe("leader");
   expect(incarnationOf(leader, "a")).toMatchObject({ deleted: false });

@@ -245,3 +245,9 @@ test("a split ends if only an added node knows that a lost new node was replaced
   expect(nodes.cluster.node("main~8/4").configuration?.voters).toEqual([4, 5, 6]);
   expect(stepOf(nodes.cluster, "main/1")).toBeUndefined();
 });
+
+test("each refusal says that the storage is lost, even if its request got no turn to search", async () => {
+  wipe("main");
+  const answers = await Promise.all(Array.from({ length: 150 }, () => api.send("PUT", `/v1/logs/${low}`)));
+  for (const { json } of answers) expect(json.detail).toContain("lost their storage");
+});

@@ -17,7 +17,8 @@ async function runsOf(simulation: Simulation, seeds: readonly number[], readable
 
 /** If a change loses one of the cases, the test says which. A search prints what its seeds have reached. */
 const withRareCases = [
-  179, 260, 262, 267, 286, 287, 311, 322, 364, 367, 412, 449, 542, 575, 604, 675, 684, 690, 700, 2022,
+  420030, 420053, 420165, 420333, 420392, 420413, 420473, 420501, 420522, 420605, 420700, 420721, 420750,
+  420860, 420905, 420939,
 ];
 
 const cases = [
@@ -55,6 +56,9 @@ const cases = [
   "handlers: trim of an account, unhandled-records",
   "promises: /alertz reported an outage",
   "promises: a shard slept despite a sick member",
+  "promises: all shards served with slow heavy tails",
+  "promises: all shards served with slow links",
+  "promises: all shards served with slow writes",
   "reached: a backup was restored",
   "reached: a duplicate in log-middle",
   "reached: a new node started behind",

@@ -15,7 +15,7 @@ async function play(only: string, faultMs: number): Promise<number> {
     execFile(process.execPath, [program, ...options], (error, output) => resolve({ error, output })),
   );
   expect(error, output).toBeNull();
-  return output.split("\n").filter((line) => new RegExp(only).test(line)).length;
+  return output.split("\n").filter((line) => new RegExp(only).test(line.split("  ")[0] ?? "")).length;
 }
 
 test("a leader that is slow, stalls or keeps restarting costs little more than a dead one", async () => {
@@ -28,3 +28,12 @@ test.each(searchSize({ usual: ["slow links"], nightly: ["slow links", "slow writ
     expect(await play(`all, ${fault}`, 25_000)).toBe(1);
   },
 );
+
+test.each(
+  searchSize({
+    usual: ["writes 1 s$", "failover, links"],
+    nightly: ["writes", "links", "heavy", "failover"],
+  }),
+)("a slow majority meets its goals: %s", async (name) => {
+  expect(await play(`slow: ${name}`, searchSize({ usual: 35_000, nightly: 120_000 }))).toBeGreaterThan(0);
+});

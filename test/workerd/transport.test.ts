@@ -81,14 +81,14 @@ it("messages to a peer keep their stub, preferably an alarm's, so that calls get
     nodes: { idFromName: String, get },
     bucket: null,
     counters: new ObjectCounters(Date.now),
-    messageTimeoutMs: 60_000,
+    linkTimeoutMs: 60_000,
     node: () => node,
     guard: (run: () => void) => run(),
   } as unknown as ObjectDeps);
   const sendTo = async (...peers: readonly number[]): Promise<void> => {
     for (const peer of peers) {
       const { length } = outcomes;
-      host.send(peer, []);
+      host.send(peer, [], 60_000);
       await expect.poll(() => outcomes, { interval: 1 }).toHaveLength(length + 1);
     }
   };
@@ -102,12 +102,12 @@ it("messages to a peer keep their stub, preferably an alarm's, so that calls get
   expect(node.answered).toHaveBeenLastCalledWith(2, expect.any(Number));
 
   // An abort ends only its own call, although calls take turns with one signal.
-  const ended = host.send(2, []);
+  const ended = host.send(2, [], 60_000);
   await expect.poll(() => ended.isOpen, { interval: 1 }).toBe(false);
   fetch.mockImplementationOnce(
     (_, { signal }) => new Promise((_, reject) => signal?.addEventListener("abort", reject)),
   );
-  const hanging = host.send(2, []);
+  const hanging = host.send(2, [], 60_000);
   ended.abort();
   expect(fetch.mock.lastCall?.[1].signal?.aborted).toBe(false);
   hanging.abort();
@@ -116,8 +116,8 @@ it("messages to a peer keep their stub, preferably an alarm's, so that calls get
   expect(stubsTaken).toHaveLength(3);
 
   // These stubs may be deep. The first alarm replaces the one that it uses, and later ones keep the new one.
-  host.inAlarm(() => host.send(2, []));
-  host.inAlarm(() => host.send(2, []));
+  host.inAlarm(() => host.send(2, [], 60_000));
+  host.inAlarm(() => host.send(2, [], 60_000));
   await expect.poll(() => outcomes, { interval: 1 }).toHaveLength(13);
   await sendTo(2, 3);
   expect(stubsTaken.slice(3)).toEqual(["main/2"]);

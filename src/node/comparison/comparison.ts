@@ -176,11 +176,11 @@ export class Comparison {
 
   /** Ends a round once its hashes are there. A member that is down or far behind does not hold it up. */
   #review({ leader, hashes, copies }: Round, elapsedMs: number): void {
-    const { raft, options } = this.#deps;
+    const { raft } = this.#deps;
     const own = this.#own.current?.result;
     if (!own) return;
     const isAwaited = [...leader.peers].some(([id, peer]) => keepsUp(peer) && !hashes.has(id));
-    if (isAwaited && elapsedMs < WAIT_TIMEOUTS * options.electionTimeoutMs) return;
+    if (isAwaited && elapsedMs < WAIT_TIMEOUTS * raft.state.electionTimeoutMs) return;
     hashes.set(raft.state.id, own.hash);
     if (this.#own.isCopy) copies.add(raft.state.id);
     this.#round = null;

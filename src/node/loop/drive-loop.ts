@@ -18,6 +18,7 @@ import { checkedSubtract } from "../../base/soft-invariant.ts";
 import type { Message } from "../../raft/messages.ts";
 import type { NodeDeps } from "../host.ts";
 import type { RequestServer } from "../serving/request-server.ts";
+import type { Timeouts } from "../timeouts.ts";
 import type { Background } from "./background.ts";
 import { CycleOutput, type MessageReply } from "./cycle-output.ts";
 import type { Peers } from "./peers.ts";
@@ -26,6 +27,7 @@ import type { Piggyback } from "./piggyback.ts";
 
 interface Deps extends Pick<NodeDeps, "host" | "raft" | "storage" | "now"> {
   readonly persistence: Persistence;
+  readonly timeouts: Timeouts;
   readonly peers: Peers;
   readonly piggyback: Piggyback;
   readonly requests: RequestServer;
@@ -61,7 +63,9 @@ export class DriveLoop {
   /** `tick` is the input of an alarm. It runs last, so that it sees all that has arrived. */
   #runCycle(tick?: Input): void {
     const { raft, persistence, peers, requests, background } = this.#deps;
-    const inputs = [...this.#inputs, ...requests.take()];
+    // Suppose that a write takes longer than a heartbeat. If each alarm began another one, some write would
+    // always be in flight, and every message and answer would wait for two.
+    const inputs = [...this.#inputs, ...(this.#syncs === 0 ? requests.take() : [])];
     if (tick !== undefined) inputs.push(tick);
     this.#inputs = [];
     const output = new CycleOutput();
@@ -81,8 +85,9 @@ export class DriveLoop {
   }
 
   #step(inputs: readonly Input[]): void {
-    const { storage, persistence } = this.#deps;
+    const { storage, persistence, timeouts } = this.#deps;
     try {
+      timeouts.update();
       persistence.beginCycle();
       for (const input of inputs) input();
       this.#replicate();

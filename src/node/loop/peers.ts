@@ -75,13 +75,12 @@ export class Peers {
   }
 
   answered(peer: NodeId, tookMs: number): void {
-    this.#deps.peerRpcs.answered(peer);
+    this.#deps.peerRpcs.answered(peer, tookMs);
     this.#deps.sickness.answered(peer, tookMs);
   }
 
   unreachable(peer: NodeId): void {
-    const { raft, peerRpcs, counters, sickness, enter } = this.#deps;
-    peerRpcs.failed(peer);
+    const { raft, counters, sickness, enter } = this.#deps;
     counters.lost(peer);
     sickness.failed(peer);
     enter(() => raft.unreachable(peer));

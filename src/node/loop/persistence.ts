@@ -10,10 +10,12 @@ import type { NodeDeps } from "../host.ts";
 import type { SicknessMonitor } from "../sickness/monitor.ts";
 import type { StorageLimit } from "../tasks/storage-limit.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
+import type { Timeouts } from "../timeouts.ts";
 
 interface Deps extends Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "now"> {
   readonly storageLimit: StorageLimit;
   readonly sickness: SicknessMonitor;
+  readonly timeouts: Timeouts;
   readonly tasks: readonly BackgroundTask[];
 }
 
@@ -75,11 +77,12 @@ export class Persistence {
 
   /** Writes a leader's new entries. The cycle's writes are then complete, so they can be measured. */
   flushAfterSending(): void {
-    const { host, storage, storageLimit, sickness, now } = this.#deps;
+    const { host, storage, storageLimit, sickness, timeouts, now } = this.#deps;
     storage.flush();
     storageLimit.review(now());
     if (this.#wrote === null) return;
     sickness.wrote();
+    timeouts.wrote();
     if (host.history.mayBeUnwritable) host.sync(() => host.history.wroteDurably());
   }
 

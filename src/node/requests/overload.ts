@@ -10,8 +10,14 @@
 
 import type { Request } from "../../protocol/transport/requests.ts";
 import type { NodeDeps } from "../host.ts";
-import { BACKLOG_MIN, type RoundTrips } from "./round-trips.ts";
+import type { RoundTrips } from "./round-trips.ts";
 import type { RequestBacklog, WaitingRequests } from "./waiting.ts";
+
+/**
+ * The smallest backlog at which requests are shed. With fewer, a delay has another cause, and shedding would
+ * not shorten it.
+ */
+const BACKLOG_MIN = 32;
 
 /** The most requests in one cycle. Raft's messages never wait for more than these. */
 const CYCLE_REQUESTS_MAX = 128;

@@ -2,23 +2,28 @@
 //
 // Like TCP (RFC 6298 §3), it times one message to each peer at a time. An answer also waits in this node's
 // own queue. If every sample counted, an overload would look like a longer distance, the leader would admit
-// more, and the next sample would be longer still. So a sample may raise the estimate only if few requests
-// have arrived ahead of its answer. Shedding leads to such a sample, because the isolates then hold back.
+// more, and the next sample would be longer still. So a sample may raise the estimate only if this node had
+// little work until its answer. Shedding leads to such a sample, because the isolates then hold back.
 
+import type { RateLimiter } from "../../isolate/rate-limiter.ts";
 import type { Progress } from "../../raft/progress.ts";
 import type { NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
+import type { Timeouts } from "../timeouts.ts";
 
-type Deps = Pick<NodeDeps, "raft" | "options">;
+interface Deps extends Pick<NodeDeps, "raft" | "options" | "now"> {
+  readonly timeouts: Timeouts;
+  readonly limiter: Pick<RateLimiter, "workMs">;
+}
 
-/**
- * The smallest backlog at which requests are shed. With fewer, a delay has another cause, and shedding would
- * not shorten it.
- */
-export const BACKLOG_MIN = 32;
+/** Estimated work of less than this share of the time leaves even a slow node time to spare. */
+const QUIET_SHARE = 0.2;
 
-/** Requests that arrive further apart than this leave even a slow node time to spare. */
-const REQUEST_MS_MAX = 10;
+/** What a request costs even if it is refused. The rate limiter does not count that. */
+const ARRIVAL_MS = 0.3;
+
+/** On slow disks, a write waits for the one in flight and for its own, at the leader and at a follower. */
+const SLOW_ROUND_TRIPS = 4;
 
 export class RoundTrips implements BackgroundTask {
   readonly #deps: Deps;
@@ -43,20 +48,28 @@ export class RoundTrips implements BackgroundTask {
     const { role, configuration } = this.#deps.raft.state;
     if (role.name !== "leader") return 0;
     const peers = configuration.voters.flatMap((id) => role.peers.get(id) ?? []);
-    const times = peers.filter(({ mode }) => mode === "replicate").map((peer) => this.#msTo(peer));
+    const answering = peers.filter(({ isSilent, matchIndex }) => !isSilent && matchIndex > 0);
+    const times = answering.map((peer) => this.#msTo(peer));
     const majorityMs = times.sort((a, b) => a - b)[Math.floor(configuration.voters.length / 2) - 1] ?? 0;
     const farthestMs = Math.max(0, ...peers.map((peer) => this.#msTo(peer)));
-    return Math.max(farthestMs + this.#deps.options.queueDelayMsMax, 2 * majorityMs);
+    const { queueDelayMsMax } = this.#deps.options;
+    const ifSlowMs = SLOW_ROUND_TRIPS * (majorityMs - queueDelayMsMax);
+    return Math.max(farthestMs + queueDelayMsMax, 2 * majorityMs, ifSlowMs);
   }
 
   /** A peer that is slower than a ping is sick rather than far, and must not turn shedding off. */
   #msTo(peer: Progress): number {
-    return Math.min(this.#deps.options.pingMs, this.#timingOf(peer).ms);
+    const { timeouts, now } = this.#deps;
+    return Math.min(timeouts.pingMs, this.#timingOf(peer).msAt(now(), this.#workMs));
+  }
+
+  get #workMs(): number {
+    return this.#deps.limiter.workMs + ARRIVAL_MS * this.#requests;
   }
 
   #timingOf(peer: Progress): PeerTiming {
     // Until a peer has answered, assume that it is on the next continent.
-    const timing = this.#timings.get(peer) ?? new PeerTiming(this.#deps.options.pingMs / 4);
+    const timing = this.#timings.get(peer) ?? new PeerTiming(this.#deps.timeouts.pingMs / 4);
     this.#timings.set(peer, timing);
     return timing;
   }
@@ -64,7 +77,7 @@ export class RoundTrips implements BackgroundTask {
   afterCycle(): void {
     const { role } = this.#deps.raft.state;
     if (role.name !== "leader") return;
-    for (const peer of role.peers.values()) this.#timingOf(peer).observe(peer, this.#requests);
+    for (const peer of role.peers.values()) this.#timingOf(peer).observe(peer, this.#workMs);
   }
 }
 
@@ -73,35 +86,43 @@ interface SentMessage {
   readonly index: number;
   readonly round: number;
   readonly at: number;
-  /** How many requests had arrived by then. */
-  readonly requests: number;
+  /** The estimated work of this node up to then. */
+  readonly workMs: number;
 }
 
 class PeerTiming {
-  ms: number;
+  #ms: number;
   #last: SentMessage | null = null;
   #timed: SentMessage | null = null;
 
   constructor(ms: number) {
-    this.ms = ms;
+    this.#ms = ms;
   }
 
-  observe(peer: Progress, requests: number): void {
+  /** The message in flight counts too. Otherwise each slowdown would begin with a round trip of shedding. */
+  msAt(now: number, workMs: number): number {
+    const timed = this.#timed;
+    return timed !== null && wasQuiet(timed, now, workMs) ? Math.max(this.#ms, now - timed.at) : this.#ms;
+  }
+
+  observe(peer: Progress, workMs: number): void {
     const timed = this.#timed;
     if (timed !== null && hasAnswered(peer, timed)) {
       const ms = peer.answeredAt - timed.at;
-      const wasQuiet = requests - timed.requests < Math.min(BACKLOG_MIN, ms / REQUEST_MS_MAX);
-      if (ms < this.ms || wasQuiet) this.ms = ms;
+      if (ms < this.#ms || wasQuiet(timed, peer.answeredAt, workMs)) this.#ms = ms;
       this.#timed = null;
     }
     // The message may be lost, and the answer to its repeat would time the outage (Karn's algorithm).
     if (peer.mode !== "replicate") this.#timed = null;
     const index = peer.nextIndex - 1;
     if (index === this.#last?.index && peer.sentRound === this.#last.round) return;
-    this.#last = { index, round: peer.sentRound, at: peer.sentAt, requests };
+    this.#last = { index, round: peer.sentRound, at: peer.sentAt, workMs };
     if (peer.mode === "replicate" && !hasAnswered(peer, this.#last)) this.#timed ??= this.#last;
   }
 }
+
+const wasQuiet = (since: SentMessage, now: number, workMs: number): boolean =>
+  workMs - since.workMs < QUIET_SHARE * (now - since.at);
 
 const hasAnswered = ({ matchIndex, ackedRound }: Progress, { index, round }: SentMessage): boolean =>
   matchIndex >= index && ackedRound >= round;

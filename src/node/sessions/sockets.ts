@@ -11,6 +11,7 @@
 import { PermitPool } from "../../isolate/permit-pool.ts";
 import { costMs } from "../../isolate/rate-limiter.ts";
 import type { Sender } from "../../isolate/sender.ts";
+import type { StartTimer } from "../../isolate/timers.ts";
 import { allSlots, type Slots } from "../../log/slot.ts";
 import { isCurrentCluster } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
@@ -63,6 +64,11 @@ interface SocketDeps {
   readonly env: Pick<Env, "TIMBERLINE_CLUSTER">;
   readonly node: Node;
   readonly host: Host;
+  /**
+   * Times a session's wait for more appends. Each event runs the host's deadlines that are due, so with one
+   * of those, the wait would end at the first of many queued messages (decision 70).
+   */
+  readonly startTimer: StartTimer;
   /** Runs code as an event of the node. If the code throws, the object is reset. */
   guard(run: () => void): void;
   readonly fanOutOptions: FanOutOptions;
@@ -125,7 +131,7 @@ export class Sockets implements SessionNode {
 
   readonly pause = (ms: number): Promise<void> =>
     new Promise((resolve) => {
-      this.#deps.host.after(ms, resolve);
+      this.#deps.startTimer(ms, resolve);
     });
 
   readonly now = (): number => this.#deps.host.now();

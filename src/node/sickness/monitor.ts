@@ -19,8 +19,9 @@ import { interruptsSleep } from "../../raft/sleep.ts";
 import type { NodeId, Term } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import type { PeerRpcs } from "../peer-rpcs.ts";
+import { SlidingWindow } from "../sliding-window.ts";
 import { diagnose, type Measurements, seemsFailing, seemsSlow } from "./diagnosis.ts";
-import { LinkSamples, type LinkSummary, quartilesOf, SlidingWindow } from "./samples.ts";
+import { LinkSamples, type LinkSummary, quartilesOf } from "./samples.ts";
 
 interface Deps extends Pick<NodeDeps, "host" | "raft" | "options" | "now"> {
   readonly limiter: Pick<RateLimiter, "workMs">;

@@ -2,8 +2,7 @@
 // default. Each interval adds one sample at most, so a busy node needs no more memory than a quiet one, and a
 // burst of bad luck counts only once.
 
-/** Samples are forgotten after this many intervals. */
-const WINDOW_INTERVALS = 30;
+import { SlidingWindow } from "../sliding-window.ts";
 
 /** Quartiles are taken over the newest samples, and only if there are enough. */
 const SAMPLES_MAX = 12;
@@ -27,33 +26,6 @@ export interface LinkSummary {
   readonly failingIntervals: number;
   /** How much longer an RPC takes than the distance explains. Null if there were too few. */
   readonly delay: Quartiles | null;
-}
-
-/** One value for each recent interval that has any. */
-export class SlidingWindow<T> {
-  readonly #values = new Map<number, T>();
-
-  get(interval: number): T | undefined {
-    return this.#values.get(interval);
-  }
-
-  set(interval: number, value: T): void {
-    this.#forgetBefore(interval);
-    this.#values.set(interval, value);
-  }
-
-  /** The values of the window that ends with `interval`, oldest first. */
-  upTo(interval: number): readonly T[] {
-    this.#forgetBefore(interval);
-    return [...this.#values.values()];
-  }
-
-  #forgetBefore(newest: number): void {
-    for (const interval of this.#values.keys()) {
-      if (interval > newest - WINDOW_INTERVALS) return;
-      this.#values.delete(interval);
-    }
-  }
 }
 
 export function quartilesOf(samples: readonly number[]): Quartiles | null {

@@ -24,6 +24,7 @@ import type { Write } from "../../store/raft-store.ts";
 import type { BootState } from "../database/node-tables.ts";
 import type { Host } from "../host.ts";
 import { Load } from "../requests/load.ts";
+import { rpcTimeoutMs } from "../timeouts.ts";
 
 /**
  * A node that gets no RPCs still pulls at this interval, in election timeouts. That is how it finds out that
@@ -174,7 +175,9 @@ export class BootstrappingNode {
     // of that step to turn it away (see `answerPull`), and a lagging follower might not.
     const consistency = place === SCAN_START ? "linearizable" : "local";
     const request: Request = { kind: "query", query, consistency, minIndex };
-    this.#host.ask({ shard: this.#origin.shard, ...source }, request, electionTimeoutMs, (answer) => {
+    // One source that hangs must cost little. But once each has missed, they may all be slow.
+    const timeoutMs = this.#misses < this.#sources.length ? electionTimeoutMs : rpcTimeoutMs(this.#options);
+    this.#host.ask({ shard: this.#origin.shard, ...source }, request, timeoutMs, (answer) => {
       this.#isPulling = false;
       const hasMore = this.#handlePulled(answer);
       const hasUnasked = this.#misses - this.#missesAtAlarm < this.#sources.length;

@@ -237,13 +237,13 @@ export class Splitter implements BackgroundTask {
   /** How long a split waits for a node. While it holds writes back, that is only some election timeouts. */
   #waitMsMax(timeouts: number): number {
     const { raft, storage, options } = this.#deps;
-    const heldMs = storage.store.pins.isFull(raft.state) ? timeouts * options.electionTimeoutMs : Infinity;
+    const heldMs = storage.store.pins.isFull(raft.state) ? timeouts * raft.state.electionTimeoutMs : Infinity;
     return Math.min(heldMs, options.split.afterMs);
   }
 
   /** Whether a node has caught up recently, so that the logs that move will be unavailable only briefly. */
   #isReady({ readyAt }: Target): boolean {
-    return this.#deps.now() - readyAt < this.#deps.options.electionTimeoutMs;
+    return this.#deps.now() - readyAt < this.#deps.raft.state.electionTimeoutMs;
   }
 
   /** Whether a node needs no more entries: it is initialized, or its shard has replaced it. */
@@ -274,12 +274,12 @@ export class Splitter implements BackgroundTask {
 
   #ask(split: Split, target: Target): void {
     if (target.hasOpenRpc) return;
-    const { host, enter, now, options } = this.#deps;
+    const { host, raft, enter, now, options } = this.#deps;
     const request = this.#requestFor(split, target.id);
     const { shard, id, region } = request.identity;
     const calledAt = now();
     target.hasOpenRpc = true;
-    host.ask({ shard, id, region }, request, options.electionTimeoutMs, (answer) =>
+    host.ask({ shard, id, region }, request, raft.state.electionTimeoutMs, (answer) =>
       enter(() => {
         target.hasOpenRpc = false;
         target.answer = answer?.kind === "bootstrap" ? answer : null;

@@ -64,7 +64,7 @@ export class Decommissioner implements BackgroundTask {
   #ask(id: NodeId): void {
     const { host, raft, enter } = this.#deps;
     const identity = identityFor(this.#deps, id, this.#deps.identity.regions[id - 1] ?? "");
-    host.ask(identity, { kind: "decommission", identity }, raft.state.options.electionTimeoutMs, (answer) => {
+    host.ask(identity, { kind: "decommission", identity }, raft.state.electionTimeoutMs, (answer) => {
       if (answer?.kind === "decommission")
         enter(() => (answer.isDone ? this.#finish(id) : this.#pause(PAUSE_TIMEOUTS)));
     });

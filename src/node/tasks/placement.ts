@@ -97,7 +97,7 @@ export class Placement implements BackgroundTask {
       .filter((id) => this.#isReady(id, raft.state.commitIndex, now))
       .sort((a, b) => rank(a) - rank(b) || distanceMs(a) - distanceMs(b));
     if (to === undefined) return;
-    this.#retryAt = now + RETRY_TIMEOUTS * options.electionTimeoutMs;
+    this.#retryAt = now + RETRY_TIMEOUTS * raft.state.electionTimeoutMs;
     this.transfer(to, cause);
   }
 
@@ -128,7 +128,7 @@ export class Placement implements BackgroundTask {
     if (progress === undefined || index - progress.matchIndex > LAG_MAX) return false;
     // A leader that was just elected would otherwise choose the node whose death caused that election.
     if (hasDiverged && progress.matchIndex < role.termStart) return false;
-    return now - progress.ackedAt < this.#deps.options.electionTimeoutMs;
+    return now - progress.ackedAt < this.#deps.raft.state.electionTimeoutMs;
   }
 
   /** The counts of the current term. Each new term counts from zero. */

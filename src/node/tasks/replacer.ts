@@ -106,7 +106,7 @@ export class Replacer implements BackgroundTask {
   #join(identity: Identity, isWanted: () => boolean, done?: (isJoined: boolean) => void): void {
     const { raft, host, enter } = this.#deps;
     const ask = (request: JoinRequest): void =>
-      host.ask(identity, request, raft.state.options.electionTimeoutMs, (answer) =>
+      host.ask(identity, request, raft.state.electionTimeoutMs, (answer) =>
         enter(() => {
           if (answer?.kind !== "joined" || !isWanted()) return;
           if (answer.nonce === undefined) done?.(answer.isJoined);

@@ -15,6 +15,8 @@ interface Caller {
   readonly now: () => number;
 }
 
+const undated: Failure = { kind: "failure", reason: "undated", leader: null };
+
 /**
  * Sends a request with its `beganAt` on the node's clock (decision 19). If the node refuses it because that
  * time was missing or wrong, nothing has happened, and it is sent again with the corrected time.
@@ -35,14 +37,18 @@ export async function askWithStartTime<R extends Request, A extends Answer>(
     const stated = date();
     const reply = await send(isWrite ? { ...request, beganAt: stated } : request, leftMs);
     if (!("arrivedAt" in reply)) return reply;
-    clocks.heard(node, { sentAt, arrivedAt: reply.arrivedAt, answeredAt: now() });
+    const isPrompt = reply.answer.kind === "failure" && reply.answer.reason === "undated";
+    clocks.heard(node, { sentAt, arrivedAt: reply.arrivedAt, answeredAt: now() }, isPrompt);
     if (beganAt === null || leftMs === 0 || !isAboutTime(reply.answer)) return reply;
     // What counts is the time that this RPC stated, not whether its answer taught us anything. Suppose that
     // two appends leave for the leader of a new shard, both without a time. The first answer shows its clock,
     // and the second only confirms it. Unless we repeat that append too, the routing takes its refusal for a
     // lost leader, and tries the other regions.
     const corrected = date();
-    if (stated !== null && corrected !== null && corrected <= stated) return reply;
+    if (stated === null || corrected === null || corrected > stated) continue;
+    // Suppose that a log was created just before this request began, and we have dated the request too early.
+    // That is no conflict. Its client must try again, and few clients do that after a 409.
+    return clocks.mayBeEarly(node) ? { ...reply, answer: undated } : reply;
   }
 }
 

@@ -156,7 +156,7 @@ const table = {
   /** A read was not confirmed in time. */
   timeout: {
     ...elsewhere,
-    detail: "No node could confirm the read in time.",
+    detail: (cluster) => `No majority of the cluster ${cluster} answered in time to confirm the read.`,
     makesSuspect: true,
     startsSearch: true,
     isInStatus: true,

@@ -27,7 +27,7 @@ import { nullIfUnreachable, type RpcLimits, reach, TransportError } from "./tran
 const GRACE_MS = 500;
 
 /** The time limit of a control RPC, such as one for a node's status, in ms. */
-const CONTROL_TIMEOUT_MS = 5_000;
+export const CONTROL_TIMEOUT_MS = 5_000;
 
 /** The paths that a node's object serves. Only our own RPCs reach them (see `boundary.ts`). */
 export const nodePaths = {

@@ -1,6 +1,6 @@
 // Opens WebSockets from the Worker to a node, either to hand to a client or to wait for changes itself.
 
-import { startInterval } from "../../isolate/timers.ts";
+import { startInterval, startPlainTimer } from "../../isolate/timers.ts";
 import { clusterNameOf } from "../../log/slot.ts";
 import { nullIfProblem } from "../../protocol/http/problem.ts";
 import { basePathOf } from "../../protocol/platform/env.ts";
@@ -78,7 +78,14 @@ export function keepAlive(
   onSilent: () => void,
 ): () => void {
   let missed = 0;
-  const stop = startInterval(everyMs, () => {
+  // Later answers come at the pace of the pings, however slow the link is. The first needs a whole round
+  // trip, so its ping leaves as soon as the caller has accepted the socket.
+  const cancelFirst = startPlainTimer(0, () => socket.send(PING_TEXT));
+  const stop = (): void => {
+    cancelFirst();
+    stopInterval();
+  };
+  const stopInterval = startInterval(everyMs, () => {
     missed += 1;
     if (missed <= MISSED_MAX) return socket.send(PING_TEXT);
     stop();

@@ -44,6 +44,7 @@ export class ClientSocket {
       env: {},
       node: machine.load(),
       host: machine,
+      startTimer: (ms, run) => machine.after(ms, run),
       guard,
       fanOutOptions,
     });

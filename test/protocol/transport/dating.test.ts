@@ -46,3 +46,14 @@ it("leaves a command refused that is really late", async () => {
 it("does not repeat a forwarded command that came without a time", async () => {
   expect(await answersTo(null, new NodeClocks())).toEqual([undated]);
 });
+
+it("reports no conflict if slow answers may have dated a command too early", async () => {
+  let now = 0;
+  const request: CommandRequest = { kind: "command", command: { kind: "delete", name: "log" }, beganAt: 0 };
+  const caller = { clocks: new NodeClocks(), now: () => now };
+  const reply = await askWithStartTime(caller, "a/1", request, 10_000, async ({ beganAt }) => {
+    now += 2_000;
+    return { answer: beganAt === null ? undated : overtaken, members: null, arrivedAt: now - 1_000 };
+  });
+  expect([reply.answer, now]).toMatchObject([{ reason: "undated" }, 4_000]);
+});

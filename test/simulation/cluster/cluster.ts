@@ -16,6 +16,7 @@ import { type CutMode, Network } from "../platform/network.ts";
 import { r2Binding } from "../platform/r2.ts";
 import { SimulatedWorker } from "../platform/worker.ts";
 import { Bucket } from "../world/bucket.ts";
+import type { Symptoms } from "../world/sickness.ts";
 import type { Edge } from "./edge.ts";
 import type { Ledger } from "./ledger.ts";
 import { Machine } from "./machine.ts";
@@ -42,6 +43,7 @@ export type Moment =
   | "leader asleep"
   | "step of a split"
   | "output"
+  | "forwarded write"
   | "leader awake"
   | "turn"
   | "external call";
@@ -70,6 +72,7 @@ export class Cluster implements Platform {
   /** These include the objects that hold a bootstrap record. */
   readonly #byName = new Map<string, Machine>();
   readonly #bucket: Bucket;
+  #slowdown: Symptoms | null = null;
 
   constructor(world: ClusterWorld, build: Build) {
     this.world = world;
@@ -147,7 +150,14 @@ export class Cluster implements Platform {
     );
   }
 
+  /** Gives all nodes the same symptoms, also those that don't exist yet. Null heals them. */
+  slowDown(symptoms: Symptoms | null): void {
+    this.#slowdown = symptoms;
+    for (const machine of this.#byName.values()) machine.symptoms = symptoms;
+  }
+
   endFaults(): void {
+    this.slowDown(null);
     this.world.healed = true;
     this.world.say(() => "the faults are over");
     this.network.heal();
@@ -166,6 +176,7 @@ export class Cluster implements Platform {
     const known = this.#byName.get(name);
     if (known !== undefined) return known;
     const machine = new Machine(this, name, region);
+    machine.symptoms = this.#slowdown;
     this.#byName.set(name, machine);
     if (machine.id > 0) this.machines.push(machine);
     this.moments.emit("created", machine);

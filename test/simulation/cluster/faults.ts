@@ -1,7 +1,9 @@
 /** All faults of the simulated platform. `../README.md` shows how to add one. */
 
 import { linearizableRead, toQueryRequest } from "../../../src/routing/context.ts";
-import { sicken, sicknessesAt } from "../world/sickness.ts";
+import type { Place } from "../platform/io-context.ts";
+import { SimulatedWorker } from "../platform/worker.ts";
+import { type Symptoms, sicken, sicknessesAt, slowdowns } from "../world/sickness.ts";
 import { pageQuery } from "./answers.ts";
 import type { Moment } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
@@ -33,6 +35,12 @@ const at = (at: Moment, chance: number, share: number, strike: Strike): Fault =>
 const chance = (chance: number, share: number): Fault => ({ share, chance });
 const inSplit = (strike: Strike): Fault => at("step of a split", 0.2, 0.7, strike);
 
+const allSlow = (symptoms: Symptoms): Fault =>
+  every(12, 0.06, (nemesis) => {
+    nemesis.cluster.slowDown(symptoms);
+    nemesis.endWithin(30, () => nemesis.cluster.slowDown(null));
+  });
+
 const sicknesses = Object.values(sicknessesAt(2_000));
 
 export const faults = {
@@ -55,6 +63,16 @@ export const faults = {
   "region lost": every(10, 0.5, (nemesis, { region }) => {
     const way = nemesis.random.pick(["in", "out", "both"] as const);
     nemesis.endWithin(8, nemesis.cluster.loseRegion(region, nemesis.drawMode(), way));
+  }),
+  "only nodes reach a leader": every(6, 0.25, (nemesis) =>
+    nemesis.atLeader((leader) => {
+      const isCut = (from: Place, to: Place) => from instanceof SimulatedWorker && to === leader;
+      nemesis.endWithin(14, nemesis.cluster.network.cut(isCut, "fail"));
+    }),
+  ),
+  "the answer to a forwarded write is lost": at("forwarded write", 0.8, 0.4, ({ cluster }, follower) => {
+    const end = cluster.cut((_, to) => to === follower, "fail");
+    cluster.world.after(400, end);
   }),
 
   // Objects
@@ -86,6 +104,10 @@ export const faults = {
     for (const other of cluster.machines) if (random.chance(0.7)) other.symptoms = null;
     sicken(cluster.world, node, { ...random.pick(sicknesses), ...random.pick(sicknesses) });
   }),
+  // `promises/progress.ts` lets one of these outlast the other faults.
+  "all nodes are slow: writes": allSlow(slowdowns.writes),
+  "all nodes are slow: links": allSlow(slowdowns.links),
+  "all nodes are slow: heavy tails": allSlow(slowdowns["heavy tails"]),
   "after a wake, a follower is very slow": at("leader awake", 0.6, 0.25, (nemesis, leader) => {
     const node: Machine | undefined = nemesis.random.pick(nemesis.peersOf(leader));
     if (node === undefined) return;

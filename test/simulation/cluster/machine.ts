@@ -22,6 +22,7 @@ import { Disk } from "../world/disk.ts";
 import { DiskFault, type InstanceStorage, SupersededError } from "../world/instance-storage.ts";
 import type { Random } from "../world/random.ts";
 import type { Build, Cluster, Exchange } from "./cluster.ts";
+import { ForwardedWrites } from "./forwarded-writes.ts";
 import { RaftWatch } from "./raft-watch.ts";
 
 /** The node in one instance. */
@@ -69,6 +70,7 @@ export class Machine extends StoredObject<Disk> {
   hasDecayed = false;
   readonly #cluster: Cluster;
   readonly #watch: RaftWatch;
+  readonly #forwarded = new ForwardedWrites();
   readonly #running = new WeakMap<IoContext, Running>();
   /** The checks of this turn's answers. They wait until the oracle knows what the turn has committed. */
   readonly #checks: (() => void)[] = [];
@@ -191,6 +193,7 @@ export class Machine extends StoredObject<Disk> {
     const { request, noteDamage, linkBroke } = node;
     this.#running.set(instance, running);
     this.#watch.started(node);
+    this.#forwarded.watch(host);
     node.linkBroke = (peer) => {
       instance.leave(() => Object.assign(running, { isResending: true }));
       linkBroke.call(node, peer);
@@ -239,7 +242,8 @@ export class Machine extends StoredObject<Disk> {
     if (!call.url.endsWith(nodePaths.request)) return "at most once";
     const { kind } = decodeRequest(body).request;
     const crossesShards = from.shard !== this.shard;
-    if (crossesShards && kind.startsWith("command")) this.#cluster.moments.emit("output", from);
+    if (kind.startsWith("command"))
+      this.#cluster.moments.emit(crossesShards ? "output" : "forwarded write", from);
     return crossesShards || kind === "join" || kind === "decommission" ? "repeatable" : "at most once";
   }
 
@@ -320,7 +324,7 @@ export class Machine extends StoredObject<Disk> {
       exchange.answer = answer;
       this.world.say(() => `${this.name} answers ${shown(request)}: ${shown(answer)}`);
       const readable = node.replica?.readableIndex ?? null;
-      this.#checks.push(() => {
+      this.#checks.push(this.#forwarded.answered(request, answer), () => {
         const isOfMember = !["failure", "bootstrap", "joined", "decommission"].includes(answer.kind);
         require(running.hasStarted || !isOfMember, "uninitialized", () => `${this.name} gives an answer`);
         check(answer, readable);

@@ -14,6 +14,7 @@ import { drainMs, FinalPhase } from "./final-phase.ts";
 import { startFaults } from "./nemesis.ts";
 import { Operator } from "./operator.ts";
 import { AlertMonitor } from "./promises/alert.ts";
+import { checkProgress } from "./promises/progress.ts";
 import { SleepMonitor } from "./promises/sleep.ts";
 import { runScene } from "./run.ts";
 import { checkVerdicts, drillOf } from "./verdicts/drill.ts";
@@ -52,6 +53,7 @@ async function play(world: ClusterWorld, events: number): Promise<void> {
 
   cluster.endFaults();
   deployments.updateRunners();
+  await checkProgress(cluster);
   await Promise.all([clients, ...parts.map((part) => part.recover?.())]);
   await world.sleep(drainMs);
   for (const part of parts) await part.settle();

@@ -4,6 +4,7 @@ import { bankMutants } from "./bank-mutants.ts";
 import { clusterMutants } from "./cluster-mutants.ts";
 import { handlerMutants } from "./handler-mutants.ts";
 import { loadMutants } from "./load-mutants.ts";
+import { mixedMutants } from "./mixed-mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { mutants } from "./mutant-list.ts";
 import { runtimeMutants, sleepMutants } from "./runtime-mutants.ts";
@@ -21,7 +22,7 @@ export const simulatedMutants: Readonly<Record<Simulation, readonly Mutant[]>> =
   cluster: [...clusterMutants, ...loadMutants, ...runtimeMutants, ...verdictMutants],
   handlers: [...handlerMutants, ...bankMutants, ...handlerVerdictMutants],
   states: stateMutants,
-  mixed: [],
+  mixed: mixedMutants,
 };
 
 /** The known faults of `npm run sim:mutants` and of `npm run chaos -- --mutants`. */

@@ -29,8 +29,8 @@ export const platformMutants: readonly TestedMutant[] = [
     {
       name: "platform: calls to a silent peer pile up",
       file: "src/node/peer-rpcs.ts",
-      original: "newest.rpc.abort();",
-      fault: "",
+      original: "timeouts.isSilent(to)",
+      fault: "false",
       named: "at most two",
     },
     {
@@ -50,8 +50,8 @@ export const platformMutants: readonly TestedMutant[] = [
     {
       name: "platform: a slow peer gets no time to answer",
       file: "src/node/peer-rpcs.ts",
-      original: "peer.rpcs[1]",
-      fault: "peer.rpcs.at(-2)",
+      original: "open.slice(1,",
+      fault: "open.slice(0,",
       named: "three heartbeats",
     },
   ]),

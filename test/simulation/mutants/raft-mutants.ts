@@ -313,8 +313,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a learner becomes a voter at once",
     file: "src/raft/membership.ts",
-    original: "return isDone && silentMs < options.electionTimeoutMs;",
-    fault: "return isDone || silentMs < options.electionTimeoutMs;",
+    original: "return isDone && silentMs < electionTimeoutMs;",
+    fault: "return isDone || silentMs < electionTimeoutMs;",
   },
   {
     name: "a non-member is heard",

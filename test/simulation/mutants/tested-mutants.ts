@@ -318,9 +318,10 @@ export const testedMutants: readonly TestedMutant[] = [
   },
   {
     name: "early election: followers keep making each other ping",
-    file: "src/node/failure-detector.ts",
-    original: "!this.#expectsFalseAlarm()",
-    fault: "true",
+    file: "src/node/timeouts.ts",
+    original: "PING_ROUND_TRIPS * this.#roundTripMs",
+    fault: "0",
+    also: [{ file: "src/node/failure-detector.ts", original: "this.#answeredLate(ping)", fault: "void 0" }],
     tests: "test/node/failure-detector.test.ts",
     named: "one false alarm",
   },

@@ -176,7 +176,7 @@ export abstract class SimulatedObject implements Place {
     this.#isolate ??= this.#platform.startIsolate(this);
     const instance = new Instance(this, generation, this.#isolate);
     generation.instance = instance;
-    instance.work(this.world.amountOf("slow start", 1_500));
+    instance.work(this.symptoms?.startMs ?? this.world.amountOf("slow start", 1_500));
     instance.enqueue(() =>
       instance.blockConcurrencyWhile(async () => {
         instance.handlers = this.construct(this.stateOf(instance) as DurableObjectState, instance);

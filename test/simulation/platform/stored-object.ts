@@ -4,6 +4,7 @@ import { Alarm } from "../world/alarm.ts";
 import type { BaseDisk } from "../world/base-disk.ts";
 import { DiskFaults } from "../world/disk-faults.ts";
 import { OutputGate } from "../world/output-gate.ts";
+import { drawShare } from "../world/sickness.ts";
 import { WallClock } from "../world/wall-clock.ts";
 import { type Platform, SimulatedObject } from "./durable-object.ts";
 import type { Instance } from "./instance.ts";
@@ -68,7 +69,8 @@ export abstract class StoredObject<Disk extends BaseDisk> extends SimulatedObjec
 
   override turnEnded(_instance: Instance): void {
     this.#runningAlarm = null;
-    this.#gate.flushMsMin = this.symptoms?.writeMs ?? 0;
+    const { symptoms, world } = this;
+    this.#gate.flushMsMin = (symptoms?.writeMs ?? 0) * drawShare(symptoms, world.randomFor("sick writes"));
     this.#gate.open();
   }
 

@@ -25,7 +25,13 @@ type OnReply = (reply: Reply | null) => void;
 
 /** How a machine reaches the others. */
 interface Wire {
-  send(from: ScriptedMachine, to: NodeId, messages: readonly Message[], call: OpenCall): void;
+  send(
+    from: ScriptedMachine,
+    to: NodeId,
+    messages: readonly Message[],
+    call: OpenCall,
+    timeoutMs: number,
+  ): void;
   call(from: ScriptedMachine, to: NodeAddress, request: Request, terms: Terms, done: OnReply): void;
 }
 
@@ -155,9 +161,9 @@ export class ScriptedMachine extends BaseMachine {
     });
   }
 
-  send(to: NodeId, messages: readonly Message[]): PeerRpc {
+  send(to: NodeId, messages: readonly Message[], timeoutMs: number): PeerRpc {
     const call = this.openCall(to);
-    this.#letOut(messages, () => this.#wire.send(this, to, messages, call));
+    this.#letOut(messages, () => this.#wire.send(this, to, messages, call, timeoutMs));
     return call;
   }
 

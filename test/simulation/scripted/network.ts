@@ -25,6 +25,8 @@ export class ScriptedNetwork {
   latencyMs = 0;
   /** What a call or an answer between such nodes takes on top of that. */
   transferMs = (_: readonly Message[]): number => 0;
+  /** The same, by the ids of its ends. */
+  delayMs = (_from: NodeId, _to: NodeId): number => 0;
   /** Whether the answer to Raft's messages is lost once its call has timed out, as on the platform. */
   dropsLateAnswers = false;
   /**
@@ -61,9 +63,10 @@ export class ScriptedNetwork {
     id: NodeId,
     messages: readonly Message[],
     { failed, answered }: OpenCall,
+    timeoutMs: number,
   ): void {
     const to = this.#machine(`${from.shard}/${id}`);
-    const { scheduler, timeoutMs } = this.#world;
+    const { scheduler } = this.#world;
     const timer = scheduler.after(timeoutMs, failed);
     const timeoutAt = scheduler.now + timeoutMs;
     const respond = (answers: readonly Message[]): void =>
@@ -120,7 +123,8 @@ export class ScriptedNetwork {
       if (!this.#isCut(from, to) && passes(from.name, to.name, messages)) arrive();
     };
     const { instance } = from;
-    const delayMs = from.id === to.id ? 0 : this.latencyMs + this.transferMs(messages);
+    const delayMs =
+      from.id === to.id ? 0 : this.latencyMs + this.transferMs(messages) + this.delayMs(from.id, to.id);
     if (this.held !== null) this.held.push((passes) => from.instance === instance && deliver(passes));
     else this.#world.scheduler.after(delayMs, () => deliver(this.passes));
   }

@@ -78,7 +78,8 @@ export class SocketHost {
       if (machine.isInStep) this.#runWithinStep(run);
       else machine.step(run);
     };
-    return new Sockets({ state, env: {}, node, host: machine, guard, fanOutOptions });
+    const startTimer = machine.after.bind(machine);
+    return new Sockets({ state, env: {}, node, host: machine, startTimer, guard, fanOutOptions });
   }
 
   /**

@@ -1,5 +1,6 @@
 /** Machines that are up, but slow or failing some of their calls. */
 
+import type { Random } from "./random.ts";
 import type { Surroundings } from "./world.ts";
 
 /** What is wrong with a sick machine. Times are in milliseconds. */
@@ -14,6 +15,10 @@ export interface Symptoms {
   readonly linkMs?: number;
   /** How long its writes take. */
   readonly writeMs?: number;
+  /** Whether these two times are only the longest, and most are much shorter: see `drawShare`. */
+  readonly hasHeavyTail?: boolean;
+  /** How long it takes to start. */
+  readonly startMs?: number;
   readonly restartEveryMs?: number;
 }
 
@@ -39,6 +44,20 @@ export function sicknessesAt(timeoutMs: number) {
     restarts: { restartEveryMs: 2.5 * timeoutMs },
   } satisfies Record<string, Symptoms>;
 }
+
+/** The slowest that all nodes may be at once, according to the fault model. */
+export const slowdowns = {
+  writes: { writeMs: 1_000 },
+  links: { linkMs: 2_000 },
+  "heavy tails": { writeMs: 1_000, linkMs: 2_000, hasHeavyTail: true },
+} satisfies Record<string, Symptoms>;
+
+/**
+ * The share of `writeMs` or `linkMs` that one write or call takes. A heavy tail is a Pareto distribution:
+ * half of the draws are below a tenth, and one in twenty is the whole.
+ */
+export const drawShare = (symptoms: Symptoms | null, random: Random): number =>
+  symptoms?.hasHeavyTail ? Math.min(1, 0.05 / random.float()) : 1;
 
 /** Makes a machine sick until it is healed, or its `symptoms` are set to null. */
 export function sicken({ scheduler }: Surroundings, machine: Patient, given: Symptoms): void {
@@ -66,7 +85,7 @@ export function sickCall(
   fail: () => void,
 ): { readonly there: Leg; readonly back: Leg } {
   if (!from?.symptoms && !to.symptoms) return healthyCall;
-  const wayMs = sickWayMs(from, to);
+  const wayMs = sickWayMs(from, to) * drawShare(to.symptoms, random);
   const legOf =
     (ms: number, isLost: boolean): Leg =>
     (go) =>

@@ -4,12 +4,13 @@
 import { firstSlotOf, shardIdOf } from "../../../log/slot.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
+import { CONTROL_TIMEOUT_MS } from "../../../protocol/transport/rpcs.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import { isMember } from "../../../raft/configuration.ts";
 import { linearizableRead, queryShard, type RequestContext, remainingMs } from "../../../routing/context.ts";
 import { hedgeMsOf } from "../../../routing/hedging.ts";
 import { initialShards, type Shard } from "../../../routing/shard.ts";
-import { reportedMembers, type ShardStatus } from "../../../routing/shard-status.ts";
+import { hasStartedMajority, reportedMembers, type ShardStatus } from "../../../routing/shard-status.ts";
 
 /** A shard, and what its nodes report. */
 export interface ShardReport {
@@ -21,8 +22,8 @@ export interface ShardReport {
 const retry = { asksMax: 4, pauseMs: 200 };
 /** A status check asks again only if the nodes then have this long to answer, in ms. */
 const ANSWER_MS = 1_000;
-/** How long a shard may take to wake, even if it has to do without a member. */
-const WAKE_MS = 2_000;
+/** How long a shard may take to wake, even if it is slow or has to do without a member. */
+const WAKE_MS = 5_000;
 
 /** Shortens the wait for a minority of slow nodes. Operators need the status most while a region hangs. */
 export function withSlowNodeGrace(ctx: RequestContext): RequestContext {
@@ -52,7 +53,12 @@ function askMembers(
  */
 export async function statusOfShard(ctx: RequestContext, heard?: () => void): Promise<ShardStatus> {
   const { api, shard } = ctx;
+  const since = api.world.now();
   let status = await askMembers(ctx, remainingMs(ctx), heard);
+  // Suppose that objects take longer to start than one RPC may last. They have probably started by now.
+  const hasTimedOut = api.world.now() - since >= CONTROL_TIMEOUT_MS;
+  if (hasTimedOut && !hasStartedMajority(status.found) && remainingMs(ctx) > ANSWER_MS)
+    status = await askMembers(ctx, remainingMs(ctx), heard);
   // A shard is known a moment before its nodes are initialized. That moment must not look like an outage.
   for (
     let asks = 0;

@@ -77,7 +77,7 @@ async function termLed(
     const member = membership.present(shard).members.find((candidate) => candidate.id === id);
     if (member === undefined) throw nodeNotFound(shard.name, id);
     // Asks only this member, because another member that hangs would delay the answer.
-    const status = await fetchNodeStatus(scope.nodes, member, until - world.now());
+    const status = await fetchNodeStatus(scope.nodes, member, scope.deadline - world.now());
     if (typeof status !== "string" && status.role === "leader") return status.currentTerm;
     await world.sleep(Math.min(POLL_MS, Math.max(0, until - world.now())));
   }

@@ -18,7 +18,7 @@ import type { LayerStatus } from "../layer-api.ts";
 import { EXPOSITION_TYPE, formatMetrics, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
 import { verdictMetrics } from "./verdict-metrics.ts";
 
-/** The time limit for consumers and tenants once the members have answered, in ms. */
+/** The time limit for consumers and tenants while a shard has no leader, in ms. */
 const OTHERS_MS_MAX = 2_000;
 
 /** A query parameter with at most ten names, separated by commas. */
@@ -70,7 +70,8 @@ export const metrics = (layer: LayerStatus) =>
       const [reports, backup] = await Promise.all([statusOfCluster(ctx), fetchBackupStatus(ctx)]);
       assertBootstrapped(reports);
       const nodes = nodesText(cluster, reports) + shardsText(cluster, reports);
-      const othersMs = Math.min(OTHERS_MS_MAX, query.timeout_ms);
+      const hasLeaders = reports.every(({ status }) => status.leader !== null);
+      const othersMs = hasLeaders ? query.timeout_ms : Math.min(OTHERS_MS_MAX, query.timeout_ms);
       // These queries come second, because a query creates the cluster if it does not exist.
       const later = await context(othersMs);
       // A problem does not end the request: the metrics of the nodes say more about what is wrong.

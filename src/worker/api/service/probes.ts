@@ -13,8 +13,10 @@ import { statusOfCluster, withSlowNodeGrace } from "../cluster/cluster-status.ts
 import { fetchBackupStatus, isNewCluster, publicStatus } from "../cluster/status.ts";
 import type { LayerStatus } from "../layer-api.ts";
 
-/** How long a probe waits for the status of the nodes. */
-const STATUS_MS = 2_000;
+/** How long a probe waits for a majority before it fails. That majority may be slow, or have to start. */
+const STATUS_MS = 8_000;
+/** The same for a look that another one will follow. */
+const EARLY_STATUS_MS = 2_000;
 
 /** `/alertz` looks again for this long before it reports an outage. An election is over by then. */
 const CONFIRM_MS = 6_000;
@@ -24,7 +26,7 @@ const CONFIRM_PAUSE_MS = 1_000;
 const POLL_MS = 100;
 
 /** A check that takes longer has died with its request. */
-const CHECK_MS_MAX = 12_000;
+const CHECK_MS_MAX = 20_000;
 
 /** While a check is running, a result that has expired less than this long ago is good enough. */
 const STALE_MS_MAX = 3_000;
@@ -87,7 +89,7 @@ export const readyz = (layer: LayerStatus) =>
   });
 
 async function readinessOf(layer: LayerStatus, ctx: RequestContext): Promise<Readiness> {
-  const reports = await statusOfCluster(ctx);
+  const reports = await statusOfCluster(withSlowNodeGrace(ctx));
   if (!reports.every(({ status }) => hasLeader(status))) return "leaderless";
   return publicStatus(layer, ctx, reports).verdicts.some(({ level }) => level === "down")
     ? "refusing"
@@ -118,7 +120,7 @@ export const alertz = (layer: LayerStatus) =>
       "This route is for an uptime monitor. It fails with 503 `unavailable` while a verdict has " +
       "`must_act`, but not during an election, or for a fault that the cluster copes with. It needs no " +
       "token, gives no details, and does not wake a healthy cluster. The result may be 20 seconds old, " +
-      "and may take 10 seconds during an outage.",
+      "and may take 15 seconds during an outage.",
     responses: { 200: jsonResponseDoc("Nothing needs an operator.", healthOutput) },
     async handle({ c, api, context }) {
       const check = () =>
@@ -146,7 +148,7 @@ async function needsOperator(
   let down: readonly (string | undefined)[] | undefined;
   for (;;) {
     const isLast = api.world.now() >= until;
-    const ctx = withSlowNodeGrace(await context(STATUS_MS));
+    const ctx = withSlowNodeGrace(await context(isLast ? STATUS_MS : EARLY_STATUS_MS));
     const [reports, backup] = await Promise.all([statusOfCluster(ctx), fetchBackupStatus(ctx)]);
     if (isNewCluster(reports)) return false;
     const urgent = publicStatus(layer, ctx, reports, backup).verdicts.filter(({ mustAct }) => mustAct);

@@ -34,10 +34,10 @@ export const usualIncident: Incident = {
 };
 
 /** Latencies count from this long after the fault has begun. */
-const settleMs = 30_000;
-const beforeMs = 15_000;
+export const settleMs = 30_000;
+export const beforeMs = 15_000;
 const recoveryMsMax = 60_000;
-const reads = 0.3;
+export const reads = 0.3;
 
 export type IncidentFigures = Awaited<ReturnType<typeof observe>>;
 
@@ -91,7 +91,7 @@ async function observe(scene: LoadScene, incident: Incident, perSecond: number) 
 }
 
 /** Watches the leaders and their diagnoses, from the very beginning of the fault. */
-async function watch(scene: LoadScene, durationMs: number) {
+export async function watch(scene: LoadScene, durationMs: number) {
   const stepMs = 50;
   let leader = leaderIn(scene);
   let leaderChanges = 0;
@@ -111,7 +111,7 @@ async function watch(scene: LoadScene, durationMs: number) {
   return { leaderChanges, unnoticedMs, diagnoses: [...diagnoses] };
 }
 
-function leaderIn({ cluster }: LoadScene): Machine | undefined {
+export function leaderIn({ cluster }: LoadScene): Machine | undefined {
   const termOf = ({ status }: Machine): number => status?.currentTerm ?? 0;
   return cluster.leaders.toSorted((a, b) => termOf(b) - termOf(a))[0];
 }
@@ -135,5 +135,18 @@ export function missedGoals(region: string, sick: IncidentFigures, dead: Inciden
     "nobody else is blamed": diagnoses.every((diagnosis) => diagnosis.startsWith(region)),
     "well again in time": sick.recoveryMs <= recoveryMsMax,
   };
-  return Object.entries(goals).flatMap(([goal, isMet]) => (isMet ? [] : goal));
+  return missedOf(goals);
 }
+
+/** The same for a fault that hits all regions alike. */
+export function missedGoalsOfAll(fault: Incident["fault"], figures: IncidentFigures): readonly string[] {
+  return missedOf({
+    "nobody is blamed": figures.diagnoses.length === 0,
+    "no failure": figures.failed === 0 || fault === "overload",
+    // If the pings of both followers are lost, the leader looks dead.
+    "same leader": figures.leaderChanges === 0 || fault === "10 % fail",
+  });
+}
+
+const missedOf = (goals: Readonly<Record<string, boolean>>): readonly string[] =>
+  Object.keys(goals).filter((goal) => !goals[goal]);

@@ -6,16 +6,18 @@ import {
   type Incident,
   type IncidentFigures,
   missedGoals,
+  missedGoalsOfAll,
   sicknesses,
   simulateIncident,
   usualIncident,
 } from "./incident.ts";
+import { simulateSlowdown, slowdownCases } from "./slowdown.ts";
 
 const USAGE = `Usage: npm run sim:sickness -- [options]
 
 Gives each region each sickness under open load, and compares that with the same run in which the region is dead.
-Then checks that nobody is blamed if all regions are healthy, equally sick or overloaded. Exits with 1 if a goal is
-missed.
+Then checks that nobody is blamed if all regions are healthy, equally sick or overloaded. The cases that begin with
+"slow:" compare a slow majority with one plain Durable Object. Exits with 1 if a goal is missed.
 
   --only PATTERN  Only the cases whose names match this regular expression, such as "enam, slow"
   --seed SEED     The seed (default 1)
@@ -30,16 +32,30 @@ const overloadMs = 30_000;
 function report(name: string, figures: IncidentFigures, missed: readonly string[]): void {
   const { appends, reads, failed, leaderChanges, unnoticedMs, recoveryMs, diagnoses } = figures;
   const seconds = [unnoticedMs, recoveryMs].map((ms) => (diagnoses.length > 0 ? Math.round(ms / 1_000) : ""));
-  const times = [appends, reads].flatMap<number | string>(({ count, p50, p99 }) =>
-    count > 0 ? [p50, p99] : ["", ""],
-  );
+  const times = [appends, reads].flatMap(timeCells);
   const notes = [...diagnoses, ...missed.map((goal) => `MISSED: ${goal}`)];
   console.log(rowOf(name, [...times, failed, leaderChanges, ...seconds]), notes.join(", "));
   if (missed.length > 0) process.exitCode = 1;
 }
 
+const timeCells = ({ count, p50, p99 }: IncidentFigures["appends"]): readonly unknown[] =>
+  count > 0 ? [p50, p99] : ["", ""];
+
 const rowOf = (name: string, cells: readonly unknown[]): string =>
-  name.padEnd(26) + cells.map((cell) => String(cell).padStart(10)).join("");
+  name.padEnd(30) + cells.map((cell) => String(cell).padStart(10)).join("");
+
+async function playSlowdowns(seed: number, isChosen: (name: string) => boolean, changes: object) {
+  const chosen = Object.entries(slowdownCases).filter(([name]) => isChosen(`slow: ${name}`));
+  const titles = ["append ms", "p99", "object ms", "p99", "failed", "attempts", "leaders", "first ms"];
+  if (chosen.length > 0) console.log(rowOf("", titles));
+  for (const [name, slowdown] of chosen) {
+    const { figures, missed } = await simulateSlowdown(seed, { ...slowdown, ...changes });
+    const { cluster, plain, failed, failedRequests, leaderChanges, resumedMs } = figures;
+    const cells = [...[cluster, plain].flatMap(timeCells), failed, failedRequests, leaderChanges, resumedMs];
+    console.log(rowOf(`slow: ${name}`, cells), missed.map((goal) => `MISSED: ${goal}`).join(", "));
+    if (missed.length > 0) process.exitCode = 1;
+  }
+}
 
 await runProgram(USAGE, async () => {
   const { values } = parseCommandLine({
@@ -67,6 +83,7 @@ await runProgram(USAGE, async () => {
   for (const fault of ["none", "slow links", "slow writes", "10 % fail", "overload"] as const) {
     if (!isChosen(`all, ${fault}`)) continue;
     const figures = await play({ fault, ...(fault === "overload" && { faultMs: overloadMs }) });
-    report(`all, ${fault}`, figures, figures.diagnoses.length > 0 ? ["nobody is blamed"] : []);
+    report(`all, ${fault}`, figures, missedGoalsOfAll(fault, figures));
   }
+  await playSlowdowns(seed, isChosen, JSON.parse(values.with));
 });

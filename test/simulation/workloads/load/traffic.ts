@@ -56,8 +56,7 @@ export class Traffic {
     const load = { perSecond, durationMs, from: producers.slice(0, this.#callers.length) };
     for (const { atMs, producer, log } of arrivals(() => world.random.float(), load))
       world.after(atMs, () => {
-        if (world.random.chance(reads) && oracle.find(listed(log)) !== null)
-          this.#read(producer.id, listed(log));
+        if (world.random.chance(reads) && oracle.find(listed(log)) !== null) this.read(producer.id, log);
         else this.append(producer.id, log);
       });
     await world.sleep(durationMs);
@@ -85,7 +84,9 @@ export class Traffic {
     await Promise.all(this.#calls.splice(0));
   }
 
-  #read(isolate: number, log: string): void {
+  /** Starts a linearizable read. */
+  read(isolate: number, orders: string): void {
+    const log = listed(orders);
     const read = () => this.#callerIn(isolate).client.log(log).page({ from: 0, limit: 2 });
     const call = this.#scene.checker.read(log, read, (page, version) => isPageOf(page, version, 0));
     this.#start(this.#timed(false, call));

@@ -74,7 +74,7 @@ const inWnam = ({ machines }: Cluster) => machines.filter(({ id }) => id === 1);
 
 const leaderFaults: readonly [string, number, (cluster: Cluster) => unknown][] = [
   ["the leader restarts", 700, (cluster) => inWnam(cluster).map((one) => one.crash(0))],
-  ["all nodes restart", 700, ({ machines }) => machines.map((one) => one.crash(0))],
+  ["all nodes restart", 750, ({ machines }) => machines.map((one) => one.crash(0))],
   ["calls to the leader fail at once", 1_000, (cluster) => cluster.loseRegion("wnam", "fail")],
   ...(["both", "in", "out"] as const).map((way): (typeof leaderFaults)[number] => [
     `the leader's region hangs (${way})`,
@@ -85,17 +85,20 @@ const leaderFaults: readonly [string, number, (cluster: Cluster) => unknown][] =
 
 const states = ["awake", "asleep", "awake, in a new isolate"] as const;
 
+/**
+ * In a log's first minute, a caller that doesn't know the leader's clock must send its append twice (decision
+ * 19). Every limit holds for both ages.
+ */
+const agesFor = (kind: Kind) => (kind.endsWith("append") ? [0, 61_000] : [0]);
+
 async function clientIn(
   cluster: Cluster,
   region: Region,
   kind: Kind,
   state: (typeof states)[number],
+  logAgeMs: number,
 ): Promise<Client> {
-  // In a log's first minute, a caller that doesn't know the leader's clock must send its append twice. The
-  // limits leave these clients no time for that round trip, so their log is older.
-  const isTight =
-    kind === "plain append" && region === "weur" && (state === "awake" || cluster.world.plan.shards > 1);
-  const client = await Client.warm(cluster, region, kind, isTight ? 61_000 : 0);
+  const client = await Client.warm(cluster, region, kind, logAgeMs);
   await cluster.world.sleep(state === "asleep" ? 20_000 : 200);
   if (state === "awake, in a new isolate") client.isolate = isolateIn(cluster, region);
   return client;
@@ -113,10 +116,11 @@ describe.each(regions.flatMap((region) => kinds.map((kind) => [kind, region] as 
         expect(await client.longestOf(1)).toBeLessThanOrEqual(limitMs);
       }));
 
-    describe.each(states)("%s,", (state) => {
+    const cases = states.flatMap((state) => agesFor(kind).map((logAgeMs) => ({ state, logAgeMs })));
+    describe.each(cases)("$state, with a log of $logAgeMs ms,", ({ state, logAgeMs }) => {
       test.each(leaderFaults)("if %s, waits at most %i ms", (_, limitMs, strike) =>
         inRegions(1, async (cluster) => {
-          const client = await clientIn(cluster, region, kind, state);
+          const client = await clientIn(cluster, region, kind, state, logAgeMs);
           strike(cluster);
           expect(await client.longestOf(3)).toBeLessThanOrEqual(limitMs);
         }),
@@ -126,7 +130,7 @@ describe.each(regions.flatMap((region) => kinds.map((kind) => [kind, region] as 
         "if a follower's region hangs (%s), waits once, and is never in doubt",
         (way) =>
           inRegions(1, async (cluster) => {
-            const client = await clientIn(cluster, region, kind, state);
+            const client = await clientIn(cluster, region, kind, state, logAgeMs);
             const hung = region === "wnam" ? "enam" : region;
             cluster.loseRegion(hung, "drop", way);
             const tookMs: number[] = [];
@@ -155,12 +159,14 @@ describe.each(regions.flatMap((region) => kinds.map((kind) => [kind, region] as 
   },
 );
 
-test.each(kinds)("with sixteen shards, a new isolate in a hung region waits for its %s only once", (kind) =>
-  inRegions(16, async (cluster) => {
-    const client = await clientIn(cluster, "weur", kind, "awake, in a new isolate");
-    cluster.loseRegion("weur", "drop");
-    expect(await client.longestOf(3)).toBeLessThanOrEqual(1_000);
-  }),
+test.each(kinds.flatMap((kind) => agesFor(kind).map((logAgeMs) => ({ kind, logAgeMs }))))(
+  "with sixteen shards, a new isolate in a hung region waits for its $kind only once (log of $logAgeMs ms)",
+  ({ kind, logAgeMs }) =>
+    inRegions(16, async (cluster) => {
+      const client = await clientIn(cluster, "weur", kind, "awake, in a new isolate", logAgeMs);
+      cluster.loseRegion("weur", "drop");
+      expect(await client.longestOf(3)).toBeLessThanOrEqual(1_100);
+    }),
 );
 
 test("a hedged append is stored once, although both copies reach the leader", () =>

@@ -152,6 +152,8 @@ describe("an event stream", () => {
     vi.useFakeTimers();
     const beganAt = Date.now();
     await api.request("GET", "/v1/logs/a/records?wait=1", { headers: { Accept: "text/event-stream" } });
+    // The first ping is part of the opening.
+    vi.advanceTimersByTime(1);
     vi.advanceTimersToNextTimer();
     expect(Date.now() - beganAt).toBe(1_000);
   });

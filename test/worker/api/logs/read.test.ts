@@ -229,7 +229,7 @@ describe("what a read asks of a node", () => {
       waitMs: 0,
     };
     expect(ask?.request).toEqual({ kind: "query", query, consistency: "linearizable", minIndex: 0 });
-    expect(ask?.options.timeoutMs).toBe(5_000);
+    expect(ask?.options.timeoutMs).toBe(7_500);
   });
 
   test("is what the query says", async () => {
@@ -238,7 +238,7 @@ describe("what a read asks of a node", () => {
     const [ask] = api.nodes.asked;
     const page = { from: { at: "last", count: 3 }, recordsMax: 7, bytesMax: 9, waitMs: 0 };
     expect(ask?.request).toMatchObject({ query: page, consistency: "local", minIndex: 1 });
-    expect(ask?.options.timeoutMs).toBe(500);
+    expect(ask?.options.timeoutMs).toBe(750);
   });
 
   test("is whether there is anything, before it waits for it at what was seen", async () => {

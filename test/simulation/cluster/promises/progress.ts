@@ -1,0 +1,54 @@
+import { hasSlot, slotOf } from "../../../../src/log/slot.ts";
+import { createCommand } from "../../../../src/log/state.ts";
+import { TIMEOUT_MS } from "../../../../src/protocol/http/parameters.ts";
+import { ProblemError } from "../../../../src/protocol/http/problem.ts";
+import { slowdowns } from "../../world/sickness.ts";
+import type { Cluster } from "../cluster.ts";
+import { DIRECT_LOGS, DirectClient } from "../direct-client.ts";
+import type { Ledger } from "../ledger.ts";
+
+/** Nothing may fail after this long, which is how long the client retries. */
+const PROMISED_MS = 60_000;
+
+/** One success could be luck, between two elections. */
+const ROUNDS = 2;
+
+/**
+ * The promise that a slow majority serves. Other faults may rightly stop a shard, so this begins as they end.
+ * The seed's slowdown goes on, and each shard must get from whatever they have left to writes and reads.
+ */
+export async function checkProgress(cluster: Cluster): Promise<void> {
+  const { world, oracle } = cluster;
+  const kinds = Object.keys(slowdowns) as (keyof typeof slowdowns)[];
+  const kind = kinds.find((one) => world.plan.faults[`all nodes are slow: ${one}`] > 0);
+  if (kind === undefined) return;
+  cluster.slowDown(slowdowns[kind]);
+  await Promise.all(oracle.ledgers.map((ledger) => untilServed(cluster, ledger)));
+  cluster.slowDown(null);
+  world.coverage.count(`promises: all shards served with slow ${kind}`);
+}
+
+function untilServed(cluster: Cluster, ledger: Ledger): Promise<void> {
+  const client = new DirectClient(cluster, undefined, {
+    get deadline() {
+      return Date.now() + TIMEOUT_MS;
+    },
+  });
+  const names = namesIn(ledger);
+  return cluster.world.eventually("a slow majority serves", PROMISED_MS, async () => {
+    for (let round = 0; round < ROUNDS; round += 1) {
+      const { value: name } = names.next();
+      const written = await client.command(createCommand(name));
+      const last = written instanceof ProblemError ? written : await client.query({ kind: "describe", name });
+      if (last instanceof ProblemError) return `${name} in ${ledger.shard} gets ${last.kind}`;
+    }
+    return null;
+  });
+}
+
+function* namesIn(ledger: Ledger): Generator<string, never> {
+  for (let number = 0; ; number += 1) {
+    const name = `${DIRECT_LOGS}slow-${number}`;
+    if (hasSlot(ledger.slots(), slotOf(name))) yield name;
+  }
+}
