@@ -8,6 +8,7 @@ const titles: Readonly<Record<Incident, string>> = {
   slow: "is 150 ms slower",
   flaky: "fails 30 % of its RPCs",
   fail: "is down",
+  "all slow": "is 2 s slower, and so are all regions",
 };
 
 const systems = ["one Durable Object", "Timberline"];

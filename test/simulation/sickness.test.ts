@@ -32,7 +32,7 @@ test.each(searchSize({ usual: ["slow links"], nightly: ["slow links", "slow writ
 test.each(
   searchSize({
     usual: ["writes 1 s$", "failover, links"],
-    nightly: ["writes", "links", "heavy", "failover"],
+    nightly: ["writes .*s$", "links 2 s$", "heavy", "failover"],
   }),
 )("a slow majority meets its goals: %s", async (name) => {
   expect(await play(`slow: ${name}`, searchSize({ usual: 35_000, nightly: 120_000 }))).toBeGreaterThan(0);

@@ -14,7 +14,7 @@ import { Client } from "./client.ts";
 import { clientRegions, setups, withDistantCluster } from "./cluster.ts";
 import { MEASURED_MS, SETTLE_MS, senders } from "./sickness.ts";
 
-const incidents = ["none", "slow", "flaky", "fail"] as const;
+const incidents = ["none", "slow", "flaky", "fail", "all slow"] as const;
 
 export type Incident = (typeof incidents)[number];
 
@@ -23,6 +23,9 @@ export type Incident = (typeof incidents)[number];
  * one object, and the worst for the cluster to lose, because its other two nodes are far apart.
  */
 const homes = ["wnam", "enam"];
+
+/** The most that the fault model lets all round trips grow. */
+const ALL_SLOW_MS = 2_000;
 
 /** An append that takes longer has failed. */
 const TIMEOUT_MS = 10_000;
@@ -56,7 +59,8 @@ async function measureIncident(incident: Incident, home: string): Promise<Incide
   const schedule = [...arrivals(Math.random, load)];
   const measure = async (url: string, append: Append): Promise<Appends> => {
     for (const sender of senders) await append(sender);
-    if (incident !== "none") await new Distance(url).fault(home, incident);
+    if (incident === "all slow") await new Distance(url).slowLinks(ALL_SLOW_MS);
+    else if (incident !== "none") await new Distance(url).fault(home, incident);
     return send(schedule, append);
   };
   const [plain, cluster] = await Promise.all([onPlainObject(home, measure), onCluster(home, measure)]);
