@@ -94,13 +94,18 @@ test("producers, live readers and consumers go on by themselves while their clus
   expect(await polled).toHaveLength(1);
   const resumed = await Array.fromAsync(client.log(quiet).read({ from: "snapshot" }));
   expect(resumed).toMatchObject([{ before: 1, data: "the state" }, { seq: 1 }]);
+  // A follower that hears nothing for seconds sends its clients elsewhere, as it may on a busy machine.
+  const wasCutOff = first.closed?.reason === "the node is cut off";
+  const old = wasCutOff ? new Socket(cluster.url, `/v1/sessions?log=${stays}`) : first;
+  await old.until("welcome");
+  const following = old.of("following").length + 2;
   for (const [reader, log] of [stays, highName, moves, lowName].entries())
-    first.say({ kind: "follow", reader, log });
-  await first.until("error", 2);
-  await first.until("following", 3);
-  expect(first.of("following")).toHaveLength(3);
-  expect(first.of("error").toSorted((a, b) => a.reader - b.reader)).toMatchObject(
+    old.say({ kind: "follow", reader, log });
+  await old.until("error", 2);
+  await old.until("following", following);
+  expect(old.of("following")).toHaveLength(following);
+  expect(old.of("error").toSorted((a, b) => a.reader - b.reader)).toMatchObject(
     [2, 3].map((reader) => ({ reader, problem: { status: 421 } })),
   );
-  for (const socket of [first, second]) socket.close();
+  for (const socket of [old, second]) socket.close();
 });

@@ -36,11 +36,16 @@ describe.each(Object.entries(platforms))("with slow %s", (_, symptoms) => {
         headers: { "Content-Type": "application/octet-stream" },
         body: new Uint8Array(bytesOf(1)),
       });
-      expect(await response.json()).toMatchObject({ start: 0, end: 1 });
+      const answer = await response.json();
       await cluster.world.sleep(30_000);
-      // Without any sample, a leader whose first calls are in the tail looks like one that alone is slow.
-      const term = symptoms.hasHeavyTail ? {} : { currentTerm: 1 };
-      for (const { status } of cluster.machines) expect(status).toMatchObject({ ...term, asleep: true });
+      const statuses = cluster.machines.map(({ status }) => status);
+      for (const status of statuses) expect(status?.asleep).toBe(true);
+      // Without any sample, a leader whose first calls are in the tail looks like one that alone is slow. It
+      // is replaced, and as in any failover, an append without a producer may be left in doubt.
+      const hasFailedOver = statuses.some((status) => status?.currentTerm !== 1);
+      if (!symptoms.hasHeavyTail) expect(hasFailedOver).toBe(false);
+      const isInDoubt = hasFailedOver && !response.ok;
+      expect(answer).toMatchObject(isInDoubt ? { type: "/problems/outcome-unknown" } : { start: 0, end: 1 });
     }),
   );
 

@@ -50,7 +50,10 @@ export abstract class Conversation {
   async until(kind: string, count = 1): Promise<Said> {
     return vi.waitFor(() => {
       const found = this.of(kind);
-      if (found.length < count) throw new Error(`only ${JSON.stringify(this.said.slice(-3))}`);
+      if (found.length < count)
+        throw new Error(
+          `only ${JSON.stringify(this.said.slice(-3))}, closed: ${JSON.stringify(this.closed)}`,
+        );
       return found.at(-1);
     }, this.#polling);
   }
