@@ -200,8 +200,8 @@ export class FailureDetector {
   }
 
   /**
-   * A follower makes few RPCs, so its estimate may be out of date. Suppose that all links were slow, and now
-   * the leader hangs. One quick answer of another voter shortens this ping again.
+   * A follower makes few RPCs, so its estimate may be out of date. Suppose that a partition has held up its
+   * last RPCs, and now the leader hangs. One quick answer of another voter shortens this ping again.
    */
   #probeIfSlow(leader: NodeId): void {
     const { raft, options, timeouts, peerRpcs } = this.#deps;
@@ -226,7 +226,10 @@ export class FailureDetector {
     }
   }
 
-  /** An entry that has passed meanwhile has called off the campaign, so that begins again. */
+  /**
+   * Another voter has answered a pre-vote before the leader has answered its ping. Suppose that an entry got
+   * past `ignores` in between. It has made this node a follower again, so the campaign must start over.
+   */
   #peerAnswered(): void {
     const { raft, now } = this.#deps;
     this.#hasFasterPeer = true;

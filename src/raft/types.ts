@@ -75,7 +75,7 @@ export interface SleepState {
 }
 
 export interface Options {
-  /** The shortest election timeout. Each actual timeout is between one and two times as long. */
+  /** The least `State.electionTimeoutMs`. Each actual timeout is one to two times as long as that. */
   readonly electionTimeoutMs: number;
   /**
    * The range of election timeouts is cut into `ranks` equal parts, and a node draws from part `rank`: the

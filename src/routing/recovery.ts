@@ -66,6 +66,7 @@ async function tryBootstrap({ state, scope, shard }: NodeRpcs, attempts: Attempt
   }
 }
 
+/** On a healthy platform, a status check has found any other members by then. */
 const HEAD_START_MS = 1_000;
 
 /**
