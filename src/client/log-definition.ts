@@ -29,8 +29,9 @@ type ParamsIn<Pattern extends string> = Pattern extends `${infer First}/${infer 
     ? Param
     : never;
 
-const namePart = /^[A-Za-z0-9][\w.~:-]*$/;
-const NAME_PART_RULE = "must begin with a letter or a digit, and have only letters, digits and ._~:-";
+const namePart = /^(?!(\.\.?|__ds)$)[\w.@|+=-][\w.@|+=~:-]*$/;
+const NAME_PART_RULE =
+  "has only letters, digits and ._-@|+=~:, and can't begin with ~ or :, or be ., .. or __ds";
 
 /** The name of the parameter, if this part of a pattern is one. */
 export const parseParamName = (part: string): string | undefined => /^:([A-Za-z]\w*)$/.exec(part)?.[1];
@@ -52,6 +53,7 @@ export function defineLog<Name extends string, In, Out>(
 export function defineLog(name: string, schema: StandardSchemaV1): LogDefinition | LogFamily {
   const invalid = (rule: string) => new ArgumentError(`The log "${name}": ${rule}.`);
   if (schema?.["~standard"] === undefined) throw invalid("it needs a Standard Schema, such as z.object({})");
+  if (name.startsWith("_")) throw invalid("a name can't begin with _");
   const parts = name.split("/");
   const params = parts.filter(parseParamName);
   if (!parts.every((part) => parseParamName(part) || namePart.test(part)))
@@ -95,7 +97,7 @@ export function encodeId(id: string | number): string {
   const part = String(id).replace(/[^\w.-]+/g, (run) =>
     Array.from(new TextEncoder().encode(run), hex).join(""),
   );
-  return namePart.test(part) ? part : `0:${part}`;
+  return /^[A-Za-z0-9]/.test(part) ? part : `0:${part}`;
 }
 
 /** The reverse of `encodeId`. Returns null for any other part, so that `ad:61` can't pass for `ada`. */

@@ -65,14 +65,13 @@ const aStart = anyOfRules(
 );
 
 export const queryRules = { consistency: oneOfValues("linearizable", "local", "cached"), signal: aSignal };
-const rangeRules = { ...queryRules, from: aStart, until: aCount };
+const rangeRules = { ...queryRules, from: aStart, until: aCount, allowMissing: aBoolean };
 export const readRules = { ...rangeRules, onProgress: aFunction };
 export const pageRules = {
   ...rangeRules,
   limit: aCount,
   maxBytes: aCount,
   waitMs: aCount,
-  allowMissing: aBoolean,
 };
 export const followRules = {
   onStatus: aFunction,

@@ -58,6 +58,12 @@ export interface ReadOptions<From = Position> {
    * @default "linearizable"
    */
   readonly consistency?: "linearizable" | "local" | "cached" | undefined;
+  /**
+   * Reads a log that does not exist yet as an empty one, so that a live reader can wait for its first record.
+   * A deleted log is still `log-not-found`. It has no effect for an anonymous reader of public logs.
+   * @default false
+   */
+  readonly allowMissing?: boolean | undefined;
   /** Aborts the read, which then throws the signal's reason. @default none */
   readonly signal?: AbortSignal | undefined;
 }
@@ -88,12 +94,6 @@ export interface PageOptions extends ReadOptions<Start> {
    * @default 0
    */
   readonly waitMs?: number;
-  /**
-   * Reads a log that does not exist yet as an empty one, so that the reader can wait for its first record. A
-   * deleted log is still `log-not-found`. It has no effect for an anonymous reader of public logs.
-   * @default false
-   */
-  readonly allowMissing?: boolean | undefined;
 }
 
 /** The request for a page. */

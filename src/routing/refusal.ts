@@ -17,6 +17,16 @@ export function refusalProblem(refusal: Refusal, log: string): ProblemError {
   });
 }
 
+/** The problem `outcome-unknown`, with a refusal that does not settle an earlier attempt (decision 35). */
+export class UnsettledRefusalError extends ProblemError {
+  readonly refusal: Refusal;
+
+  constructor({ kind, message, options }: ProblemError, refusal: Refusal) {
+    super(kind, message, options);
+    this.refusal = refusal;
+  }
+}
+
 /** The extension members of the problem. For most refusals, these are its own fields in snake case. */
 function membersOf(refusal: Refusal): Readonly<Record<string, unknown>> {
   if (refusal.reason === "producer-sequence-gap")

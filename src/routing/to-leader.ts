@@ -10,6 +10,7 @@
 // which the leader remembers in a "window": an in-memory table with a random id of its own. An append that
 // names a window runs only at the instance that has it, so a new or restarted leader can't run it again.
 
+import type { Refusal } from "../log/outcome.ts";
 import type { AppendCommand, Command } from "../log/types.ts";
 import { nullIfProblem, ProblemError } from "../protocol/http/problem.ts";
 import { distance, distanceBetween } from "../protocol/platform/regions.ts";
@@ -37,7 +38,7 @@ import type { Target } from "./leader-hints.ts";
 import { lostAnswer, type NodeRpcs, trafficClassOf, waitMsOf } from "./node-rpcs.ts";
 import { prestart } from "./prestart.ts";
 import { beforeRetry, beginStatusCheck } from "./recovery.ts";
-import { nodeNotFound } from "./refusal.ts";
+import { nodeNotFound, UnsettledRefusalError } from "./refusal.ts";
 import { askAnyNode, readOrder } from "./to-any.ts";
 
 export type RoutedRequest =
@@ -81,12 +82,14 @@ export class RequestToLeader<R extends RoutedRequest> {
    */
   async send(): Promise<DoneAnswer<R>> {
     const attempts = this.#attempts;
+    let refusal: Refusal | null = null;
     try {
       const answer = await new Promise<DoneAnswer<R>>((resolve, reject) => {
         this.#succeed = resolve;
         this.#untilAnswered().then(resolve, reject);
       });
       if (!attempts.mayHaveHappened || this.#coversAllCopies(answer)) return answer;
+      refusal = refusalIn(answer);
     } catch (error) {
       const saysNothingHappened = error instanceof ProblemError || error instanceof UnusableStorageError;
       if (!attempts.mayHaveHappened || !saysNothingHappened) throw error;
@@ -94,7 +97,7 @@ export class RequestToLeader<R extends RoutedRequest> {
       this.#succeed = null;
       attempts.end();
     }
-    throw attempts.problem();
+    throw refusal === null ? attempts.problem() : new UnsettledRefusalError(attempts.problem(), refusal);
   }
 
   /** Whether an answer is also valid for the earlier copies of the request that went unanswered. */
@@ -358,6 +361,9 @@ export class RequestToLeader<R extends RoutedRequest> {
 
 const handlerOf = (request: RoutedRequest): string | undefined =>
   request.kind === "command" ? request.call?.handler : undefined;
+
+const refusalIn = (answer: Answer): Refusal | null =>
+  answer.kind === "outcome" && answer.outcome.kind === "refused" ? answer.outcome.refusal : null;
 
 const whoLeads = () => ({ kind: "leader" }) as const;
 

@@ -67,6 +67,16 @@ describe("a family", () => {
     });
     fc.assert(property, { numRuns: 1_000, examples: [["a/b"], [".."], ["0:_"], ["0@"], ["a:40"]] });
     expect(["a-1", "a@b.c", "auth0|1", "_a"].map(encodeId)).toEqual(["a-1", "a:40b.c", "auth0:7C1", "0:_a"]);
+    const pinned = {
+      "-a": "0:-a",
+      ".a": "0:.a",
+      "..": "0:..",
+      __ds: "0:__ds",
+      "+1=": "0::2B1:3D",
+      "@é": "0::40:C3:A9",
+    };
+    expect(Object.keys(pinned).map(encodeId)).toEqual(Object.values(pinned));
+    for (const part of ["_a", "-a", ".a", "a@b", "a|b", "a+b", "a="]) expect(decodeId(part)).toBeNull();
     expect(["ad:61", "a:"].map(decodeId)).toEqual([null, null]);
   });
 

@@ -101,7 +101,20 @@ test.each(["0", "earliest", "tail"])(
       200,
       "text/event-stream; charset=utf-8",
     ]);
-    expect(await again.text()).toMatch(/^: no leader\nretry: \d+\n\n$/);
+    expect(await again.text()).toMatch(/^: no-leader\nretry: \d+\n\n$/);
     expect((await connect()).status).toBe(503);
   },
 );
+
+test("an EventSource on a stream continues after any event, and stops after the last", async () => {
+  const api = new Streams();
+  await api.put("a", { ...plain, "Stream-Closed": "true" }, "news");
+  const after = (id = "") =>
+    api.send("GET", "/v1/stream/a?offset=-1&live=sse", {
+      headers: { Accept: "text/event-stream", "Last-Event-ID": id },
+    });
+  const [ofData, ofControl] = (await after()).text.match(/(?<=^id: ).*/gm) ?? [];
+  expect((await after(ofData)).text).toMatch(/^id: .*\nevent: control\n.*streamClosed/);
+  expect((await after(ofControl)).status).toBe(204);
+  expect((await after("other")).status).toBe(400);
+});

@@ -1,5 +1,7 @@
 import { DurableStream, IdempotentProducer } from "@durable-streams/client";
 import { expect, test } from "vitest";
+import { TransportError } from "../../src/protocol/transport/transport-error.ts";
+import { problem } from "../worker/api/harness.ts";
 import { isCommand, newIsolate, runningNodes } from "./running-nodes.ts";
 
 const path = "/v1/stream/a";
@@ -48,3 +50,26 @@ test("the producer of Durable Streams goes on if its earlier batches are collect
   await expect.poll(() => statuses.slice(earlier), { timeout: 4_000 }).toEqual([200, 409, 200]);
   expect((await api.send("GET", `${path}?offset=-1`)).text).toBe("12");
 });
+
+test.each([
+  [path, 409, "0"],
+  ["/v1/logs/a/records", 503, null],
+])(
+  "after a lost attempt, a gap on %s has the status %i, and an unknown outcome",
+  async (to, status, expected) => {
+    const nodes = runningNodes();
+    const api = newIsolate(nodes);
+    const headers = {
+      "Content-Type": contentType,
+      "Producer-Id": "p",
+      "Producer-Epoch": "0",
+      "Producer-Seq": "1",
+    };
+    await api.send("PUT", path, { headers });
+    const happen = () => Promise.reject(new TransportError("lost"));
+    nodes.events.push({ when: "after", matches: isCommand("append"), happen });
+    const answer = await api.send("POST", to, { headers, body: "x" });
+    expect(answer).toMatchObject(problem(status, "outcome-unknown"));
+    expect(answer.headers.get("Producer-Expected-Seq")).toBe(expected);
+  },
+);

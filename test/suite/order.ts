@@ -19,6 +19,7 @@ const long = [
   "cluster/start",
   "tools/cli/commands",
   "docs/agents",
+  "browser/failover/failover",
   "browser/dashboard/log",
   "browser/site",
   "browser/shop",

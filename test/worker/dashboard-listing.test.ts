@@ -41,7 +41,7 @@ test("logs are summed by the next part of their names, but not in a search", asy
 });
 
 test("a huge folder is counted in part, says so, and hides nothing after it", async () => {
-  const names = [...many("users/", 3_000), "users/z~~", "users0", "visits/1"];
+  const names = [...many("users/", 3_000), "users/|~~", "users0", "visits/1"];
   expect(await list(names)).toMatchObject({
     rows: ["users/ 1000+", "users0 1", "visits/ 1"],
     total: { isPartial: true },

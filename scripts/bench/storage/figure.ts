@@ -22,6 +22,7 @@ export const billNames = [
   "calls",
   "states",
   "idle",
+  "producers",
   "customers",
   "ids",
   "copies",

@@ -113,7 +113,7 @@ export function chatRoute<Message extends ChatMessage>(
       throw new BadRequestError(403, "You may not use this chat.");
     if (typeof id !== "string" || !/^[\w.~:-]{1,128}$/.test(id))
       throw new BadRequestError(400, "A chat needs an `id` of up to 128 letters, digits and ._~:-");
-    // The owner is hashed because `ann@example.com` is not valid in a log name, and because an owner with a
+    // The owner is hashed because `Zoë` is not valid in a log name, and because an owner with a
     // slash could reach into somebody else's chats.
     const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(JSON.stringify(owner)));
     const folder = `${options.prefix ?? "chats/"}owner-${toBase64Url(new Uint8Array(hash, 0, 24))}`;

@@ -88,7 +88,7 @@ function add(sum: ListingRow, { earliest, tail, bytes, timestamp }: LogDescripti
 
 /**
  * A cursor that skips the rest of a folder. Cursors are opaque to other clients, but the dashboard can rely
- * on their format because it ships with the Worker.
+ * on their format because it ships with the Worker. No part of a name begins with a character after `|`.
  */
 const cursorAfter = (folder: string): string =>
-  btoa(`${folder}z`.padEnd(LOG_NAME_LENGTH_MAX, "~")).replaceAll("+", "-").replaceAll("/", "_");
+  btoa(`${folder}|`.padEnd(LOG_NAME_LENGTH_MAX, "~")).replaceAll("+", "-").replaceAll("/", "_");

@@ -7,10 +7,10 @@
 
 import { defaultSettings } from "../../log/state.ts";
 import type { Grant } from "../../protocol/auth/grant.ts";
-import { mediaTypes } from "../../protocol/http/media-type.ts";
 import { stateEvent } from "../../protocol/sessions/messages.ts";
 import { ONLY_READER } from "../../protocol/sessions/protocol.ts";
 import { eventStream, type RelayedRequest, relayOptions } from "../../worker/api/logs/follow.ts";
+import { eventsType, START_ID } from "../../worker/http/event-source.ts";
 import { openNearestSocket } from "../../worker/reading/open-socket.ts";
 
 interface FollowedState extends Omit<RelayedRequest, "expiresAt"> {
@@ -27,13 +27,17 @@ export async function followState(
   first: { readonly index: number; readonly ttl_s?: number },
 ): Promise<Response> {
   const { c, grant, handler, log } = followed;
-  const headers = { "Content-Type": `${mediaTypes.events}; charset=utf-8`, "Cache-Control": "no-store" };
+  const headers = { ...eventsType, "Cache-Control": "no-store" };
   if (c.req.method === "HEAD") return new Response(null, { headers });
 
   const socket = await open(followed);
   const { expiresAt } = grant;
   const options = relayOptions({ ...followed, expiresAt }, { ...defaultSettings, ttlS: first.ttl_s ?? null });
-  const events = eventStream(socket, { ...options, firstEvent: stateEvent(JSON.stringify(first)) });
+  const events = eventStream(socket, {
+    ...options,
+    firstId: START_ID,
+    firstEvent: stateEvent(JSON.stringify(first)),
+  });
   socket.send(
     JSON.stringify({ kind: "follow-state", reader: ONLY_READER, handler, log, after: first.index }),
   );

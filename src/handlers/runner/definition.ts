@@ -22,6 +22,7 @@ import { type LogDefinition, type LogFamily, parseParamName } from "../../client
 import { type Duration, toMs } from "../../client/options.ts";
 import { BATCH_RECORDS_MAX } from "../../log/limits.ts";
 import { LOOKS_LIKE_SECONDS, looksLikeSeconds } from "../../protocol/http/instant.ts";
+import { logNamePattern } from "../../protocol/http/log-name.ts";
 import type { WorkerDeclaration } from "../isolate/declarations.ts";
 import { handlerNamePattern } from "../rules/state.ts";
 import { checkExposure, DEFAULT_CALL_BYTES, type Exposure } from "./expose.ts";
@@ -227,7 +228,7 @@ export interface HandlerDefinition extends WorkerDeclaration {
   run(input: unknown, context: HandlerContext): unknown;
 }
 
-const patternSegment = /^(\*\*?|[A-Za-z0-9][\w.~:-]*)$/;
+const wildcards = /(?<=^|\/)\*\*?(?=\/|$)/g;
 
 const optionRules = {
   logs: notNull,
@@ -296,7 +297,7 @@ export function defineHandler(
     return value;
   };
   check(handlerNamePattern.test(name), "the name must consist of up to 64 letters, digits and ._-");
-  const isPattern = typeof logs === "string" && logs.split("/").every((part) => patternSegment.test(part));
+  const isPattern = typeof logs === "string" && logNamePattern.test(logs.replace(wildcards, "x"));
   check(isPattern, "logs must be a log's name, or a pattern with * or ** as whole parts between slashes");
   check(schema === (options.schema ?? schema), "its logs already have a schema, so remove the schema option");
   // Reject `new Date()`. At the top level of a Worker the clock is 0, so it would mean 1970 instead of now.

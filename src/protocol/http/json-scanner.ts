@@ -39,19 +39,22 @@ const isPlain = Uint8Array.from({ length: 256 }, (_, byte) =>
   byte < 0x20 || byte === QUOTE || byte === BACKSLASH ? 0 : 1,
 );
 
-/** The end of any value. `depthMax` is how deep its arrays and objects may be nested. */
-export function valueEnd(bytes: Uint8Array, at: number, depthMax: number): number {
+/**
+ * The end of any value. `depthMax` is how deep its arrays and objects may be nested. A lenient scan accepts
+ * half of a surrogate pair.
+ */
+export function valueEnd(bytes: Uint8Array, at: number, depthMax: number, isLenient = false): number {
   switch (bytes[at]) {
     case QUOTE:
-      return stringEnd(bytes, at);
+      return stringEnd(bytes, at, isLenient);
     case OPEN_OBJECT:
       return depthMax === 0
         ? SCAN_FAILED
-        : containerEnd(bytes, at, CLOSE_OBJECT, (part) => memberEnd(bytes, part, depthMax - 1));
+        : containerEnd(bytes, at, CLOSE_OBJECT, (part) => memberEnd(bytes, part, depthMax - 1, isLenient));
     case OPEN_ARRAY:
       return depthMax === 0
         ? SCAN_FAILED
-        : containerEnd(bytes, at, CLOSE_ARRAY, (part) => valueEnd(bytes, part, depthMax - 1));
+        : containerEnd(bytes, at, CLOSE_ARRAY, (part) => valueEnd(bytes, part, depthMax - 1, isLenient));
     case 0x74:
       return literalEnd(bytes, at, "true");
     case 0x66:
@@ -63,13 +66,13 @@ export function valueEnd(bytes: Uint8Array, at: number, depthMax: number): numbe
   }
 }
 
-export function stringEnd(bytes: Uint8Array, start: number): number {
+export function stringEnd(bytes: Uint8Array, start: number, isLenient = false): number {
   let at = start + 1;
   for (;;) {
     at = plainEnd(bytes, at);
     if (bytes[at] === QUOTE) return at + 1;
     if (bytes[at] !== BACKSLASH) return SCAN_FAILED;
-    at = escapeEnd(bytes, at);
+    at = escapeEnd(bytes, at, isLenient);
     if (at === SCAN_FAILED) return SCAN_FAILED;
   }
 }
@@ -99,11 +102,11 @@ export function longPlainEnd(bytes: Uint8Array, view: DataView, start: number, e
  * The end of an escape, or of the two escapes of a surrogate pair. This allocates nothing, because a text may
  * be full of escapes.
  */
-function escapeEnd(bytes: Uint8Array, at: number): number {
+function escapeEnd(bytes: Uint8Array, at: number, isLenient: boolean): number {
   if (escapeLetters.includes(bytes[at + 1] ?? 0)) return at + 2;
   const unit = codeUnitAt(bytes, at);
   if (unit === SCAN_FAILED) return SCAN_FAILED;
-  if (unit < 0xd800 || unit > 0xdfff) return at + 6;
+  if (isLenient || unit < 0xd800 || unit > 0xdfff) return at + 6;
   const second = codeUnitAt(bytes, at + 6);
   return unit < 0xdc00 && second >= 0xdc00 && second <= 0xdfff ? at + 12 : SCAN_FAILED;
 }
@@ -142,14 +145,14 @@ export function containerEnd(
   }
 }
 
-function memberEnd(bytes: Uint8Array, at: number, depthMax: number): number {
-  const value = memberValueStart(bytes, at);
-  return value === SCAN_FAILED ? SCAN_FAILED : valueEnd(bytes, value, depthMax);
+function memberEnd(bytes: Uint8Array, at: number, depthMax: number, isLenient: boolean): number {
+  const value = memberValueStart(bytes, at, isLenient);
+  return value === SCAN_FAILED ? SCAN_FAILED : valueEnd(bytes, value, depthMax, isLenient);
 }
 
 /** The start of a member's value. The member's name is at `at`. */
-export function memberValueStart(bytes: Uint8Array, at: number): number {
-  const nameEnd = bytes[at] === QUOTE ? stringEnd(bytes, at) : SCAN_FAILED;
+export function memberValueStart(bytes: Uint8Array, at: number, isLenient = false): number {
+  const nameEnd = bytes[at] === QUOTE ? stringEnd(bytes, at, isLenient) : SCAN_FAILED;
   if (nameEnd === SCAN_FAILED) return SCAN_FAILED;
   const middle = whitespaceEnd(bytes, nameEnd);
   return bytes[middle] === COLON ? whitespaceEnd(bytes, middle + 1) : SCAN_FAILED;

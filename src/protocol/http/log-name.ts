@@ -1,8 +1,13 @@
 import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
 
-/** The pattern of one part of a name, between slashes. */
-export const NAME_PART = "[A-Za-z0-9][A-Za-z0-9._~:-]*";
-export const logNamePattern = new RegExp(`^${NAME_PART}(/${NAME_PART})*$`);
+/**
+ * One part of a name, between slashes. A URL can't hold the parts `.` and `..`, and Durable Streams reserves
+ * `__ds`. A leading `:` marks a parameter of a family.
+ */
+const PART = String.raw`(?!(?:\.\.?|__ds)(?:/|$))[\w.@|+=-][\w.@|+=~:-]*`;
+
+/** Only our own logs begin with `_`. `client/log-definition.ts` has the same rule. */
+export const logNamePattern = new RegExp(`^(?!_)${PART}(?:/${PART})*$`);
 
 /** Whether a value can be the name of a log. It is faster than the schema `logName`. */
 export function isLogName(value: unknown): boolean {

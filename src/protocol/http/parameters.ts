@@ -9,7 +9,7 @@ import {
 } from "../../log/limits.ts";
 import type { ProducerTuple } from "../../log/types.ts";
 import { CLUSTER_NAME_RULE, clusterNamePattern } from "./cluster-name.ts";
-import { logNamePattern, NAME_PART } from "./log-name.ts";
+import { logNamePattern } from "./log-name.ts";
 import { isProducerId, producerIdPattern } from "./producer-id.ts";
 import { invalidParameter } from "./validation.ts";
 import * as z from "./zod.ts";
@@ -56,8 +56,8 @@ export const logName = z
   .max(LOG_NAME_LENGTH_MAX, `must have at most ${LOG_NAME_LENGTH_MAX} characters`)
   .regex(
     logNamePattern,
-    "must be segments of letters (a-z, A-Z), digits and ._~:-, joined by /, each beginning with a " +
-      "letter or digit",
+    "must be parts of letters (a-z, A-Z), digits and ._-@|+=~: joined by /. It can't begin with _, and " +
+      "no part can begin with ~ or :, or be ., .. or __ds",
   )
   .meta({ description: "The log's name. Encode slashes as %2F.", example: "orders" });
 
@@ -66,16 +66,16 @@ export const logPrefix = z
   .string()
   .max(LOG_NAME_LENGTH_MAX)
   .regex(
-    /^[A-Za-z0-9._~:/-]*$/,
-    "must have only letters (a-z, A-Z), digits and ._~:/-. `encodeId` escapes the rest: @ becomes :40",
+    /^[\w.@|+=~:/-]*$/,
+    "must have only letters (a-z, A-Z), digits and ._-@|+=~:/. In a query, write + as %2B",
   );
 
-/** The name of a log's consumer: one segment of a log's name. */
+/** The name of a log's consumer. */
 export const consumerName = z
   .string()
   .max(CONSUMER_NAME_LENGTH_MAX, `must have at most ${CONSUMER_NAME_LENGTH_MAX} characters`)
   .regex(
-    new RegExp(`^${NAME_PART}$`),
+    /^[A-Za-z0-9][A-Za-z0-9._~:-]*$/,
     "must be letters (a-z, A-Z), digits and ._~:-, beginning with a letter or digit",
   )
   .meta({ description: "The consumer's name.", example: "billing" });

@@ -60,7 +60,8 @@ export const logProblems = {
     title: "A handler holds back too much of the log",
     description:
       "Retention waits for `handler`, and the log has grown too far beyond it. Nothing was written. " +
-      "Appends work again once the handler has caught up, or the log is trimmed.",
+      "Appends work again once the handler has caught up, or the log is trimmed. On `/ingest`, the " +
+      "status is 503.",
   },
   "unhandled-records": {
     status: 409,
@@ -519,7 +520,8 @@ export const problemTable = {
       "The request may have taken effect, or may still do so. An append with `Idempotency-Key` " +
       "or the `Producer-*` headers can be sent again safely: it is stored once. Without " +
       "these headers, read the log before you send it again. A conditional request may be refused " +
-      "because its own first attempt succeeded, so check the log or the consumer first.",
+      "because its own first attempt succeeded, so check the log or the consumer first. A producer of " +
+      "Durable Streams may get this with the status 409 or 403, which makes it send its batch again.",
   },
 } as const satisfies Readonly<Record<string, ProblemDefinition>>;
 

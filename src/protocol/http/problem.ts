@@ -7,6 +7,8 @@ interface ProblemOptions {
   /** Members besides the standard ones (RFC 9457 §3.2). */
   readonly members?: Readonly<Record<string, unknown>>;
   readonly headers?: Readonly<Record<string, string>>;
+  /** Replaces the usual status, for other people's clients, which decide by the status whether to retry. */
+  readonly status?: number;
   readonly cause?: unknown;
 }
 
@@ -56,7 +58,13 @@ export function problemBody(
   prefix?: string,
 ): ProblemOutput {
   const { status, title }: ProblemDefinition = problemTable[kind];
-  return { type: problemType(kind, prefix), title, status, detail, ...options.members };
+  return {
+    type: problemType(kind, prefix),
+    title,
+    status: options.status ?? status,
+    detail,
+    ...options.members,
+  };
 }
 
 /** Builds the `application/problem+json` response. */
@@ -70,14 +78,15 @@ export function problemParts(
   problem: ProblemError,
   prefix?: string,
 ): { status: number; headers: Headers; text: string } {
-  const { status, retryAfterS }: ProblemDefinition = problemTable[problem.kind];
+  const { retryAfterS }: ProblemDefinition = problemTable[problem.kind];
   if (problem.kind === "misconfigured") logOnce(`Timberline is misconfigured. ${problem.message}`);
   const headers = new Headers(problem.options.headers);
   headers.set("Content-Type", "application/problem+json");
   headers.set("Cache-Control", "no-store");
   if (retryAfterS !== undefined && !headers.has("Retry-After"))
     headers.set("Retry-After", String(retryAfterS));
-  return { status, headers, text: JSON.stringify(problemBody(problem, prefix)) };
+  const body = problemBody(problem, prefix);
+  return { status: body.status, headers, text: JSON.stringify(body) };
 }
 
 /** The inverse of `problemResponse`, except that the headers are lost. */

@@ -33,6 +33,16 @@ export function credentialInHeader(c: Context<AppEnv>): Credential | null {
 }
 
 /**
+ * Like `credentialInHeader`, but also takes the password of Basic auth (RFC 7617), which is all that some
+ * senders have. We never ask for it with a challenge. A browser would remember it, and lend it to any page.
+ */
+export function credentialOfSender(c: Context<AppEnv>): Credential | null {
+  const [, encoded] = /^Basic +([A-Za-z0-9+/]+)={0,2}$/i.exec(c.req.header("Authorization") ?? "") ?? [];
+  if (encoded === undefined || encoded.length % 4 === 1) return credentialInHeader(c);
+  return onlyOne(c, /^[^:]*:(.+)$/.exec(atob(encoded))?.slice(1) ?? [], false);
+}
+
+/**
  * The token of a request that may come from a browser's `EventSource` or `WebSocket`. These can't send the
  * header, so the token may be in the query (of a `WebSocket`, or if `mayFollow`) or in a sub-protocol. Null:
  * there is no token. Throws `invalid-request` if there are several tokens (RFC 6750 §2), or one in a wrong

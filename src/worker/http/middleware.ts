@@ -8,6 +8,7 @@ import { Admission } from "./admission.ts";
 import { isStreamPath } from "./api-app.ts";
 import { drainBody, hasUnreadBody } from "./body.ts";
 import { crossOrigin, nativeCors } from "./cross-origin.ts";
+import { retryStream } from "./event-source.ts";
 import { addProtectiveHeaders, guardSiteLogin, refuseForeignPages } from "./origins.ts";
 import type { AppEnv } from "./request-context.ts";
 import { logRequests } from "./request-log.ts";
@@ -54,7 +55,8 @@ async function guarded(c: Context<AppEnv>, next: Next): Promise<void> {
 }
 
 export function onError(error: unknown, c: Context<AppEnv>): Response {
-  return problemResponse(error instanceof ProblemError ? error : internalProblem(error), basePathOf(c.env));
+  const problem = error instanceof ProblemError ? error : internalProblem(error);
+  return retryStream(c, problem) ?? problemResponse(problem, basePathOf(c.env));
 }
 
 /** Does what Hono does when a route throws. */

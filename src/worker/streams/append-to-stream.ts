@@ -1,19 +1,22 @@
 // Appends in the Durable Streams API. Section numbers refer to its protocol specification.
 
 import { WRITER_SEQ_LENGTH_MAX } from "../../log/limits.ts";
+import type { OutcomeOf } from "../../log/outcome.ts";
 import { appendCommand } from "../../log/state.ts";
+import type { AppendCommand } from "../../log/types.ts";
 import { problemContent } from "../../protocol/http/openapi.ts";
 import { producerFromHeaders, producerHeaders } from "../../protocol/http/parameters.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { formatOffset, formatOffsetInHistory } from "../../protocol/http/stream-offset.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
-import { executeCommand } from "../../routing/context.ts";
+import { executeCommand, type RequestContext, remainingMs } from "../../routing/context.ts";
+import { UnsettledRefusalError } from "../../routing/refusal.ts";
 import { route } from "../http/api-route.ts";
 import { documentedHeaders } from "./header-docs.ts";
 import { closingHeader, endHeaders, progressHeaders } from "./headers.ts";
 import { contentTypeOf, messageDocs, readMessages, toOptionalBatch, toRecords } from "./messages.ts";
-import { streamParams, writeRefusal } from "./request.ts";
+import { streamParams, unsettledProblem, writeRefusal } from "./request.ts";
 
 const appendHeaders = z.object({
   "stream-seq": z
@@ -61,7 +64,7 @@ export const appendToStream = route({
       content: problemContent,
     },
   },
-  async handle({ c, api, params: { path: name }, headers, context }) {
+  async handle({ c, params: { path: name }, headers, context }) {
     const producer = producerFromHeaders(headers);
     const body = await readMessages(c.req.raw);
     const { "stream-closed": closes, "stream-seq": writerSeq = null } = headers;
@@ -81,8 +84,7 @@ export const appendToStream = route({
     if (batch === null)
       throw new ProblemError("invalid-body", "The array is empty: there is nothing to append.");
     const command = appendCommand(name, batch, { producer, contentType, writerSeq, closes });
-    const { scope, shard } = await context();
-    const outcome = await api.shards.command(scope, shard, command);
+    const outcome = await send(await context(), command);
     const result = outcome.kind === "refused" ? outcome.refusal : outcome;
     // A retry succeeds even if retention has removed the batch's records.
     if ("reason" in result && result.reason !== "batch-trimmed")
@@ -94,3 +96,24 @@ export const appendToStream = route({
     return c.body(null, status, { ...endHeaders(offset, closed), ...progressHeaders(producer, producerSeq) });
   },
 });
+
+/** How long a batch of a new epoch waits for that epoch's batch 0, before each further attempt. */
+const NEW_EPOCH_PAUSES_MS = [100, 400, 1_000, 1_500];
+
+/**
+ * Suppose that batch 0 of a new epoch backs off during an election, and batch 1 overtakes it. The protocol
+ * demands a 400 for that, at which its producer drops this batch and all later ones. So wait a little first.
+ */
+async function send(ctx: RequestContext, command: AppendCommand): Promise<OutcomeOf<AppendCommand>> {
+  const { api, scope, shard } = ctx;
+  for (let attempt = 0; ; attempt += 1) {
+    const outcome = await api.shards.command(scope, shard, command).catch((error: unknown) => {
+      throw error instanceof UnsettledRefusalError ? unsettledProblem(error, command) : error;
+    });
+    const isEarly =
+      outcome.kind === "refused" && "isNewEpoch" in outcome.refusal && outcome.refusal.isNewEpoch;
+    const pauseMs = NEW_EPOCH_PAUSES_MS[attempt] ?? Infinity;
+    if (!isEarly || pauseMs >= remainingMs(ctx)) return outcome;
+    await api.world.sleep(pauseMs);
+  }
+}

@@ -9,6 +9,7 @@ import type { PageResult } from "../../protocol/transport/requests.ts";
 import { capLiveReadMs } from "../../routing/context.ts";
 import type { World } from "../../routing/world.ts";
 import { meteredBody, meteredPages } from "../http/account.ts";
+import { prefersEvents } from "../http/content-negotiation.ts";
 import type { AppEnv } from "../http/request-context.ts";
 import type { PageSource } from "../reading/page-reader.ts";
 import { contentKindOf } from "./messages.ts";
@@ -80,7 +81,9 @@ export async function serverSentEvents(
   const kind = contentKindOf(first.state.contentType);
   // The cursor begins above the reader's cursor, and never decreases.
   const floor = nextCursor(cursor, world.now(), world.random());
-  const events = new PageEvents(kind, start.byte);
+  // An `EventSource` reconnects to its first URL, so without ids it would get all messages again. The
+  // protocol's own client needs none, and sends no `Accept`.
+  const events = new PageEvents(kind, start.byte, prefersEvents(c));
   const source = {
     expiresAt,
     now: () => world.now(),

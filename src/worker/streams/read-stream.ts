@@ -27,7 +27,7 @@ import { contentKindOf, DEFAULT_TYPE, messageDocs } from "./messages.ts";
 import { pageBody } from "./page-content.ts";
 import { cacheHeaders, firstPage, matchesEtag, type StreamStart, streamHeaders } from "./reader.ts";
 import { streamParams } from "./request.ts";
-import { controlOutput } from "./sse-events.ts";
+import { CLOSED_ID, controlOutput } from "./sse-events.ts";
 
 const beginning: StreamStart = { from: { at: "earliest" }, byte: 0 };
 
@@ -69,7 +69,12 @@ export const readStream = route({
   security: [{ bearer: ["read"] }],
   params: streamParams,
   query: readQuery,
-  headers: readRequestHeaders.pick({ "if-none-match": true }),
+  headers: readRequestHeaders.pick({ "if-none-match": true }).extend({
+    "last-event-id": z
+      .string()
+      .optional()
+      .describe("With `live=sse`: continue after this event, not at `offset`."),
+  }),
   responses: {
     200: {
       description: "The current messages, or the next ones.",
@@ -89,7 +94,7 @@ export const readStream = route({
       },
     },
     204: {
-      description: "With `live=long-poll`: the stream is closed, or no message came in time.",
+      description: "With `live`: the stream is closed, or no message came in time for a long poll.",
       headers: documentedHeaders(...position, "Stream-Cursor"),
     },
     304: {
@@ -98,11 +103,15 @@ export const readStream = route({
     },
   },
   schemas: { StreamControl: controlOutput },
-  async handle({ c, api, params, query, grant: { expiresAt }, context }) {
+  async handle({ c, api, params, query, headers, grant: { expiresAt }, context }) {
     const { offset: given, live, cursor = null } = query;
     if (live !== undefined && given === undefined)
       throw invalidParameter("query", "offset", "is needed with live");
-    const start = given ?? beginning;
+    const lastEventId = live === "sse" && headers["last-event-id"];
+    // This ends the reconnects of an `EventSource` (HTML Standard §9.2.3).
+    if (lastEventId === CLOSED_ID) return c.body(null, 204);
+    const start = lastEventId ? startAt(lastEventId) : (given ?? beginning);
+    if (start === null) throw invalidParameter("header", "Last-Event-ID", "must be the id of an event");
     const { world } = api;
     const request = { start, cursor, world, expiresAt };
     const direct = async () => new PageReader(c, await context(), params.path, pages, openWatch);

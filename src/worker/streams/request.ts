@@ -1,13 +1,15 @@
 import type { Context } from "hono";
 import { tryDecodeURIComponent } from "hono/utils/url";
 import type { Refusal } from "../../log/outcome.ts";
+import type { AppendCommand } from "../../log/types.ts";
 import { logName } from "../../protocol/http/parameters.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
+import { problemTable } from "../../protocol/http/problem-table.ts";
 import { formatOffset } from "../../protocol/http/stream-offset.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { basePathOf } from "../../protocol/platform/env.ts";
-import { refusalProblem } from "../../routing/refusal.ts";
+import { refusalProblem, type UnsettledRefusalError } from "../../routing/refusal.ts";
 import type { Route } from "../http/api-app.ts";
 import { documentOperation } from "../http/api-route.ts";
 import type { AppEnv } from "../http/request-context.ts";
@@ -88,4 +90,23 @@ export function writeRefusal(refusal: Refusal, name: string, producerSeq = 0): P
     default:
       return problem;
   }
+}
+
+/**
+ * The protocol's producer never retries a 503. But it sends a batch again after a gap, and claims a newer
+ * epoch after a stale one. So these refusals keep their status and headers even if an earlier attempt is in
+ * doubt. The problem still says that the outcome is unknown.
+ */
+export function unsettledProblem(
+  error: UnsettledRefusalError,
+  { name, producer }: AppendCommand,
+): ProblemError {
+  const { refusal } = error;
+  const known = refusal.reason === "producer-sequence-gap" ? { ...refusal, isNewEpoch: false } : refusal;
+  const { kind, options } = writeRefusal(known, name, producer?.seq);
+  if (options.headers === undefined) return error;
+  return new ProblemError(error.kind, error.message, {
+    status: problemTable[kind].status,
+    headers: options.headers,
+  });
 }

@@ -1,5 +1,5 @@
 import { ByteWriter } from "../../base/bytes.ts";
-import { formatOffsetInHistory, type StreamPosition } from "../../protocol/http/stream-offset.ts";
+import { formatOffsetInHistory } from "../../protocol/http/stream-offset.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { escapeLineBreaks } from "../../protocol/records/line-breaks.ts";
 import { isEmptyPage, isEndOfClosedLog } from "../../protocol/transport/answers.ts";
@@ -13,6 +13,9 @@ const nextLine = encoder.encode("\ndata:");
 const LINE_FEED = 0x0a;
 const CARRIAGE_RETURN = 0x0d;
 const SPACE = 0x20;
+
+/** The id of a closed stream's last event. */
+export const CLOSED_ID = "closed";
 
 /** The data of an event `control`: where to continue. */
 export const controlOutput = z
@@ -31,9 +34,11 @@ export const controlOutput = z
 export class PageEvents {
   readonly #kind: ContentKind;
   readonly #text: TextFlow;
+  readonly #hasIds: boolean;
 
   /** `skip` is how many bytes of the first record the reader already has. */
-  constructor(kind: ContentKind, skip: number) {
+  constructor(kind: ContentKind, skip: number, hasIds = false) {
+    this.#hasIds = hasIds;
     this.#kind = kind;
     this.#text = new TextFlow(skip);
   }
@@ -44,9 +49,12 @@ export class PageEvents {
    */
   of(page: PageResult, cursor: number): string {
     const { text, next } = this.#textOf(page);
+    const offset = formatOffsetInHistory(page.state, next.seq, next.byte);
+    const event = (name: string, data: string, id: string): string =>
+      (this.#hasIds ? `id: ${id}\n` : "") + formatSseEvent(name, data);
     return (
-      (text === "" ? "" : formatSseEvent("data", text)) +
-      formatSseEvent("control", control(page, next, cursor))
+      (text === "" ? "" : event("data", text, offset)) +
+      event("control", control(page, offset, cursor), isEndOfClosedLog(page) ? CLOSED_ID : offset)
     );
   }
 
@@ -69,9 +77,9 @@ function base64(bytes: Uint8Array): Uint8Array {
  * The data of a `control` event. At the end of a closed stream it has no cursor, because the reader does not
  * come back.
  */
-function control(page: PageResult, next: StreamPosition, cursor: number): string {
+function control(page: PageResult, offset: string, cursor: number): string {
   const data: z.infer<typeof controlOutput> = {
-    streamNextOffset: formatOffsetInHistory(page.state, next.seq, next.byte),
+    streamNextOffset: offset,
     ...(isEndOfClosedLog(page) ? { streamClosed: true } : { streamCursor: String(cursor) }),
     ...(page.complete ? { upToDate: true } : {}),
   };

@@ -258,6 +258,9 @@ test("a handler that is behind refuses trims and then appends, until a trim is f
     unhandled,
   );
   expect(await api.appendRecords("in/a", { json: 1 })).toMatchObject(problem(409, "handler-behind"));
+  expect(await api.sendJson("POST", "/v1/logs/in%2Fa/ingest", 1)).toMatchObject(
+    problem(503, "handler-behind"),
+  );
   expect((await bill.get()).heldBack).toEqual({ log: "in/a", records: 100_999, refusesAppends: true });
   const forced = as(["admin"], "in/").sendJson("POST", "/v1/logs/in%2Fa/trim", { before: 1, force: true });
   expect(await forced).toMatchObject(problem(403, "forbidden"));

@@ -1,6 +1,7 @@
 import { foundBy, type TestedMutant } from "./mutant.ts";
 
 const ingestion = "src/worker/api/ingest/ingestion.ts";
+const producers = "src/worker/api/ingest/producers.ts";
 const gzip = "src/worker/http/gzip.ts";
 
 /** Faults in the route `ingest` (decision 78). */
@@ -14,11 +15,11 @@ export const ingestMutants: readonly TestedMutant[] = [
       named: "week old.*crash after batch 1",
     },
     {
-      name: "ingest: batches without a key have their own start time",
-      file: ingestion,
-      original: "this.#producer !== null && this.#done > 0",
-      fault: "this.#done > 0",
-      named: "recreated meanwhile",
+      name: "ingest: two uploads without a key share an epoch",
+      file: producers,
+      original: "epoch: epoch + 1",
+      fault: "epoch",
+      named: "equal bodies",
     },
     {
       name: "ingest: a trimmed batch fails the body",
@@ -29,7 +30,7 @@ export const ingestMutants: readonly TestedMutant[] = [
     },
     {
       name: "ingest: another body passes for a trimmed one",
-      file: ingestion,
+      file: producers,
       original: "BigInt.asUintN(53,",
       fault: "BigInt.asUintN(0,",
       named: "trimmed batch",

@@ -147,7 +147,7 @@ describe("a log's name that is refused:", () => {
     "%2Fa",
     "a%2F",
     "a%2F%2Fb",
-    "-a",
+    "~a",
     "a%20b",
     "a%00",
     "%C3%A9",
@@ -159,7 +159,7 @@ describe("a log's name that is refused:", () => {
     "a%0Ab",
     "a%0A",
     "x".repeat(256),
-    "a%2F_b",
+    "a%2F__ds",
   ])("%s", async (name) => {
     for (const method of ["PUT", "GET", "DELETE"]) {
       const refused = await api.send(method, `/v1/logs/${name}`);

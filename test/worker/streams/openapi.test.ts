@@ -27,7 +27,7 @@ describe.each(bases)("the document, of %s", (base) => {
   test.each([
     ["put", ["stream-closed", "stream-expires-at", ...fork, "stream-ttl"]],
     ["post", [...producer, "stream-closed", "stream-seq"]],
-    ["get", ["if-none-match"]],
+    ["get", ["if-none-match", "last-event-id"]],
     ["head", []],
     ["delete", []],
   ])("lists the headers that %s takes, and a page of another origin may send them", async (method, names) => {

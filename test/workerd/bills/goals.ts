@@ -3,6 +3,7 @@ import { CUSTOMERS, ORDERS_PER_SECOND } from "../../../scripts/bench/reference/w
 import type { BillName, Figure } from "../../../scripts/bench/storage/figure.ts";
 import { shopMonth } from "../../../scripts/cost/shop.ts";
 import { shopInOutage } from "./outage.ts";
+import { costsOfProducers } from "./producers.ts";
 import { Shop, type Variant } from "./shop.ts";
 import {
   billOfAppend,
@@ -44,6 +45,8 @@ export const goals: Record<BillName, Measure> = {
     ...(await appends("a call to one of 1,000 new accounts", { ...calls, kept: 0 }, 9)(setup)),
     ...(await appends("the same with a state of 5 kB", { ...calls, kept: 0, stateBytes: 5_000 }, 12)(setup)),
   ],
+
+  producers: (setup) => costsOfProducers(setup.newDisk, checkpointsOf(setup)),
 
   async timers(setup) {
     const output = await billOfAppend(

@@ -1,15 +1,14 @@
 // Appends the batches of one body, one at a time (decision 78).
 
-import { dataViewOf } from "../../../base/bytes.ts";
 import { JSON_TYPE } from "../../../log/decide-append.ts";
-import { fingerprintOf } from "../../../log/fingerprint.ts";
 import { isRefused, type OutcomeOf, type Refusal } from "../../../log/outcome.ts";
 import { appendCommand } from "../../../log/state.ts";
-import type { AppendCommand, ProducerTuple } from "../../../log/types.ts";
+import type { AppendCommand } from "../../../log/types.ts";
 import { internalProblem, ProblemError } from "../../../protocol/http/problem.ts";
 import type { RequestContext } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
 import { refusalWithoutAdmin } from "../logs/append.ts";
+import type { UploadProducer } from "./producers.ts";
 import { encodeSpans, lineNumberAt, type RecordSpan, type Syntax } from "./records.ts";
 
 /** A checked body, and where it goes. */
@@ -18,7 +17,7 @@ interface Upload {
   readonly body: Uint8Array;
   readonly syntax: Syntax;
   readonly batches: readonly (readonly RecordSpan[])[];
-  readonly key: string | undefined;
+  readonly producer: UploadProducer;
   readonly mayCreate: boolean;
   /** The time limit of each batch, in ms. */
   readonly timeoutMs: number;
@@ -30,7 +29,6 @@ const PAUSE_MS = 1_000;
 export class Ingestion {
   readonly #ctx: RequestContext;
   readonly #upload: Upload;
-  readonly #producer: Omit<ProducerTuple, "seq"> | null;
   readonly #firstNonJson: RecordSpan | undefined;
   /**
    * Each batch states the type of the whole body. So a log of JSON refuses the first batch even if only the
@@ -43,7 +41,6 @@ export class Ingestion {
   constructor(ctx: RequestContext, upload: Upload) {
     this.#ctx = ctx;
     this.#upload = upload;
-    this.#producer = producerOf(upload);
     this.#firstNonJson = upload.batches.find((spans) => spans.some(isNotJson))?.find(isNotJson);
     this.#contentType = this.#firstNonJson ? null : JSON_TYPE;
   }
@@ -72,10 +69,10 @@ export class Ingestion {
   }
 
   async #append(spans: readonly RecordSpan[]): Promise<OutcomeOf<AppendCommand>> {
-    const { log, body, syntax, mayCreate } = this.#upload;
+    const { log, body, syntax, producer, mayCreate } = this.#upload;
     const command = appendCommand(log, encodeSpans(body, spans), {
       contentType: this.#contentType,
-      producer: this.#producer && { ...this.#producer, seq: this.#done },
+      producer: { ...producer, seq: this.#done },
       ...(mayCreate && { creates: "untyped" }),
     });
     const outcome = await this.#send(command);
@@ -87,15 +84,15 @@ export class Ingestion {
   }
 
   /**
-   * A batch carries the request's start time, so that it can't end up in a log that was recreated since.
+   * Batch 0 carries the request's start time, so that it can't end up in a log that was recreated since.
    *
-   * A key's later batches can't do that: they would seem older than their own batch 0, and a recreated or
+   * The later batches can't do that: they would seem older than their own batch 0, and a recreated or
    * old log would refuse them (`predatesProducer`). They don't need to, because a new log lacks that batch 0.
    */
   async #send(command: AppendCommand): Promise<OutcomeOf<AppendCommand>> {
     const { api, scope, shard } = this.#ctx;
     const now = api.world.now();
-    const beganAt = this.#producer !== null && this.#done > 0 ? now : scope.beganAt;
+    const beganAt = this.#done > 0 ? now : scope.beganAt;
     const deadline = now + this.#upload.timeoutMs;
     for (;;) {
       // This renews the permit for the body, which would otherwise expire while we still hold it.
@@ -113,15 +110,21 @@ export class Ingestion {
   }
 
   #explain(refusal: Refusal): ProblemError {
-    const { log, body, batches, mayCreate } = this.#upload;
+    const { log, body, syntax, batches, mayCreate } = this.#upload;
     switch (refusal.reason) {
       case "stale-producer-epoch":
         return new ProblemError("batch-mismatch", "This key was already used for a different body.");
       case "producer-sequence-gap":
         return refusalProblem({ reason: "overtaken" }, log);
+      case "handler-behind": {
+        // Senders drop a body that gets a 409, although this refusal will pass.
+        const { kind, message, options } = refusalProblem(refusal, log);
+        return new ProblemError(kind, message, { ...options, status: 503, headers: { "Retry-After": "5" } });
+      }
       case "content-type-mismatch": {
         const line = lineNumberAt(body, (this.#firstNonJson ?? batches[0]?.[0])?.start ?? 0);
-        const what = this.#firstNonJson ? "is not a JSON object or array" : "was sent as JSON";
+        const flaw = syntax === "json" ? "has malformed Unicode" : "is not a JSON object or array";
+        const what = this.#firstNonJson ? flaw : "was sent as JSON";
         const detail = `Line ${line} ${what}, but the log has the media type ${refusal.contentType}.`;
         const members = { line, content_type: refusal.contentType };
         return new ProblemError(refusal.reason, detail, { members });
@@ -133,20 +136,6 @@ export class Ingestion {
 }
 
 const isNotJson = ({ format }: RecordSpan): boolean => format !== "json";
-
-/**
- * The producer of a key. Its fingerprint covers all that the cuts depend on. This must never change.
- *
- * The nonce comes from the fingerprint, because a trimmed batch has lost its own. Suppose that a key is
- * reused for another, shorter body. Its batches would all be `batch-trimmed`, and we would report them as
- * stored. But the log compares the nonce with that of the producer's last batch, which it still knows.
- */
-function producerOf({ key, body, syntax }: Upload): Omit<ProducerTuple, "seq"> | null {
-  if (key === undefined) return null;
-  const fingerprint = fingerprintOf(new TextEncoder().encode(`${syntax} ${fingerprintOf(body)}`));
-  const hash = dataViewOf(Uint8Array.from(atob(fingerprint), (byte) => byte.charCodeAt(0)));
-  return { id: key, epoch: 0, fingerprint, nonce: Number(BigInt.asUintN(53, hash.getBigUint64(0))) };
-}
 
 function withProgress({ kind, message, options }: ProblemError, stored: number): ProblemError {
   const detail =

@@ -21,7 +21,6 @@ import {
   OPEN_ARRAY,
   OPEN_OBJECT,
   SCAN_FAILED,
-  UNSCANNABLE,
   valueEnd,
   whitespaceEnd,
 } from "../../../protocol/http/json-scanner.ts";
@@ -96,14 +95,14 @@ class BodyScanner {
     if (start === body.length) return;
     const lineEnd = this.#lineEnd(start);
     const hasMoreLines = whitespaceEnd(body, lineEnd) < body.length;
-    if (hasMoreLines && this.#onlyValueEnd(start, lineEnd) !== SCAN_FAILED) this.#jsonLines(start);
+    if (hasMoreLines && this.#onlyValueEnd(start, lineEnd, true) !== SCAN_FAILED) this.#jsonLines(start);
     else this.#oneValue(start);
   }
 
   #jsonLines(from: number): void {
     for (let start = from; start < this.#body.length; ) {
       const lineEnd = this.#lineEnd(start);
-      this.#addValue(start, this.#onlyValueEnd(start, lineEnd));
+      this.#addValue(start, (isLenient) => this.#onlyValueEnd(start, lineEnd, isLenient));
       start = whitespaceEnd(this.#body, lineEnd);
     }
   }
@@ -112,8 +111,7 @@ class BodyScanner {
     const body = this.#body;
     let lastEnd = start;
     const take = (at: number): number => {
-      lastEnd = valueEnd(body, at, JSON_DEPTH_MAX);
-      this.#addValue(at, lastEnd);
+      lastEnd = this.#addValue(at, (isLenient) => valueEnd(body, at, JSON_DEPTH_MAX, isLenient));
       return lastEnd;
     };
     const end = body[start] === OPEN_ARRAY ? containerEnd(body, start, CLOSE_ARRAY, take) : take(start);
@@ -142,17 +140,23 @@ class BodyScanner {
   }
 
   /** The end of the value at `start`, or `SCAN_FAILED` unless only blanks follow it up to `lineEnd`. */
-  #onlyValueEnd(start: number, lineEnd: number): number {
+  #onlyValueEnd(start: number, lineEnd: number, isLenient = false): number {
     const line = this.#body.subarray(start, lineEnd);
-    const end = valueEnd(line, 0, JSON_DEPTH_MAX);
+    const end = valueEnd(line, 0, JSON_DEPTH_MAX, isLenient);
     return end === line.length || (end !== SCAN_FAILED && whitespaceEnd(line, end) === line.length)
       ? start + end
       : SCAN_FAILED;
   }
 
-  #addValue(start: number, end: number): void {
+  /** Takes the value at `start`, and returns its end, which `scan` finds. */
+  #addValue(start: number, scan: (isLenient: boolean) => number): number {
+    const strictEnd = scan(false);
+    // Suppose that a logger has cut a message within an emoji. Many readers of JSON would fail at that value,
+    // so it becomes text.
+    const end = strictEnd === SCAN_FAILED ? scan(true) : strictEnd;
     if (end === SCAN_FAILED || !isUtf8Range(this.#view, start, end)) throw this.#notJson(start);
-    this.#add({ format: "json", start, end });
+    this.#add({ format: end === strictEnd ? "json" : "text", start, end });
+    return end;
   }
 
   #add(span: RecordSpan): void {
@@ -177,8 +181,8 @@ class BodyScanner {
 
   #notJson(position: number): ProblemError {
     const what =
-      `has a value that is not valid JSON, ${UNSCANNABLE}. An application/json body is one value, or has ` +
-      "one on each line. To store lines of any kind, send another Content-Type, such as text/plain";
+      `has a value that is not valid JSON in UTF-8, or is nested deeper than ${JSON_DEPTH_MAX}. A JSON ` +
+      "body is one value, or has one on each line. To store lines of any kind, send them as text/plain";
     return this.#problem("invalid-body", position, what);
   }
 

@@ -1,14 +1,19 @@
 import { INGEST_BYTES_MAX, INGEST_RECORDS_MAX } from "../../../log/limits.ts";
 import { allows } from "../../../protocol/auth/grant.ts";
-import { mediaTypes, parseMediaType } from "../../../protocol/http/media-type.ts";
+import { mediaTypes } from "../../../protocol/http/media-type.ts";
+import { problemContent } from "../../../protocol/http/openapi.ts";
 import { deadlineQuery, idempotencyKey, logParams, TIMEOUT_MS } from "../../../protocol/http/parameters.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
+import { authorize } from "../../auth/auth.ts";
+import { credentialOfSender } from "../../auth/credential.ts";
 import { accounts, workingSets } from "../../http/account.ts";
 import { binaryBodyDoc, jsonResponseDoc, route, writeProblems } from "../../http/api-route.ts";
 import { bytesInFlight } from "../../http/body.ts";
 import { readDecompressed } from "../../http/gzip.ts";
 import { Ingestion } from "./ingestion.ts";
+import { syntaxOf } from "./media-types.ts";
+import { producerOfKey, type UploadProducer, withOwnProducer } from "./producers.ts";
 import { SPAN_BYTES, splitIntoBatches } from "./records.ts";
 
 const ingestQuery = z.strictObject({
@@ -46,8 +51,9 @@ export const ingestRecords = route({
     "refused, the problem names its `line`, and nothing is stored. Then it is appended in batches, which " +
     "is not atomic. If a batch fails, the problem describes that batch, and `stored` says how many " +
     "records were at least stored before it. A new name gets a log without a type, if the token also " +
-    "allows `admin`. This route may change before 1.0.",
-  allows: "append",
+    "allows `admin`. The token may be the password of Basic auth. This route may change before 1.0.",
+  allows: (c) => authorize(c, "append", c.req.param("log") ?? "", credentialOfSender(c)),
+  security: [{ bearer: ["append"] }],
   problems: [
     ...writeProblems,
     "log-closed",
@@ -56,7 +62,7 @@ export const ingestRecords = route({
     "too-large",
     "storage-full",
     "quota-exceeded",
-    "handler-behind",
+    "unsupported-media-type",
   ],
   params: logParams,
   query: ingestQuery,
@@ -71,33 +77,32 @@ export const ingestRecords = route({
           example: { level: "info" },
         }),
       },
-      "*/*": binaryBodyDoc(
-        "Any other type, or none: each line that is not empty is a record. A JSON object or array is " +
+      "text/*": binaryBodyDoc(
+        "Text, NDJSON or no type: each line that is not empty is a record. A JSON object or array is " +
           "stored as JSON. Any other line is text, or bytes if it is not UTF-8.",
       ),
     },
   },
-  responses: { 200: jsonResponseDoc("All records are committed.", ingestOutput) },
+  responses: {
+    200: jsonResponseDoc("All records are committed.", ingestOutput),
+    503: { description: "`handler-behind`", content: problemContent },
+  },
   async handle({ c, params: { log }, query, headers, grant, context }) {
     const { raw } = c.req;
     const refused = refusedHeaders.find((name) => raw.headers.has(name));
     if (refused) throw invalidParameter("header", refused, "only works on /v1/logs/{log}/records");
     const body = await readDecompressed(raw, INGEST_BYTES_MAX);
-    const { essence } = parseMediaType(raw.headers.get("Content-Type"));
-    const syntax = essence === mediaTypes.json ? "json" : "lines";
+    const syntax = syntaxOf(raw.headers.get("Content-Type"), body);
     const batches = splitIntoBatches(body, syntax);
     const count = batches.reduce((sum, { length }) => sum + length, 0);
     accounts.get(raw)?.payForRecords(count);
     workingSets.get(raw)?.add(count * SPAN_BYTES + bytesInFlight(body));
-    const ingestion = new Ingestion(await context(), {
-      log,
-      body,
-      syntax,
-      batches,
-      key: headers["idempotency-key"],
-      mayCreate: allows(grant, "admin", log),
-      timeoutMs: query.timeout_ms,
-    });
-    return c.json(await ingestion.run());
+    const ctx = await context();
+    const mayCreate = allows(grant, "admin", log);
+    const upload = { log, body, syntax, batches, mayCreate, timeoutMs: query.timeout_ms };
+    const store = (producer: UploadProducer) => new Ingestion(ctx, { ...upload, producer }).run();
+    const key = headers["idempotency-key"];
+    if (key !== undefined) return c.json(await store(producerOfKey(key, body, syntax)));
+    return c.json({ ...(await withOwnProducer(store)), duplicates: 0 });
   },
 });

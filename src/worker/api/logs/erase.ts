@@ -45,8 +45,11 @@ const erasureInput = z
   .strictObject({
     log: logName.optional().meta({ description: "The log to erase." }),
     prefix: logPrefix
-      .regex(/[._~:/-]$/, "must end with a separator such as /, because users/1 would also match users/10")
-      .regex(/^[A-Za-z0-9]/, "must begin with a letter or digit")
+      .regex(
+        /[._@|+=~:/-]$/,
+        "must end with a separator such as /, because users/1 would also match users/10",
+      )
+      .regex(/^[^_~:/]/, "must begin as a log's name does")
       .optional()
       .describe("Erase all logs whose names begin with this. It must end with a separator, such as `/`."),
     cursor: positionsCursor(positionSchema),

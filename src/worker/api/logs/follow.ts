@@ -10,7 +10,6 @@ import { toReadableStream } from "../../../client/stream-of.ts";
 import { startInterval, startPlainTimer } from "../../../isolate/timers.ts";
 import { epochBefore } from "../../../log/epochs.ts";
 import type { Settings } from "../../../log/settings.ts";
-import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import { parsePosition } from "../../../protocol/http/position.ts";
 import { nullIfProblem, ProblemError } from "../../../protocol/http/problem.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
@@ -33,6 +32,7 @@ import {
   slowReaderError,
   UnreadBytes,
 } from "../../http/account.ts";
+import { eventsType, reconnectAfterMs, START_ID } from "../../http/event-source.ts";
 import { type AppEnv, scopeOf } from "../../http/request-context.ts";
 import { keepAlive, openNearestSocket } from "../../reading/open-socket.ts";
 import type { PageReader, PageSource } from "../../reading/page-reader.ts";
@@ -143,29 +143,8 @@ function eventsOf(page: PageResult, caughtUp: Uint8Array | undefined): readonly 
 
 type OpenEvents = (first: FoundPage, firstId: string | null) => Promise<ReadableStream<Uint8Array>>;
 
-/** Event streams are always UTF-8, but general HTTP clients take text without a charset for Latin-1. */
-const eventsType = { "Content-Type": `${mediaTypes.events}; charset=utf-8` };
-
-/**
- * Suppose that a shard has no leader for a minute. Its nodes end their streams, and each `EventSource`
- * reconnects. An error would make it give up for good, so it gets an empty stream, and tries again.
- */
 async function eventsResponse(followed: Paged, events: OpenEvents): Promise<Response> {
   const lastEvent = lastEventId(followed);
-  try {
-    return await eventsAfter(lastEvent, followed, events);
-  } catch (error) {
-    if (lastEvent === null || !(error instanceof ProblemError) || error.kind !== "no-leader") throw error;
-    const body = `: no leader\nretry: ${OUTAGE_PAUSE_MS + reconnectAfterMs()}\n\n`;
-    return new Response(body, { headers: { ...eventsType, "Cache-Control": "no-store" } });
-  }
-}
-
-async function eventsAfter(
-  lastEvent: PageStart | null,
-  followed: Paged,
-  events: OpenEvents,
-): Promise<Response> {
   const first = await firstPage(followed, lastEvent);
   const { page, index } = first;
   const ofPage = pageHeaders(page, index);
@@ -177,8 +156,10 @@ async function eventsAfter(
   // record. Without an id, it would reconnect at the new tail, and miss what was appended in between.
   const isRelative = ["tail", "last"].includes((lastEvent ?? followed.query.from).at);
   // And only an id shows that a request is a reconnect, so a reader that gets no record yet needs one too.
-  const getsNoId = lastEvent === null && isEmptyPage(page) && !page.snapshot && page.log !== MISSING_LOG;
-  const firstId = isRelative || getsNoId ? eventId(page, page.from) : null;
+  const getsNoId = lastEvent === null && isEmptyPage(page) && !page.snapshot;
+  // A missing log may yet be forked or restored, and then begin at a later position, or with a snapshot.
+  const id = page.log === MISSING_LOG && !isRelative ? START_ID : eventId(page, page.from);
+  const firstId = isRelative || getsNoId ? id : null;
   return new Response(await events(first, firstId), { headers });
 }
 
@@ -237,7 +218,7 @@ async function open({ ctx, log, reader, expiresAt }: Followed, first: FoundPage)
 function lastEventId({ c, query }: Paged): PageStart | null {
   const header = c.req.header("Last-Event-ID") ?? "";
   const id = header === "" ? (query.lastEventId ?? "") : header;
-  if (id === "") return null;
+  if (id === "" || id === START_ID) return null;
   const position = parsePosition(id);
   if (position !== null) return position;
   const [part, name] =
@@ -248,10 +229,6 @@ function lastEventId({ c, query }: Paged): PageStart | null {
 /** An event stream sends a keep-alive after a silence of between this time and twice this time, in ms. */
 const IDLE_MS = 15_000;
 
-/** A node that restarts ends all its streams at once. The jitter spreads their reconnects. */
-const reconnectAfterMs = (): number => 250 + Math.floor(Math.random() * 1_000);
-/** What a reader waits in addition while there is no leader. */
-const OUTAGE_PAUSE_MS = 3_000;
 const utf8 = new TextEncoder();
 
 const preamble = (firstId: string | null): string =>

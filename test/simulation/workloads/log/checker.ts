@@ -163,7 +163,7 @@ function isFounded(result: unknown, version: Version | null): boolean {
 }
 
 /** The bytes of a record follow from its number, so the ledger need only keep the number. */
-export function bytesOf(record: number): Uint8Array {
+export function bytesOf(record: number): Uint8Array<ArrayBuffer> {
   const bytes = Uint8Array.from({ length: 4 + (record % 9) }, (_, at) => record * at + 131);
   new DataView(bytes.buffer).setUint32(0, record);
   return bytes;

@@ -2,6 +2,7 @@
  * The applications that write through the real client library. `checker.ts` verifies the result of each call.
  */
 
+import { isUtf8 } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import type { Appended, AppendOptions } from "../../../../src/client/appending.ts";
 import type { RecordPosition } from "../../../../src/client/backlog.ts";
@@ -17,6 +18,8 @@ const tokens = ["red", "green"];
 
 const newRecords = ({ world, unique }: Turn): number[] =>
   Array.from({ length: world.random.pick([1, 1, 1, 3]) }, unique);
+
+const isBinaryLine = (bytes: Uint8Array): boolean => !isUtf8(bytes) && !bytes.includes(0x0a);
 
 /** A position that the log has passed, is at, or will probably reach. */
 const nearTail = ({ world, tail }: Turn): number => Math.max(0, tail + world.random.between(-1, 3));
@@ -104,6 +107,15 @@ export const writers = {
         json,
         query: { expected_seq: expectedSeq },
       }),
+    );
+  },
+
+  uploads({ log, checker, connection, unique }) {
+    let record = unique();
+    while (!isBinaryLine(bytesOf(record))) record = unique();
+    const matches = (_: unknown, { records }: Version) => records.includes(record);
+    return checker.write({ ...appending(log.name, [record]), matches }, () =>
+      connection.json({ method: "POST", path: logPath(log.name, "ingest"), body: bytesOf(record) }),
     );
   },
 

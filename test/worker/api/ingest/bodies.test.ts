@@ -39,7 +39,11 @@ const containers = fc.oneof(
   values.map((value) => ` [${value} ]\t`),
   fc.constantFrom(nested(128), '{"a":1,"a":2}', '{"json":1}'),
 );
-const notJson = fc.constantFrom("{a}", "[INFO] up", "{}{}", "[1,]", '["\\ud800"]', nested(130)).map(textLine);
+const notJson = fc.constantFrom("{a}", "[INFO] up", "{}{}", "[1,]", nested(130)).map(textLine);
+const halfEmoji = fc
+  .constantFrom("a😀".slice(0, 2), "😀b".slice(1))
+  .chain((half) => fc.constantFrom<unknown>(half, [half], { [half]: 1 }, { a: { b: half } }))
+  .map((value) => textLine(JSON.stringify(value)));
 const notUtf8 = fc
   .uint8Array({ min: 0x7e, minLength: 1 })
   .filter((bytes) => !isUtf8(bytes))
@@ -50,6 +54,7 @@ const anyLine = fc.oneof(
   fc.string({ unit: "grapheme" }).map((text) => textLine(`.${text}`)),
   fc.constantFrom("42", '"a"', "null", " ", "a\rb", "[", "]", nested(129)).map(textLine),
   notJson,
+  halfEmoji,
   notUtf8,
 );
 
@@ -83,8 +88,15 @@ const stored = (lines: readonly Line[]) => ({
 });
 
 describe("a generated body", () => {
-  test("of any other type than JSON comes back as its lines", async () => {
-    const types = fc.constantFrom(null, "text/plain", "application/x-ndjson", "application/octet-stream");
+  test("of a type for text comes back as its lines", async () => {
+    const types = fc.constantFrom(
+      null,
+      "text/plain",
+      "application/x-ndjson",
+      "application/jsonl",
+      "text/csv",
+      "application/x-www-form-urlencoded",
+    );
     const property = fc.asyncProperty(fc.array(anyLine), framings, types, async (lines, framing, type) => {
       const headers = type ? { "Content-Type": type } : {};
       expect(await roundTrip(bodyOf(lines, framing), headers, framing.gzipCut)).toMatchObject(stored(lines));
@@ -93,11 +105,34 @@ describe("a generated body", () => {
   });
 
   test("of JSON comes back as its values, whether they are lines or an array", async () => {
-    const lists = fc.array(fc.oneof(values, containers), { minLength: 2 });
-    const property = fc.asyncProperty(lists, framings, fc.boolean(), async (texts, framing, isArray) => {
+    const lists = fc.array(fc.oneof(values.map(jsonLine), containers.map(jsonLine), halfEmoji), {
+      minLength: 2,
+    });
+    const property = fc.asyncProperty(lists, framings, fc.boolean(), async (list, framing, isArray) => {
+      const texts = list.map(({ sent }) => `${sent}`);
       const lines = isArray ? [`[${texts.join(`,${framing.ends[1] ?? ""}`)}]`] : texts;
       const answer = await roundTrip(bodyOf(lines.map(jsonLine), framing), asJson, framing.gzipCut);
-      expect(answer).toMatchObject(stored(texts.map(jsonLine)));
+      expect(answer).toMatchObject(stored(list));
+    });
+    await fc.assert(property, runs);
+  });
+
+  test("that may be binary is refused, unless it is untyped UTF-8", async () => {
+    const binary = fc.constantFrom(
+      "application/x-protobuf",
+      "application/msgpack",
+      "image/png",
+      "text/plain; charset=UTF-16",
+    );
+    const untyped = "application/octet-stream";
+    const types = fc.oneof(binary, fc.constant(untyped));
+    const property = fc.asyncProperty(fc.array(anyLine), framings, types, async (lines, framing, type) => {
+      const body = bodyOf(lines, framing);
+      expect(await roundTrip(body, { "Content-Type": type }, framing.gzipCut)).toMatchObject(
+        type === untyped && isUtf8(body)
+          ? stored(lines)
+          : { ...problem(415, "unsupported-media-type"), read: [] },
+      );
     });
     await fc.assert(property, runs);
   });

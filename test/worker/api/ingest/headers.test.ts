@@ -1,7 +1,7 @@
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { Harness, oneRegion, problem } from "../harness.ts";
-import { asJson, ingest } from "./requests.ts";
+import { asJson, ingest, tenant, withTokens } from "./requests.ts";
 
 test.each([{ "If-Match": '"77"' }, { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0" }])(
   "%j is refused, because its sender would rely on it",
@@ -21,3 +21,24 @@ test.each([{}, asJson, { "Content-Type": "application/gzip" }])(
     expect((await api.read("a")).json.records).toMatchObject([{ json: [1] }, { json: [2] }]);
   },
 );
+
+test("a type with the suffix +json is JSON", async () => {
+  const answer = await ingest(new Harness(oneRegion), "[1,2]", {
+    "Content-Type": "application/cloudevents-batch+json",
+  });
+  expect(answer.json.stored).toBe(2);
+});
+
+test("only this route takes a token as the password of Basic auth, and it never asks for one", async () => {
+  const api = new Harness(withTokens);
+  const token = (await tenant()).Authorization?.replace("Bearer ", "");
+  const basic = (login: string) => ({ Authorization: `Basic ${btoa(login)}` });
+  for (const user of ["", "any"])
+    expect((await ingest(api, "x", basic(`${user}:${token}`))).status).toBe(200);
+  expect((await ingest(api, "x", basic(`:${token}`), "b")).status).toBe(403);
+  expect((await api.append("a", '{"json":1}', basic(`:${token}`))).status).toBe(401);
+  for (const wrong of [basic(`${token}:`), basic("a:b"), basic(`${token}`), { Authorization: "Basic A" }]) {
+    const { status, headers } = await ingest(api, "x", wrong);
+    expect([status, headers.get("WWW-Authenticate")]).toEqual([401, "Bearer"]);
+  }
+});

@@ -1,6 +1,7 @@
 import { gzipSync } from "node:zlib";
 import { beforeEach, describe, expect, test } from "vitest";
 import { PRODUCER_MEMORY_MS } from "../../../../src/log/limits.ts";
+import { isProducerId, isStoredProducerId } from "../../../../src/protocol/http/producer-id.ts";
 import type { Request } from "../../../../src/protocol/transport/requests.ts";
 import { TransportError } from "../../../../src/protocol/transport/transport-error.ts";
 import { isCommand, newIsolate, runningNodes } from "../../../routing/running-nodes.ts";
@@ -148,15 +149,29 @@ describe("a key", () => {
   });
 });
 
-test.each(batches)(
-  "without a key, a lost answer to batch %i says what was at least stored",
-  async (batch) => {
+describe.each(Object.entries(pasts))("without a key, %s has each line once", (_, past) => {
+  test.each(batches)("if the answer to batch %i is lost", async (batch) => {
+    await past();
+    delayBatches(50);
     on("after", batch, () => Promise.reject(new TransportError("lost")));
-    expect(await ingest(api, body)).toMatchObject(problem(503, "outcome-unknown", { stored: 1_000 * batch }));
-    await ingest(api, body);
-    expect(await storedLines()).toEqual([...lines.slice(0, 1_000 * (batch + 1)), ...lines]);
-  },
-);
+    expect((await ingest(api, body)).json).toEqual({ stored: 3_500, duplicates: 0 });
+    expect(await storedLines()).toEqual(lines);
+  });
+});
+
+test("equal bodies without a key are all stored, by as many producers as were in flight at once", async () => {
+  for (let round = 0; round < 5; round += 1)
+    await Promise.all([ingest(api, "line 0"), ingest(api, "line 0")]);
+  expect(await storedLines()).toHaveLength(10);
+  const ids = api.nodes.asked.flatMap(({ request }) =>
+    request.kind === "command" && request.command.kind === "append"
+      ? [request.command.producer?.id ?? ""]
+      : [],
+  );
+  expect(new Set(ids).size).toBe(2);
+  // A backup can hold them, but no client can use them.
+  for (const id of ids) expect([isStoredProducerId(id), isProducerId(id)]).toEqual([true, false]);
+});
 
 test.each([{}, key])(
   "a body does not continue in a log that was recreated meanwhile: %j",

@@ -1,0 +1,109 @@
+/** Other people's senders, with their default options. */
+
+import { toDurableStreamResponse } from "@durable-streams/aisdk-transport";
+import { DurableStream, IdempotentProducer } from "@durable-streams/client";
+import { toDurableChatSessionResponse } from "@durable-streams/tanstack-ai-transport";
+import { YjsProvider } from "@durable-streams/y-durable-streams";
+import { YjsServer } from "@durable-streams/y-durable-streams/server";
+import { CloudEvent, emitterFor, httpTransport, Mode } from "cloudevents";
+import { createWriteStream } from "pino-http-send";
+import { expect, onTestFinished } from "vitest";
+import winston from "winston";
+import { Doc } from "yjs";
+
+/** One client's part in a fault. */
+export interface Part {
+  readonly url: string;
+  /** A name that nobody else uses. */
+  readonly log: string;
+  /** Distinct words at a steady pace, from before the fault until after it. */
+  readonly words: AsyncIterable<string>;
+}
+
+export interface Client {
+  /** What it may do to the words. By default, each arrives once, and in order. */
+  readonly may?: "reorder" | "repeat";
+  /** Returns a function that gets all that has arrived, unless that is just the log. */
+  run(part: Part): Promise<(() => Promise<string>) | undefined>;
+}
+
+const ingestUrl = ({ url, log }: Part): string => `${url}/v1/logs/${log}/ingest`;
+const streamUrl = ({ url, log }: Part): string => `${url}/v1/stream/${log}`;
+
+async function* chunks(type: string, { words }: Part) {
+  for await (const delta of words) yield { type, delta };
+}
+
+export const senders: Record<string, Client> = {
+  IdempotentProducer: {
+    async run(part) {
+      const stream = await DurableStream.create({ url: streamUrl(part), contentType: "application/json" });
+      const producer = new IdempotentProducer(stream, "writer");
+      for await (const word of part.words) producer.append(JSON.stringify(word));
+      await producer.flush();
+    },
+  },
+
+  winston: {
+    may: "reorder",
+    async run(part) {
+      const { hostname: host, port, pathname: path } = new URL(ingestUrl(part));
+      const transports = [new winston.transports.Http({ host, port: Number(port), path })];
+      const logger = winston.createLogger({ transports });
+      for await (const word of part.words) logger.info(word);
+    },
+  },
+
+  CloudEvents: {
+    async run(part) {
+      const emit = emitterFor(httpTransport(ingestUrl(part)), { mode: Mode.STRUCTURED });
+      for await (const word of part.words)
+        await emit(new CloudEvent({ type: "said", source: "/", data: { word } }));
+    },
+  },
+
+  "pino-http-send": {
+    may: "reorder",
+    async run(part) {
+      const lines = createWriteStream({ url: ingestUrl(part) });
+      // It sends a request for every ten lines.
+      for await (const msg of part.words) lines.write(`${JSON.stringify({ msg })}\n${"{}\n".repeat(9)}`);
+    },
+  },
+
+  "the AI SDK's transport": {
+    may: "repeat",
+    async run(part) {
+      const source = chunks("text-delta", part);
+      await toDurableStreamResponse({ source, stream: { writeUrl: streamUrl(part) }, mode: "await" });
+    },
+  },
+
+  "TanStack AI's transport": {
+    may: "repeat",
+    async run(part) {
+      const responseStream = chunks("TEXT_MESSAGE_CONTENT", part);
+      const stream = { writeUrl: streamUrl(part) };
+      await toDurableChatSessionResponse({ stream, newMessages: [], responseStream, mode: "await" });
+    },
+  },
+
+  "Yjs with two editors": {
+    may: "reorder",
+    async run({ url, log, words }) {
+      const server = new YjsServer({ dsServerUrl: url, host: "127.0.0.1", port: 0 });
+      const baseUrl = `${await server.start()}/v1/yjs/app`;
+      const editors = [new Doc(), new Doc()].map((doc) => new YjsProvider({ doc, baseUrl, docId: log }));
+      onTestFinished(async () => {
+        await Promise.all(editors.map((editor) => editor.disconnect()));
+        await server.stop();
+      });
+      await expect.poll(() => editors.every(({ synced }) => synced)).toBe(true);
+      const texts = editors.map(({ doc }) => doc.getText());
+      let turn = 0;
+      for await (const word of words) texts[turn++ % 2]?.insert(0, word);
+      // If the editors disagree, some words count twice.
+      return async () => [...new Set(texts.map(String))].join();
+    },
+  },
+};
