@@ -30,7 +30,7 @@ const core = [
   "test/{base,raft,store,log,isolate,protocol,routing,node,worker,backup,handlers,entry,wording,dashboard}/**/*.test.ts",
   "test/{explore,site}/*.test.ts",
   "test/client/ai/clearing.test.ts",
-  "test/simulation/{cut-off-readers,other-clients,slow-platform}.test.ts",
+  "test/simulation/{consumers,cut-off-readers,other-clients,slow-platform}.test.ts",
   "test/stops/**/*.test.ts",
   "test/{bank,chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*.test.ts",
   "test/simulation/{short,load,platform/*,workloads/splits/*,snapshots/*}.test.ts",

@@ -33,6 +33,8 @@ jobs:
             command: npm run sim -- --handlers --from "$FROM" --seeds 10000
           - name: states
             command: npm run sim -- --states --from "$FROM" --seeds 10000
+          - name: consumers
+            command: npm run sim -- --consumers --from "$FROM" --seeds 10000
           - name: snapshots
             command: npm run sim -- --snapshots --from "$FROM" --seeds 10000
           - name: sick regions

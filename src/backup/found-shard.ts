@@ -122,9 +122,10 @@ export class FoundShard {
       seq: toSeq(Math.max(state.start, state.earliest, ranges.at(-1)?.until ?? 0, layer.reached)),
       timestamp: state.createdAt,
     };
-    const consumers = this.metadata(name, CONSUMER_PREFIX).map(
-      ({ key, value }) => [key.slice(CONSUMER_PREFIX.length), decodeConsumer(value).position] as const,
-    );
+    // A floating consumer has nothing to restore: its next worker creates it again.
+    const consumers = this.metadata(name, CONSUMER_PREFIX)
+      .filter(({ value }) => !decodeConsumer(value).floating)
+      .map(({ key, value }) => [key.slice(CONSUMER_PREFIX.length), decodeConsumer(value).position] as const);
     return {
       shard: this.name,
       id,

@@ -1,6 +1,6 @@
 import { aCount, checkedOptions, checkedValue } from "./arguments.ts";
 import { type Connection, pathSegment } from "./connection.ts";
-import { checkedSignal, consumerChangeRules } from "./option-rules.ts";
+import { aConsumerPosition, checkedSignal, consumerChangeRules } from "./option-rules.ts";
 import type { Signalled } from "./options.ts";
 
 /** A stored position in a log, which workers share. */
@@ -8,6 +8,8 @@ export interface ConsumerState {
   readonly name: string;
   /** The consumer's next record. All records before it are done. */
   readonly position: number;
+  /** Set until a worker has found a record. Meanwhile `position` follows the log's earliest one. */
+  readonly floating?: true | undefined;
   /** Increases with every write, including one that only acquires the lease. */
   readonly version: number;
   /**
@@ -20,7 +22,7 @@ export interface ConsumerState {
 /** A change to a consumer, with the HTTP API's field names. */
 export interface ConsumerChange {
   /** The consumer's next record. @default unchanged */
-  readonly position?: number | undefined;
+  readonly position?: number | "earliest" | undefined;
   /** Acquires or renews the lease, or releases it with `ttl_ms: 0`. @default unchanged */
   readonly lease?: { readonly holder: string; readonly ttl_ms: number };
 }
@@ -50,12 +52,17 @@ export class Consumer {
   }
 
   /**
-   * Moves the consumer forward or back to a sequence number, and creates the consumer if necessary. Throws
-   * `lease-held` while a worker holds the lease.
-   * @example await consumer.move(0);
+   * Moves the consumer forward or back to a sequence number, and creates the consumer if necessary. With
+   * `"earliest"`, it continues with the first record that its next worker finds. Throws `lease-held` while a
+   * worker holds the lease.
+   * @example await consumer.move("earliest");
    */
-  async move(position: number, options: Signalled = {}): Promise<ConsumerState> {
-    return this.write({ position: checkedValue("position", position, aCount) }, undefined, options);
+  async move(position: number | "earliest", options: Signalled = {}): Promise<ConsumerState> {
+    return this.write(
+      { position: checkedValue("position", position, aConsumerPosition) },
+      undefined,
+      options,
+    );
   }
 
   /**

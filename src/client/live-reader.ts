@@ -109,6 +109,8 @@ export class LiveReader {
   #next = 0;
   /** The epoch of the record before it, with which the server notices a restore. */
   #epoch: number | undefined;
+  /** Whether the reader began at the earliest record, and has not found one yet. */
+  #isFloating: boolean;
   #failures = 0;
   /** The log's tail when this live reader began. Infinite once the caller has caught up with it. */
   #catchUpTo = 0;
@@ -130,6 +132,7 @@ export class LiveReader {
     this.#log = log;
     this.#options = options;
     this.#signal = signal;
+    this.#isFloating = options.from === "earliest";
     this.#pool = sessionPoolForReader(connection, options.via);
   }
 
@@ -142,6 +145,7 @@ export class LiveReader {
         this.#next = page.next;
         this.#epoch = page.epoch;
         this.#liveAt ??= page.tail;
+        this.#isFloating &&= page.records.length === 0;
         yield page;
         this.#reportProgress();
         if (page.closed) return;
@@ -286,6 +290,7 @@ export class LiveReader {
       this.#liveAt ??= tail;
       this.#next = checkedAdvance(this.#next, (records.at(-1)?.seq ?? this.#next - 1) + 1, "a live reader");
       this.#epoch = update.epoch ?? this.#epoch;
+      this.#isFloating &&= records.length === 0;
       yield { records };
       this.#reportProgress();
       if (records.length > 0 || this.#next >= tail) this.#fruitless = 0;
@@ -374,6 +379,8 @@ export class LiveReader {
     try {
       return await fetchNextPage(this.#connection, this.#path, from, { ...all, consistency });
     } catch (error) {
+      if (this.#isFloating && isProblem(error, "trimmed"))
+        return fetchNextPage(this.#connection, this.#path, from, { ...all, from: "earliest" });
       // A lagging node may not have a new log yet, or the record that we last got from another node. So
       // confirm its refusal with a linearizable read.
       if (consistency === "local" && isRefusal(error))

@@ -340,7 +340,7 @@ export class Log<In = unknown, Out = In> {
     const log = new Log(this.name, () => connection, this.schema, this.#pool);
     return new Consumption(
       log.consumer(name),
-      (range) => (follow ? log.tail(range) : log.read(range)),
+      (range, onCaughtUp) => (follow ? log.tail({ ...range, onCaughtUp }) : log.read(range)),
       options,
     );
   }

@@ -94,7 +94,8 @@ export const consumeRules = {
   follow: aBoolean,
   signal: aSignal,
 };
-export const consumerChangeRules = { position: aCount, lease: anObject };
+export const aConsumerPosition = anyOfRules(aCount, oneOfValues("earliest"));
+export const consumerChangeRules = { position: aConsumerPosition, lease: anObject };
 
 export const logsRules = { prefix: aString, contains: aString, forksOf: aName, signal: aSignal };
 export const logsPageRules = { ...logsRules, ...queryRules, limit: aCount, cursor: aString };

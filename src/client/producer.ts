@@ -6,6 +6,7 @@ import type { Backlog, BatchingOptions, ProducerIdentity, RecordPosition } from 
 import { encodeRecord, type RecordInput, type Schema } from "./codec.ts";
 import type { Connection } from "./connection.ts";
 import { Delivery } from "./delivery.ts";
+import { EventLoopWatch } from "./event-loop.ts";
 import { bindToRequest } from "./in-worker.ts";
 import { eitherSignal } from "./pause.ts";
 
@@ -41,6 +42,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
   readonly #delivery: Delivery;
   /** Ends the session when all is done. */
   readonly #done = new AbortController();
+  readonly #eventLoop = new EventLoopWatch();
   #isClosed = false;
 
   constructor(connection: Connection, log: string, schema: Schema<In>, options: ProducerOptions) {
@@ -80,8 +82,8 @@ export class Producer<In = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Waits until there is room for more records. Call it between appends to keep memory bounded. If a failure
-   * has ended the producer, this throws it, like `flush`.
+   * Waits until there is room for more records. Call it between appends to keep memory bounded, and to let a
+   * synchronous loop send its records. If a failure has ended the producer, this throws it, like `flush`.
    * @example
    * for (let id = 0; id < 1_000_000; id++) {
    *   producer.append({ json: { id } });
@@ -90,7 +92,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
    */
   ready(): Promise<void> {
     this.#checkRequest();
-    return this.#backlog.isFull || this.#delivery.hasEnded ? this.#room() : room;
+    return this.#backlog.isFull || this.#delivery.hasEnded ? this.#room() : (this.#eventLoop.turn() ?? room);
   }
 
   /**
@@ -116,6 +118,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
       await this.flush();
     } finally {
       this.#done.abort();
+      this.#eventLoop.stop();
     }
   }
 

@@ -9,6 +9,7 @@ import {
 } from "./codec.ts";
 import type { ApiRequest, Connection, QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
+import { EventLoopWatch } from "./event-loop.ts";
 import { bindToRequest } from "./in-worker.ts";
 import { eitherSignal, pause } from "./pause.ts";
 import { toReadableStream } from "./stream-of.ts";
@@ -311,6 +312,7 @@ class PagedIterator<Item> implements AsyncIterableIterator<Item, undefined, unde
   readonly #pages: ReturnType<Pages<Item>>;
   #page: readonly Item[] = [];
   #at = 0;
+  readonly #eventLoop = new EventLoopWatch();
   #turning: Promise<boolean> | null = null;
 
   constructor(begin: Pages<Item>, signal?: AbortSignal) {
@@ -327,6 +329,8 @@ class PagedIterator<Item> implements AsyncIterableIterator<Item, undefined, unde
     this.#checkRequest();
     const record = this.#page[this.#at];
     if (record === undefined || this.#signal.aborted) return this.#later();
+    const turn = this.#eventLoop.turn();
+    if (turn !== null) return turn.then(() => this.next());
     this.#at += 1;
     return Promise.resolve({ done: false, value: record });
   }
@@ -334,6 +338,7 @@ class PagedIterator<Item> implements AsyncIterableIterator<Item, undefined, unde
   /** Stops reading, and resolves any pending `next` as done. */
   async return(): Promise<Result<Item>> {
     this.#stop.abort();
+    this.#eventLoop.stop();
     await this.#pages.return();
     return { done: true, value: undefined };
   }
@@ -343,8 +348,10 @@ class PagedIterator<Item> implements AsyncIterableIterator<Item, undefined, unde
       this.#turning ??= this.#turn();
       if (await this.#turning) return this.next();
     } catch (error) {
+      this.#eventLoop.stop();
       if (!this.#stop.signal.aborted) throw error;
     }
+    this.#eventLoop.stop();
     return { done: true, value: undefined };
   }
 

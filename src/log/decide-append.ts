@@ -25,7 +25,7 @@ import { BATCH_RECORDS_MAX, PRODUCER_MEMORY_MS } from "./limits.ts";
 import type { AlteredOutcome, AppendOutcome, Outcome, Refusal } from "./outcome.ts";
 import { joinBatches } from "./records.ts";
 import { type ShardScope, slotToStore } from "./slot.ts";
-import { defaultAppendOptions, defaultLogState, isRenewalDue } from "./state.ts";
+import { defaultAppendOptions, defaultLogState, isRenewalDue, retentionByRule } from "./state.ts";
 import {
   type AppendCommand,
   type AppendEntry,
@@ -68,6 +68,7 @@ export function decideFirstAppend(command: AppendCommand, now: number, scope: Sh
     ...(closes && { closed: true, closedBy: producer }),
     contentType: command.creates === "typed" ? command.contentType : null,
     writerSeq,
+    retention: retentionByRule(name, scope.retentionRules),
     isAutoCreated: true,
   };
   return propose(

@@ -113,8 +113,14 @@ export function decideConsumer(command: ConsumerCommand, subject: TargetLog): De
   const refusal = consumerRefusal(command, consumer, subject);
   if (refusal !== null) return refuse(refusal);
   const { earliest } = subject.incarnation.state;
-  const position = toSeq(command.position ?? consumer?.position ?? earliest);
-  const next = { position, lease: nextLease(command, consumer, subject.now) };
+  const lease = nextLease(command, consumer, subject.now);
+  const position = command.position ?? (consumer?.floating ? undefined : consumer?.position);
+  // In a busy log at its retention, the earliest record is gone before a worker can read it. So a consumer
+  // gets no number until its worker has found a record.
+  const next =
+    position === undefined || command.floats
+      ? { position: earliest, lease, floating: true as const }
+      : { position: toSeq(position), lease };
   return propose(metadataChange(subject, key, encodeConsumer(next)), (index) => ({
     kind: "consumer",
     consumer: { ...next, version: index },

@@ -59,6 +59,7 @@ import {
   isDeletedOrExpired,
   isExpired,
   mayAutoCreate,
+  retentionByRule,
 } from "./state.ts";
 import {
   type Command,
@@ -244,6 +245,9 @@ function decideCreate(
   return begin(command, {
     ...defaultLogState(beyond, now),
     ...command.settings,
+    ...(!command.sets.includes("retention") && {
+      retention: retentionByRule(command.name, scope.retentionRules),
+    }),
     ...slotToStore(command.name, scope),
   });
 }

@@ -7,7 +7,7 @@ import { nullable, pack, toBytes, toNatural, toText, tuple, unpack } from "../ba
 import { TENANTS_LOG } from "./limits.ts";
 import type { ConsumerOffset, Lease } from "./outcome.ts";
 import { toPosition } from "./position-codec.ts";
-import type { AppSnapshot, LogId, SetMetadataEntry } from "./types.ts";
+import type { AppSnapshot, LogId, Seq, SetMetadataEntry } from "./types.ts";
 import type { LogView, MetadataEntry } from "./view.ts";
 
 /** What is stored for a consumer. Its version is the version of the metadata entry. */
@@ -31,12 +31,13 @@ export const CONSUMER_PREFIX = "c:";
 
 export const consumerKey = (consumer: string): string => `${CONSUMER_PREFIX}${consumer}`;
 
-const consumerCodec = tuple<StoredConsumer>({
+const consumerCodec = tuple<Omit<StoredConsumer, "floating">>({
   position: toPosition,
   lease: nullable(tuple({ holder: toText, until: toNatural, ms: toNatural })),
 });
 
-export const encodeConsumer = (consumer: StoredConsumer): Uint8Array => pack(consumerCodec.write(consumer));
+export const encodeConsumer = (consumer: StoredConsumer): Uint8Array =>
+  pack([...consumerCodec.write(consumer), ...(consumer.floating ? [true] : [])]);
 
 /** The consumer that a metadata entry holds. Throws `CodecError`. */
 export function toConsumerOffset({ value, version }: MetadataEntry): ConsumerOffset {
@@ -44,7 +45,14 @@ export function toConsumerOffset({ value, version }: MetadataEntry): ConsumerOff
 }
 
 /** The inverse of `encodeConsumer`. Throws `CodecError`. */
-export const decodeConsumer = (value: Uint8Array): StoredConsumer => consumerCodec.read(unpack(value));
+export function decodeConsumer(value: Uint8Array): StoredConsumer {
+  const fields = unpack(value);
+  return { ...consumerCodec.read(fields), ...(fields[2] === true && { floating: true }) };
+}
+
+/** A consumer's next record, in a log that begins at `earliest`. */
+export const positionIn = (earliest: Seq, { position, floating }: StoredConsumer): Seq =>
+  floating ? earliest : position;
 
 /**
  * The key of a log's application snapshot. Log names can't contain `#`, so it never collides with an alias.

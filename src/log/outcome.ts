@@ -99,6 +99,8 @@ export interface AlteredOutcome {
 /** A durable position in a log. */
 export interface ConsumerOffset {
   readonly position: Seq;
+  /** Set until somebody stores a number. Meanwhile `position` follows the log's earliest record. */
+  readonly floating?: true;
   /** Increases with each write, so the lease's holder can use it as a fencing token. */
   readonly version: number;
   readonly lease: Lease | null;

@@ -31,6 +31,12 @@ export interface Retention {
   readonly records: number | null;
 }
 
+/** The retention of new logs whose names begin with `prefix`, unless they have their own. */
+export interface RetentionRule {
+  readonly prefix: string;
+  readonly retention: Retention;
+}
+
 /**
  * Which records move to the archive, if the cluster has one. If both are null, the cluster's default applies.
  */

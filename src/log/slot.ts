@@ -9,6 +9,7 @@ import crc32c from "crc-32/crc32c.js";
 import { pack, toNatural, unpack } from "../base/packed.ts";
 import type { Identity } from "../raft/configuration.ts";
 import { ALIASES_LOG, systemLogs } from "./limits.ts";
+import type { RetentionRule } from "./settings.ts";
 import type { MetadataCommand } from "./types.ts";
 import type { Incarnation, LogView } from "./view.ts";
 
@@ -83,6 +84,8 @@ export interface ShardScope {
   readonly slots: Slots;
   /** The slot that the request was routed by, if it differs from the slot of the log's name. */
   readonly slot?: number | undefined;
+  /** The leader's rules for the logs that users create, the longest prefix first. */
+  readonly retentionRules?: readonly RetentionRule[];
 }
 
 /** The scope of every command in a cluster with one shard. */

@@ -3,13 +3,17 @@
  * "Plain" means that every option has its default.
  */
 import { wasNameUsed } from "./forgotten.ts";
-import type { ArchiveRule, Settings } from "./settings.ts";
+import type { ArchiveRule, Retention, RetentionRule, Settings } from "./settings.ts";
 import { mapSettings } from "./settings.ts";
 import type { AppendCommand, Batch, Command, CreateCommand, LogState, Seq } from "./types.ts";
 import type { Incarnation, LogView, Tail } from "./view.ts";
 
 export const defaultSettings: Settings = mapSettings((setting) => setting.default);
 export const { retention: keepAll, archive: archiveByDefault } = defaultSettings;
+
+/** The retention of a log that is created without one. */
+export const retentionByRule = (name: string, rules: readonly RetentionRule[] = []): Retention =>
+  rules.find(({ prefix }) => name.startsWith(prefix))?.retention ?? keepAll;
 
 /** Whether a log has an archive rule of its own. Otherwise it follows the cluster's rule. */
 export const hasOwnArchiveRule = ({ afterBytes, afterAgeMs }: ArchiveRule): boolean =>

@@ -162,6 +162,7 @@ export interface CreateCommand {
    * - `match` refuses the command unless the log has the requested settings.
    */
   readonly existing: "keep" | "set" | "match";
+  /** Unless this lists `retention`, a new log that is no fork gets that of its `RetentionRule`. */
   readonly sets: readonly (keyof Settings)[];
   /** The command is decided and answered as usual, but nothing is written. */
   readonly isDryRun?: true;
@@ -282,6 +283,8 @@ export interface RenewCommand {
   readonly name: string;
   /** Whether the log was read, which restarts its time to live. */
   readonly touch: boolean;
+  /** Also applies the log's retention now, instead of in the next sweep. */
+  readonly sweeps?: true;
 }
 
 export interface DeleteCommand {
@@ -298,6 +301,8 @@ export interface ConsumerCommand {
   readonly consumer: string;
   /** The next record that the consumer wants, or null to leave the position unchanged. */
   readonly position: number | null;
+  /** With the position 0: the consumer floats again, as a new one does. */
+  readonly floats?: true;
   /** The version that the consumer must have. 0 requires that it doesn't exist, and null skips the check. */
   readonly expectedVersion: number | null;
   /** Identifies the caller. While there is a lease, only its holder can change the consumer. */

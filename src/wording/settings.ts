@@ -52,11 +52,13 @@ export function trimmedConsumersWarning(
   consumers: readonly ConsumerState[],
   earliest: number,
 ): string | null {
-  const names = consumers.filter(({ position }) => position < earliest).map(({ name }) => name);
+  const names = consumers
+    .filter(({ position, floating }) => !floating && position < earliest)
+    .map(({ name }) => name);
   if (names.length === 0) return null;
   return (
-    `Records before ${earliest} are trimmed. These consumers can't continue until you move them there: ` +
-    `${names.join(", ")}.`
+    `Records before ${earliest} are trimmed. These consumers can't continue until you move them to ` +
+    `"earliest": ${names.join(", ")}.`
   );
 }
 

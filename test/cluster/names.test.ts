@@ -89,7 +89,7 @@ test("generated names work with tokens, both APIs, sessions, the archive, backup
       expect(await dataOf(new Timberline({ url, token }), name)).toEqual(Array(4).fill(name));
 
   const client = new Timberline({ url: restored.url, token });
-  const prefixes = ["-1StGXR8/", ".a/", "+49/auth0|", "@"];
+  const prefixes = ["-1StGXR8/", ".a/", "+49/", "@a/"];
   await Promise.all(prefixes.map((prefix) => client.erase({ prefix })));
   const left = names.filter((name) => !prefixes.some((prefix) => name.startsWith(prefix)));
   expect(await Array.fromAsync(client.logs(), ({ name }) => name)).toEqual(left);

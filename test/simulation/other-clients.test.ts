@@ -48,7 +48,7 @@ const cases = Object.entries(senders).flatMap(([kind, sender]) =>
   Object.entries(faults).map(([name, fault]) => [kind, name, sender, fault] as const),
 );
 
-test.each(cases)("%s stores each message once when %s", async (_, __, sender, fault) => {
+test.each(cases)("%s stores each message once when %s", async (kind, _, sender, fault) => {
   for (let seed = 1; seed <= searchSize({ usual: 4, nightly: 40 }); seed += 1) {
     const plan = steadyPlan(seed, regions.slice(0, 3), { TIMBERLINE_LEADER_REGIONS: "wnam" });
     const { finding } = await runScene(plan, async (world) => {
@@ -71,8 +71,9 @@ test.each(cases)("%s stores each message once when %s", async (_, __, sender, fa
       }
       await world.sleep(30_000);
       const stored = (await (await send(`${url}?offset=-1`)).json()) as number[];
+      if (!kind.includes("Producer")) stored.sort((a, b) => a - b);
       expect(
-        stored.filter((one) => one >= 0).toSorted((a, b) => a - b),
+        stored.filter((one) => one >= 0),
         `seed ${seed}`,
       ).toEqual(numbers);
     });

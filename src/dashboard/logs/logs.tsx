@@ -168,7 +168,7 @@ function NoLogs({ search, total }: Found) {
     <div class="card stack empty">
       <h2>There are no logs yet.</h2>
       <p>Append a record to create one:</p>
-      <pre>{`echo 'first light' | npx timberline append ${total.name}hello ${target}`}</pre>
+      <pre>{`echo 'first light' | npx timberline append ${target} -- '${total.name}hello'`}</pre>
     </div>
   );
 }

@@ -91,7 +91,14 @@ const move = (log: Log, { name, position }: ConsumerState): ConfirmedAction => (
     `The workers of ${name} continue at another record. If it is an earlier one, they get records again. ` +
     "This is refused while a worker has the lease.",
   fields: (
-    <Field label="Next record" name="position" type="number" required min={0} defaultValue={position} />
+    <Field
+      label="Next record, or earliest"
+      name="position"
+      required
+      pattern="[0-9]+|earliest"
+      defaultValue={position}
+    />
   ),
-  run: (fields) => log.consumer(name).move(Number(fields.position)),
+  run: (fields) =>
+    log.consumer(name).move(fields.position === "earliest" ? "earliest" : Number(fields.position)),
 });

@@ -108,7 +108,7 @@ export interface LeaderTerm {
 
   // Ask for room.
 
-  readonly options: Pick<NodeOptions, "discovery" | "pool" | "heldBackMax">;
+  readonly options: Pick<NodeOptions, "discovery" | "pool" | "heldBackMax" | "retentionRules">;
   readonly storageLimit: Pick<StorageLimit, "takes" | "isShort" | "isFull" | "hasReserve" | "lack">;
   readonly quotas: Pick<Quotas, "allowance" | "charge" | "reserveTurn">;
   readonly limiter: Pick<RateLimiter, "ownerOf" | "mustWait" | "wait" | "charge">;

@@ -43,9 +43,12 @@ import {
   PendingRequest,
 } from "../requests/waiting.ts";
 import type { Placement } from "../tasks/placement.ts";
+import type { Sweeper } from "../tasks/sweeper.ts";
 import { awaitEntry, type ConfirmDeps, confirmLeadership, failureAnswer } from "./context.ts";
 
-export interface CommandDeps extends ConfirmDeps, Pick<NodeDeps, "host" | "splits" | "propose" | "now"> {
+export interface CommandDeps
+  extends ConfirmDeps,
+    Pick<NodeDeps, "host" | "splits" | "propose" | "now" | "options"> {
   /** The logs as of the leader's last entry, committed or not. */
   readonly logs: MapReads;
   /** The appends that are waiting to be coalesced at the end of the current cycle. */
@@ -55,6 +58,7 @@ export interface CommandDeps extends ConfirmDeps, Pick<NodeDeps, "host" | "split
   readonly limiter: RateLimiter;
   readonly layer: LayerDriver;
   readonly placement: Placement;
+  readonly sweeper: Sweeper;
 }
 
 /** A caller, and a function that extracts its part from the outcome of a coalesced append. */
@@ -95,9 +99,10 @@ export function serveCommand(
   }
   serveCoalesced(deps);
   const bytesBefore = proposedBytes(deps);
+  if (command.kind === "renew" && command.sweeps) deps.sweeper.sweepNow(command.name);
   const refusal = serveAs(deps, command, [{ caller, of: (outcome) => outcome }], began);
   // Suppose that a tenant trims a batch of a megabyte record by record. Each tiny request writes it again.
-  if (command.kind === "trim")
+  if (command.kind === "trim" || "sweeps" in command)
     deps.limiter.charge(request, (proposedBytes(deps) - bytesBefore) * costMs.byteTaken);
   return refusal;
 }
@@ -150,7 +155,11 @@ function serveAs(
 }
 
 function decisionOn(deps: CommandDeps, command: Command, slot: Caller["slot"], beganAt?: number): Decision {
-  const scope = { slots: deps.splits.slotsAt(deps.raft.state.lastIndex), slot };
+  const scope = {
+    slots: deps.splits.slotsAt(deps.raft.state.lastIndex),
+    slot,
+    retentionRules: deps.options.retentionRules,
+  };
   const decided = decide(command, deps.logs, deps.host.now(), beganAt, scope);
   const refusal = decided.kind === "propose" ? deps.layer.term?.refusalOf(command) : null;
   return refusal ? refuse(refusal) : decided;

@@ -114,6 +114,17 @@ export class Sweeper implements BackgroundTask {
     else if (mayShare && now() >= this.#dueAt - INTERVAL_MS + SHARED_INTERVAL_MS) this.#begin();
   }
 
+  /** Sweeps one log out of turn. If that fails, its key is still due. */
+  sweepNow(name: string): void {
+    const { storage, host, propose, permitted } = this.#deps;
+    const view = storage.latest;
+    const incarnation = view.incarnation(name);
+    if (incarnation === null || schema.sweepTime(incarnation.id).get(view.map) === null) return;
+    const subject = { incarnation, tail: view.tail(incarnation.id), view, now: host.now() };
+    const entry = sweepEntryFor(subject, (before) => permitted(incarnation, before));
+    if (entry !== null) propose({ by: "task", name, entry });
+  }
+
   #begin(): void {
     const { host, now } = this.#deps;
     // Only a backlog waits for commits. This cycle's row would be gone by then.

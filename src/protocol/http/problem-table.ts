@@ -521,7 +521,7 @@ export const problemTable = {
       "or the `Producer-*` headers can be sent again safely: it is stored once. Without " +
       "these headers, read the log before you send it again. A conditional request may be refused " +
       "because its own first attempt succeeded, so check the log or the consumer first. A producer of " +
-      "Durable Streams may get this with the status 409 or 403, which makes it send its batch again.",
+      "Durable Streams may get this with the status 409 or 403, so that it can send its batch again.",
   },
 } as const satisfies Readonly<Record<string, ProblemDefinition>>;
 

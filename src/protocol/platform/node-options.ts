@@ -4,10 +4,11 @@
 import { defaultStoreOptions, type StoreOptions } from "../../base/store-options.ts";
 import { ELECTION_TIMEOUT_MS, isDistant } from "../../isolate/time.ts";
 import { PRODUCER_MEMORY_MS } from "../../log/limits.ts";
-import type { ArchiveRule } from "../../log/settings.ts";
+import type { ArchiveRule, RetentionRule } from "../../log/settings.ts";
 import { SHARDS_MAX } from "../../log/slot.ts";
 import type { Options } from "../../raft/types.ts";
 import { ProblemError } from "../http/problem.ts";
+import { parseRetentionRules } from "./retention-rules.ts";
 
 /** The variables that a node reads, with their defaults. docs/reference/variables.md explains them. */
 const defaults = {
@@ -16,6 +17,7 @@ const defaults = {
   TIMBERLINE_LEADER_REGIONS: "",
   TIMBERLINE_FOLLOW_WRITERS: "on",
   TIMBERLINE_TENANT_QUOTA: "0.25",
+  TIMBERLINE_RETENTION: "",
   TIMBERLINE_ARCHIVE_AFTER_BYTES: "",
 };
 
@@ -76,6 +78,7 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   /** How large the storage of a node can get, including a reserve that records don't use. */
   readonly storageBytesMax: number;
   readonly forgetting: ForgettingOptions;
+  readonly retentionRules: readonly RetentionRule[];
   readonly archive: ArchiveOptions;
   readonly split: SplitOptions;
   readonly discovery: DiscoveryOptions;
@@ -170,6 +173,7 @@ export function nodeOptionsFrom(given: NodeVars): NodeOptions {
     writers: writerOptions(constant("TIMBERLINE_WRITERS_WINDOW_MS", 10_000)),
     // The nodes of a local cluster share one thread and one disk, so none is slower than another.
     sickness: { isDetected: isDistant(vars), intervalMs: 1_000, slowMs: 100 },
+    retentionRules: parseRetentionRules(vars.TIMBERLINE_RETENTION),
     archive: archiveOptions(
       vars.TIMBERLINE_ARCHIVE_AFTER_BYTES,
       constant("TIMBERLINE_ARCHIVE_SEGMENT_BYTES", 8_388_608),

@@ -2,9 +2,8 @@
 // a metadata entry of that log. Only the leader decides whether a lease has expired, by its own clock.
 
 import { LEASE_MS_MAX } from "../../log/limits.ts";
-import { CONSUMER_PREFIX, consumerKey, toConsumerOffset } from "../../log/metadata.ts";
+import { CONSUMER_PREFIX, consumerKey, positionIn, toConsumerOffset } from "../../log/metadata.ts";
 import type { ConsumerOffset } from "../../log/outcome.ts";
-import type { MetadataEntry } from "../../log/view.ts";
 import {
   consistencyQuery,
   consumerName,
@@ -42,12 +41,9 @@ import { headerDoc } from "../reading/page-header-docs.ts";
 const consumerInput = z
   .strictObject({
     position: z
-      .int()
-      .min(0)
+      .union([z.int().min(0), z.literal("earliest")])
       .optional()
-      .describe(
-        "The next record to process. By default, a new consumer begins at the log's earliest record.",
-      ),
+      .describe("The next record to process. With `earliest`, the consumer is `floating`, like a new one."),
     lease: z
       .strictObject({
         holder: leaseHolder,
@@ -105,6 +101,13 @@ export const consumerOutput = z
   .object({
     name: z.string().describe("The consumer's name."),
     position: z.int().min(0).describe("The next record to process."),
+    floating: z
+      .literal(true)
+      .optional()
+      .describe(
+        "Set until a number is stored. Read from `earliest`, and store the first record's `seq` before " +
+          "you process it.",
+      ),
     version: z
       .int()
       .min(1)
@@ -127,13 +130,8 @@ type ConsumerOutput = z.infer<typeof consumerOutput>;
 /** A consumer's version, for `If-Match` (RFC 9110 §8.8.3). */
 const versionTag = ({ version }: Pick<ConsumerOffset, "version">): string => `"${version}"`;
 
-function consumerOf(name: string, { position, version, lease }: ConsumerOffset): ConsumerOutput {
-  return { name, position, version, lease: lease && { holder: lease.holder, until: lease.until } };
-}
-
-/** The consumer in one of a log's metadata entries. */
-function entryOutput(entry: MetadataEntry): ConsumerOutput {
-  return consumerOf(entry.key.slice(CONSUMER_PREFIX.length), toConsumerOffset(entry));
+function consumerOf(name: string, { position, floating, version, lease }: ConsumerOffset): ConsumerOutput {
+  return { name, position, floating, version, lease: lease && { holder: lease.holder, until: lease.until } };
 }
 
 /** Documents the answer of a route for one consumer. */
@@ -159,7 +157,7 @@ export const putConsumer = route({
   async handle({ c, params: { log: name, consumer }, headers, body, context }) {
     const { position = null, lease, holder = lease?.holder ?? null } = body;
     const change = {
-      position,
+      ...(position === "earliest" ? ({ position: 0, floats: true } as const) : { position }),
       holder,
       leaseMs: lease?.ttl_ms ?? null,
       expectedVersion: expectedVersion(headers),
@@ -180,7 +178,7 @@ export const getConsumer = route({
   responses: { 200: consumerAnswer("The consumer.") },
   async handle({ c, params: { log, consumer }, query, context }) {
     const entry = await consumerEntry(await context(), log, consumer, query);
-    return c.json(entryOutput(entry), 200, { "Cache-Control": "no-store", ETag: versionTag(entry) });
+    return c.json(entry, 200, { "Cache-Control": "no-store", ETag: versionTag(entry) });
   },
 });
 
@@ -201,7 +199,7 @@ export const listConsumers = route({
     // One extra consumer shows whether a next page exists.
     const asked = { prefix: CONSUMER_PREFIX, after, limit: limit + 1 };
     const entries = await consumerEntries(await context(), params.log, asked, options);
-    const consumers = entries.slice(0, limit).map(entryOutput);
+    const consumers = entries.slice(0, limit);
     const last = entries.length > limit ? consumers.at(-1) : undefined;
     return c.json({ consumers, cursor: last === undefined ? null : encodeListCursor(last.name) });
   },
@@ -236,7 +234,7 @@ export const deleteConsumer = route({
     // If we have just released the lease, the consumer has changed since this request began. With the
     // original `beganAt`, the leader would refuse the deletion as `overtaken` by our own release.
     const scope = version === present ? ctx.scope : { ...ctx.scope, beganAt: null };
-    await executeCommand({ ...ctx, scope }, { ...deletion, key: entry.key });
+    await executeCommand({ ...ctx, scope }, { ...deletion, key: consumerKey(consumer) });
     return c.body(null, 204);
   },
 });
@@ -251,9 +249,8 @@ async function released(
   name: string,
   consumer: string,
   holder: string | null,
-  entry: MetadataEntry,
+  { lease, version }: ConsumerOutput,
 ): Promise<number> {
-  const { lease, version } = toConsumerOffset(entry);
   if (lease === null) return version;
   const release = { kind: "consumer", name, consumer, position: null, holder, leaseMs: 0 } as const;
   const outcome = await executeCommand(ctx, { ...release, expectedVersion: version });
@@ -268,11 +265,15 @@ async function consumerEntries(
   name: string,
   asked: Pick<MetadataQuery, "prefix" | "after" | "limit">,
   options: Freshness,
-): Promise<readonly MetadataEntry[]> {
-  const { index } = await fetchDescription(ctx, name, options, false);
+): Promise<readonly ConsumerOutput[]> {
+  const { log, index } = await fetchDescription(ctx, name, options, false);
   // The first answer had the requested consistency, and the second one is not older.
   const answer = await queryLog(ctx, { kind: "metadata-list", name, ...asked }, notOlderThan(index));
-  return requireLogFound(answer, name).entries;
+  return requireLogFound(answer, name).entries.map((entry) => {
+    const stored = toConsumerOffset(entry);
+    const position = positionIn(log.state.earliest, stored);
+    return consumerOf(entry.key.slice(CONSUMER_PREFIX.length), { ...stored, position });
+  });
 }
 
 /** One of a log's consumers. Throws the problem `not-found`, and those of `fetchDescription`. */
@@ -281,11 +282,11 @@ async function consumerEntry(
   name: string,
   consumer: string,
   options: Freshness,
-): Promise<MetadataEntry> {
+): Promise<ConsumerOutput> {
   const key = consumerKey(consumer);
   const [entry] = await consumerEntries(ctx, name, { prefix: key, after: null, limit: 1 }, options);
   // An exact match sorts before all longer keys with the same prefix, so one entry is enough.
-  if (entry?.key === key) return entry;
+  if (entry?.name === consumer) return entry;
   throw consumerNotFound(name, consumer);
 }
 

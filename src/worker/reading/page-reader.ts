@@ -3,6 +3,7 @@
 
 import type { Context } from "hono";
 import { epochBefore } from "../../log/epochs.ts";
+import { nullIfProblem } from "../../protocol/http/problem.ts";
 import {
   type FoundPage,
   isEndOfClosedLog,
@@ -14,6 +15,7 @@ import { type NodeId, toIndex } from "../../raft/types.ts";
 import {
   type Consistency,
   capLongPollMs,
+  executeCommand,
   RENEWALS_MAX,
   type RequestContext,
   renewLog,
@@ -152,9 +154,9 @@ export class PageReader {
   }
 
   async #read(from: PageStart, waitMs: number, known: FoundPage | null): Promise<FoundPage> {
-    const { timeout_ms, consistency, until } = this.#options;
+    const { timeout_ms, until } = this.#options;
     const scope = scopeOf(this.#c, this.#ctx.api.world, timeout_ms);
-    const first = known ?? (await this.#ask(scope, from, 0, consistency));
+    const first = known ?? (await this.#firstPage(scope, from));
     assertContinues(from, first.page, this.#log);
     await this.#renew(scope, first.page);
     if (waitMs === 0 || from.at === "snapshot" || !mayGrow(first.page, until)) return first;
@@ -165,6 +167,21 @@ export class PageReader {
     // Records that came meanwhile may be trimmed already.
     assertContinues(from, second.page, this.#log);
     return second;
+  }
+
+  /**
+   * Suppose that 3,000 records expire while their shard sleeps. A read from the earliest one would get the
+   * first thousand and wake the shard, whose sweep then takes the reader's second page. So a reader without
+   * a position has the leader sweep first. A local read wakes nobody, and must not need a leader.
+   */
+  async #firstPage(scope: RequestScope, from: PageStart): Promise<FoundPage> {
+    const { consistency } = this.#options;
+    const found = await this.#ask(scope, from, 0, consistency);
+    const isFloating = from.at !== "seq" && consistency === "linearizable";
+    if (!isFloating || !isOverdue(found.page, this.#ctx.api.world.now())) return found;
+    const sweep = { kind: "renew", name: this.#log, touch: false, sweeps: true } as const;
+    const swept = await executeCommand(this.#context(scope), sweep).catch(nullIfProblem);
+    return (swept?.state.earliest ?? 0) > found.page.from ? this.#ask(scope, from, 0, consistency) : found;
   }
 
   /**
@@ -253,4 +270,11 @@ export class PageReader {
 /** Whether a page is empty, but more records can come. */
 export function mayGrow(page: PageResult, until: number = Number.POSITIVE_INFINITY): boolean {
   return page.from === page.tail && page.from < until && !isEndOfClosedLog(page);
+}
+
+/** Whether a page is not the last, and begins with a record that is past the log's retention. */
+function isOverdue({ complete, from, tail, batches: [first], state }: PageResult, now: number): boolean {
+  const { ageMs, records } = state.retention;
+  if (complete || first === undefined) return false;
+  return now - first.timestamp > (ageMs ?? Infinity) || tail - from > (records ?? Infinity);
 }

@@ -100,7 +100,7 @@ export const createStream = route({
     const settings = { ...defaultSettings, ...expiry, contentType };
     const { "stream-closed": closed } = headers;
     const batch = toOptionalBatch([...first, ...records]);
-    const command = createCommand(name, { settings, fork, closed, batch, existing: "match" });
+    const command = createCommand(name, { settings, fork, closed, batch, existing: "match", sets: [] });
     const { fresh, tail, state } = await executeCommand(ctx, command, creationRefusal).catch(
       (error: unknown) => explainExisting(ctx, command, error),
     );

@@ -104,7 +104,10 @@ export function unsettledProblem(
   const { refusal } = error;
   const known = refusal.reason === "producer-sequence-gap" ? { ...refusal, isNewEpoch: false } : refusal;
   const { kind, options } = writeRefusal(known, name, producer?.seq);
-  if (options.headers === undefined) return error;
+  // Suppose that batch 5 is stored, and then another instance takes over. In a new epoch, it would be stored
+  // twice. But batch 0 is how every restarted producer learns its epoch.
+  const isTakenOver = refusal.reason === "stale-producer-epoch" && producer?.seq !== 0;
+  if (options.headers === undefined || isTakenOver) return error;
   return new ProblemError(error.kind, error.message, {
     status: problemTable[kind].status,
     headers: options.headers,

@@ -5,7 +5,7 @@ import { DurableStream, IdempotentProducer } from "@durable-streams/client";
 import { toDurableChatSessionResponse } from "@durable-streams/tanstack-ai-transport";
 import { YjsProvider } from "@durable-streams/y-durable-streams";
 import { YjsServer } from "@durable-streams/y-durable-streams/server";
-import { CloudEvent, emitterFor, httpTransport, Mode } from "cloudevents";
+import { CloudEvent, emitterFor, httpTransport } from "cloudevents";
 import { createWriteStream } from "pino-http-send";
 import { expect, onTestFinished } from "vitest";
 import winston from "winston";
@@ -56,7 +56,7 @@ export const senders: Record<string, Client> = {
 
   CloudEvents: {
     async run(part) {
-      const emit = emitterFor(httpTransport(ingestUrl(part)), { mode: Mode.STRUCTURED });
+      const emit = emitterFor(httpTransport(ingestUrl(part)));
       for await (const word of part.words)
         await emit(new CloudEvent({ type: "said", source: "/", data: { word } }));
     },

@@ -20,7 +20,7 @@ export const names = {
   // a new `WIRE_FORMAT`, which older nodes would refuse.
   control: "control-6.txt",
   rpcs: "rpcs-1.txt",
-  maps: "maps-1.txt",
+  maps: "maps-2.txt",
   kept: "kept-1.txt",
   clients: "clients-1.txt",
 } as const;

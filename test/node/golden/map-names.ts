@@ -93,7 +93,8 @@ const names = {
   compare: "kind",
   comparing: "at id kind leader pass region regions sick splitPoints voters window",
   configuration: "checksum data index kind term",
-  consumer: "consumer expectedVersion holder kind lease leaseMs ms name position until version",
+  consumer:
+    "consumer expectedVersion floating floats holder kind lease leaseMs ms name position until version",
   count: "after from kind log seq timestamp",
   create: `afterAgeMs afterBytes ageMs anchor archive at batch bytes closed contentType count existing
     expiresAt fork isDryRun kind name pattern public reader records retention schemas sets settings
@@ -213,7 +214,7 @@ const names = {
     =name-taken =overtaken =producer-sequence-gap =sequence-mismatch =source-gone =source-not-found
     =stale-producer-epoch =trimmed =unhandled-records =version-mismatch =writer-sequence-regression`,
   released: "kind term",
-  renew: "kind name touch",
+  renew: "kind name sweeps touch",
   replay: "at emits from kind log seq timestamp",
   restore: `changedAt control createdAt formerPatterns from hasState isDeleted isPaused kind name pattern
     resumedAt secrets step`,

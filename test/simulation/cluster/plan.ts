@@ -7,7 +7,7 @@ import { type Fault, type FaultName, faults } from "./faults.ts";
 
 export const regions = ["wnam", "enam", "weur", "eeur", "apac"] as const;
 
-export type WorkloadName = "log" | "splits" | "handlers" | "states";
+export type WorkloadName = "log" | "splits" | "handlers" | "states" | "consumers";
 
 /** What a seed decides before its run on the simulated platform begins. */
 export interface ClusterPlan extends MachinePlan {

@@ -12,7 +12,7 @@ export const ingestMutants: readonly TestedMutant[] = [
       file: ingestion,
       original: "? now : scope.beganAt",
       fault: "? scope.beganAt : scope.beganAt",
-      named: "week old.*crash after batch 1",
+      named: "a new log.*crash after batch 1",
     },
     {
       name: "ingest: two uploads without a key share an epoch",

@@ -43,6 +43,7 @@ export const testOptions: NodeOptions = {
     orphanScanMs: 10_000,
   },
   discovery: defaultDiscovery,
+  retentionRules: [],
   heldBackMax: defaultHeldBackMax,
   pool: runnerPoolsByPlan.paid,
   split: { shardsMax: 1, writesPerSecond: 300, afterMs: 5_000 },

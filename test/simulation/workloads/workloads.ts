@@ -6,6 +6,7 @@ import type { Deployments } from "../cluster/deployments.ts";
 import type { Operator } from "../cluster/operator.ts";
 import { type ClusterPlan, drawClusterPlan, type WorkloadName } from "../cluster/plan.ts";
 import { streamOf } from "../world/random.ts";
+import { ConsumerWorkload } from "./consumers/workload.ts";
 import { planForHandlers } from "./handlers/plan.ts";
 import { HandlerWorkload } from "./handlers/workload.ts";
 import { LogWorkload, planForLog } from "./log/workload.ts";
@@ -45,6 +46,7 @@ interface WorkloadKind {
 /** Those that need a cluster at rest come last. */
 export const workloads: Readonly<Record<WorkloadName, WorkloadKind>> = {
   splits: { adjust: planForSplits, create: (setting) => new SplitWorkload(setting) },
+  consumers: { adjust: (plan) => plan, create: (setting) => new ConsumerWorkload(setting) },
   states: { adjust: planForStates, create: (setting) => new StateWorkload(setting) },
   log: { adjust: planForLog, create: (setting) => new LogWorkload(setting) },
   handlers: { adjust: planForHandlers, create: (setting) => new HandlerWorkload(setting) },

@@ -185,6 +185,7 @@ function drawOptions(seed: number, random: Random, timeoutMs: number, store: Sto
     readersMax: random.pick([1, 1_000, 1_000]),
     callBytesMax: 8_388_608,
     discovery: defaultDiscovery,
+    retentionRules: [],
     heldBackMax: defaultHeldBackMax,
     pool: runnerPoolsByPlan.paid,
     split: { shardsMax: 1, writesPerSecond: 1, afterMs: 1 },

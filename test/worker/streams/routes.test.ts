@@ -13,7 +13,7 @@ describe("the path of a stream", () => {
     expect(await api.send("GET", `/v1/logs/${log}`)).toMatchObject({ status: 200, json: { tail: 1 } });
   });
 
-  test.each(["_a", "a/__ds", "_a", "a//b", "a/", "%2Fa", "a%00b", "a%", "%C3%A9", "a%20b", `${longest}b`])(
+  test.each(["~a", "a/__ds", "_a", "a//b", "a/", "%2Fa", "a%00b", "a%", "%C3%A9", "a%20b", `${longest}b`])(
     "can't be: %s",
     async (path) => {
       for (const method of ["PUT", "POST", "GET", "DELETE"]) {

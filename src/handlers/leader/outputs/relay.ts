@@ -15,12 +15,12 @@ export function appendInThisShard(
   command: AppendCommand,
   source?: OutputSource,
 ): DeliveryOutcome | null {
-  const { logs, host, storageLimit } = store.deps;
+  const { logs, host, storageLimit, options } = store.deps;
   const { slots } = store;
   // A fork is in its source's shard, whatever the slot of its own name.
   if (!hasSlot(slots, slotOf(command.name)) && !store.owns(command.name)) return null;
   const now = host.now();
-  const decision = decide(command, logs, now, now, { slots });
+  const decision = decide(command, logs, now, now, { slots, retentionRules: options.retentionRules });
   if (decision.kind === "answer") {
     const verdict = deliveryOutcomeOf(decision.outcome);
     return verdict.kind === "delayed" && verdict.why === "moved" ? null : verdict;

@@ -52,7 +52,9 @@ export const consumers = commandSet("Manage a log's consumers: named positions t
     takes: {
       log: logArgument,
       name,
-      seq: argument("<seq>", "the next record to process", wholeNumberParser()),
+      seq: argument("<seq>", "the next record to process, or earliest", (text) =>
+        text === "earliest" ? text : wholeNumberParser()(text),
+      ),
       create: option("--create", "create the consumer if it doesn't exist"),
     },
     async run({ log, name, seq, create }) {

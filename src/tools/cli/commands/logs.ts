@@ -93,21 +93,22 @@ export const logs = commandSet("List, create, change and delete logs.", {
       const fixed = mapSettings<LogSettings>(({ isChangeable }, key) =>
         isChangeable ? undefined : given[key],
       );
-      const retention = { ageMs, records, bytes };
+      const limits = { ageMs, records, bytes };
       const archive = { afterAgeMs, afterBytes };
-      if (keepAll && hasBound(retention)) throw usageError("--keep-all can't be used with a limit.");
+      if (keepAll && hasBound(limits)) throw usageError("--keep-all can't be used with a limit.");
       if (given.public && isPrivate) throw usageError("--public can't be used with --private.");
-      const all = {
-        ...given,
-        ...(isPrivate && { public: false }),
-        ...(keepAll || hasBound(retention) ? { retention } : {}),
-        ...(hasBound(archive) ? { archive } : {}),
-      };
       const log = connect().timberline.log(name);
       // Changeable settings go in a second request. If the log already exists, a new retention could drop its
       // records, so the user has to confirm first.
       const found = await log.create(fixed);
       if (!found.created) assertHas(found, fixed);
+      const retention = keepAll || found.created ? limits : withOtherLimits(limits, found.retention);
+      const all = {
+        ...given,
+        ...(isPrivate && { public: false }),
+        ...(keepAll || hasBound(limits) ? { retention } : {}),
+        ...(hasBound(archive) ? { archive } : {}),
+      };
       const kept = retentionText(found.retention);
       const warning =
         `${name} exists, and keeps ${kept}. ` +
@@ -219,6 +220,13 @@ const reason = ({ bytes, timestamp }: LogDescription, by: "size" | "change"): st
   (by === "size" ? formatBytes(bytes) : relativeTime(timestamp)).padStart(10);
 
 const hasBound = (rule: object): boolean => Object.values(rule).some((bound) => bound !== null);
+
+/** A flag changes only its own limit, but the API replaces them all. */
+const withOtherLimits = (given: Retention, old: Retention): Retention => ({
+  ageMs: given.ageMs ?? old.ageMs,
+  records: given.records ?? old.records,
+  bytes: given.bytes ?? old.bytes,
+});
 
 function assertHas(log: LogCreated, fixed: LogSettings): void {
   if (fixedKeys.every((key) => fixed[key] === undefined || fixed[key] === log[key])) return;

@@ -70,24 +70,25 @@ export class Ingestion {
 
   async #append(spans: readonly RecordSpan[]): Promise<OutcomeOf<AppendCommand>> {
     const { log, body, syntax, producer, mayCreate } = this.#upload;
-    const command = appendCommand(log, encodeSpans(body, spans), {
-      contentType: this.#contentType,
+    const contentType = this.#contentType;
+    const command = appendCommand(log, encodeSpans(body, spans, contentType === JSON_TYPE), {
+      contentType,
       producer: { ...producer, seq: this.#done },
       ...(mayCreate && { creates: "untyped" }),
     });
-    const outcome = await this.#send(command);
-    const hasOtherType = isRefused(outcome) && outcome.refusal.reason === "content-type-mismatch";
-    if (!hasOtherType || syntax === "json" || this.#contentType === null) return outcome;
-    // A log of text takes any lines, also if all of this body's happen to be JSON.
-    this.#contentType = null;
-    return this.#send({ ...command, contentType: null });
+    const outcome = await this.#send(this.#done === 0 ? command : { ...command, followsFirstBatch: true });
+    if (!isRefused(outcome) || outcome.refusal.reason !== "content-type-mismatch") return outcome;
+    // A log of text takes any lines, also if all of this body's happen to be JSON. And a log of JSON takes
+    // any JSON, also with half an emoji.
+    this.#contentType = syntax === "json" ? JSON_TYPE : null;
+    return this.#contentType === contentType ? outcome : this.#append(spans);
   }
 
   /**
    * Batch 0 carries the request's start time, so that it can't end up in a log that was recreated since.
    *
-   * The later batches can't do that: they would seem older than their own batch 0, and a recreated or
-   * old log would refuse them (`predatesProducer`). They don't need to, because a new log lacks that batch 0.
+   * The later batches can't do that: they would seem older than a log that batch 0 has created. They don't
+   * need to, because a new log lacks that batch 0.
    */
   async #send(command: AppendCommand): Promise<OutcomeOf<AppendCommand>> {
     const { api, scope, shard } = this.#ctx;
@@ -110,7 +111,7 @@ export class Ingestion {
   }
 
   #explain(refusal: Refusal): ProblemError {
-    const { log, body, syntax, batches, mayCreate } = this.#upload;
+    const { log, body, batches, mayCreate } = this.#upload;
     switch (refusal.reason) {
       case "stale-producer-epoch":
         return new ProblemError("batch-mismatch", "This key was already used for a different body.");
@@ -123,8 +124,7 @@ export class Ingestion {
       }
       case "content-type-mismatch": {
         const line = lineNumberAt(body, (this.#firstNonJson ?? batches[0]?.[0])?.start ?? 0);
-        const flaw = syntax === "json" ? "has malformed Unicode" : "is not a JSON object or array";
-        const what = this.#firstNonJson ? flaw : "was sent as JSON";
+        const what = this.#firstNonJson ? "is not a JSON object or array" : "was sent as JSON";
         const detail = `Line ${line} ${what}, but the log has the media type ${refusal.contentType}.`;
         const members = { line, content_type: refusal.contentType };
         return new ProblemError(refusal.reason, detail, { members });

@@ -17,7 +17,9 @@ const opaqueTypes = /^application\/(octet-stream|(x-)?gzip)$/;
 export function syntaxOf(contentType: string | null, body: Uint8Array): Syntax {
   const { essence, charset } = parseMediaType(contentType);
   // A line feed has several bytes in these encodings.
-  if (/^utf-?(16|32)/.test(charset ?? "")) throw unsupported("Text must not be UTF-16 or UTF-32.");
+  const hasWideMark = body.length > 1 && [0xfffe, 0xfeff].includes(dataViewOf(body).getUint16(0));
+  if (hasWideMark || /^utf-?(16|32)/.test(charset ?? ""))
+    throw unsupported("Text must not be UTF-16 or UTF-32.");
   if (essence === mediaTypes.json || essence.endsWith("+json")) return "json";
   if (lineTypes.test(essence)) return "lines";
   if (!opaqueTypes.test(essence)) throw unsupported("The Content-Type must be JSON, NDJSON or text.");

@@ -17,6 +17,7 @@ import type { Batch } from "../../../log/types.ts";
 import {
   CLOSE_ARRAY,
   containerEnd,
+  decodeTextRange,
   JSON_DEPTH_MAX,
   OPEN_ARRAY,
   OPEN_OBJECT,
@@ -50,11 +51,26 @@ export function splitIntoBatches(body: Uint8Array, syntax: Syntax): readonly (re
   return scanner.batches;
 }
 
-export function encodeSpans(body: Uint8Array, spans: readonly RecordSpan[]): Batch {
+/** If `needsJson`, each span of text must be JSON except for its lone surrogates, which are replaced. */
+export function encodeSpans(body: Uint8Array, spans: readonly RecordSpan[], needsJson: boolean): Batch {
   const bytes = spans.reduce((sum, { start, end }) => sum + end - start, 0);
   const batch = new BatchWriter(spans.length, bytes);
-  for (const { format, start, end } of spans) batch.add(format, [], body, start, end);
+  for (const { format, start, end } of spans) {
+    if (needsJson && format === "text") batch.add("json", [], wellFormed(body, start, end), 0, end - start);
+    else batch.add(format, [], body, start, end);
+  }
   return batch.finish();
+}
+
+/** A surrogate pair, half of one, or the start of any other escape. */
+const escapes = /\\(?:ud[89ab]..\\ud[c-f]..|(ud[89a-f]..)|.)/gi;
+
+/** Like `String.toWellFormed`, for the escapes in JSON. The length stays, and so do the batches. */
+function wellFormed(body: Uint8Array, start: number, end: number): Uint8Array {
+  const json = decodeTextRange(body, start, end).replace(escapes, (whole, half) =>
+    half ? "\\ufffd" : whole,
+  );
+  return new TextEncoder().encode(json);
 }
 
 /** The number of the line that has this position, from 1. */

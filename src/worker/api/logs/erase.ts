@@ -45,10 +45,7 @@ const erasureInput = z
   .strictObject({
     log: logName.optional().meta({ description: "The log to erase." }),
     prefix: logPrefix
-      .regex(
-        /[._@|+=~:/-]$/,
-        "must end with a separator such as /, because users/1 would also match users/10",
-      )
+      .regex(/[._~:/-]$/, "must end with a separator such as /, because users/1 would also match users/10")
       .regex(/^[^_~:/]/, "must begin as a log's name does")
       .optional()
       .describe("Erase all logs whose names begin with this. It must end with a separator, such as `/`."),

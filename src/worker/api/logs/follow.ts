@@ -155,11 +155,10 @@ async function eventsResponse(followed: Paged, events: OpenEvents): Promise<Resp
   // Send an id up front. Suppose that a reader starts at the tail, and is disconnected before its first
   // record. Without an id, it would reconnect at the new tail, and miss what was appended in between.
   const isRelative = ["tail", "last"].includes((lastEvent ?? followed.query.from).at);
-  // And only an id shows that a request is a reconnect, so a reader that gets no record yet needs one too.
-  const getsNoId = lastEvent === null && isEmptyPage(page) && !page.snapshot;
-  // A missing log may yet be forked or restored, and then begin at a later position, or with a snapshot.
-  const id = page.log === MISSING_LOG && !isRelative ? START_ID : eventId(page, page.from);
-  const firstId = isRelative || getsNoId ? id : null;
+  // Any other new reader needs an id too, because only that shows that a request is a reconnect.
+  const isAtTail = isEmptyPage(page) && !page.snapshot && page.log !== MISSING_LOG;
+  const id = isRelative || isAtTail ? eventId(page, page.from) : START_ID;
+  const firstId = lastEvent === null ? id : null;
   return new Response(await events(first, firstId), { headers });
 }
 

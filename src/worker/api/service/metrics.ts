@@ -1,8 +1,9 @@
 // `GET /metrics`. A scrape must not wake a sleeping cluster, or monitoring alone would keep it billed. It
 // must also succeed during an outage, so values that can't be fetched are left out.
 
-import { CONSUMER_PREFIX, toConsumerOffset } from "../../../log/metadata.ts";
+import { CONSUMER_PREFIX, positionIn, toConsumerOffset } from "../../../log/metadata.ts";
 import { shardIdOf } from "../../../log/slot.ts";
+import { toSeq } from "../../../log/types.ts";
 import { logName, logPrefix, naturalParameter } from "../../../protocol/http/parameters.ts";
 import { nullIfProblem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -184,9 +185,9 @@ async function consumersOf(ctx: RequestContext, log: string): Promise<readonly C
   if (result.kind !== "metadata-list" || result.entries.length === 0) return [];
   // The tail is read after the positions, so that no position is beyond it.
   const { result: after } = await queryShard({ ...ctx, shard }, { kind: "ends", names: [log] }, here);
-  const tail = after.ends[0]?.tail ?? 0;
+  const { earliest = toSeq(0), tail = 0 } = after.ends[0] ?? {};
   return result.entries.map((entry) => {
-    const { position } = toConsumerOffset(entry);
+    const position = positionIn(earliest, toConsumerOffset(entry));
     const consumer = entry.key.slice(CONSUMER_PREFIX.length);
     return {
       labels: { cluster: ctx.shard.name, log, consumer },

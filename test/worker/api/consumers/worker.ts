@@ -34,9 +34,12 @@ export class Worker {
 
   /** Follows a log that has the records before `tail` and gets no others. */
   consume(tail: number, options: ConsumeOptions = {}): Consumption<number> {
-    const follow = async function* (range: { readonly from: number; readonly signal: AbortSignal }) {
-      for (let seq = range.from; seq < tail; seq++) {
-        range.signal.throwIfAborted();
+    const follow = async function* (range: {
+      readonly from: number | "earliest";
+      readonly signal: AbortSignal | undefined;
+    }) {
+      for (let seq = range.from === "earliest" ? 0 : range.from; seq < tail; seq++) {
+        range.signal?.throwIfAborted();
         yield { seq, timestamp: 0, headers: {}, json: seq } satisfies LogRecord<number>;
       }
       await unlessAborted(new Promise(() => {}), range.signal);

@@ -42,3 +42,17 @@ test("only this route takes a token as the password of Basic auth, and it never 
     expect([status, headers.get("WWW-Authenticate")]).toEqual([401, "Bearer"]);
   }
 });
+
+test("UTF-16 is refused by its byte order mark", async () => {
+  expect((await ingest(new Harness(oneRegion), Buffer.from("\ufeffa\n", "utf16le"))).status).toBe(415);
+});
+
+test("a log of JSON gets a replacement for half an emoji, and all else as it was", async () => {
+  const api = new Harness(oneRegion);
+  await api.sendJson("PUT", "/v1/logs/a", { content_type: "application/json" });
+  await ingest(api, String.raw`[1, {"a":"é\ud83d \\ud83d \ud83d\ude00\uDE00"}]`, asJson);
+  expect((await api.read("a")).json.records).toMatchObject([
+    { json: 1 },
+    { json: { a: "é\ufffd \\ud83d 😀\ufffd" } },
+  ]);
+});
