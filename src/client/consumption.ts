@@ -60,7 +60,7 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<LogRecord<Json>, void, undefined> {
-    const { lease: time = "30s", signal } = this.#options;
+    const { lease: time = "30s", follow = true, signal } = this.#options;
     const ms = toMs(time);
     if (!(ms >= LEASE_MS_MIN))
       throw new ArgumentError(`A lease of ${ms} ms is too short. "30s" is 30 seconds.`);
@@ -72,7 +72,7 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
         return yield* this.#work(lease);
       } catch (error) {
         if (error === takenOver) continue;
-        if (error !== idle && !(this.#lease === lease && isOutage(error))) throw error;
+        if (error !== idle && !(follow && this.#lease === lease && isOutage(error))) throw error;
       } finally {
         await lease.end();
       }
@@ -120,7 +120,7 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
   }
 }
 
-/** A reader gives up if its first page meets a long outage. A worker opens many readers, and must not. */
+/** A live reader gives up if its first page meets a long outage. A worker opens many readers, and must not. */
 const isOutage = (error: unknown): boolean =>
   error instanceof TimberlineError &&
   !isRefusal(error) &&

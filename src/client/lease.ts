@@ -41,7 +41,7 @@ export class WorkerLease {
   readonly signal: AbortSignal;
   readonly #consumer: Consumer;
   readonly #ms: number;
-  readonly #holder = randomId();
+  #holder = randomId();
   readonly #ended = new AbortController();
   readonly #idle = new AbortController();
   #stopSaves: (() => void) | undefined;
@@ -82,7 +82,11 @@ export class WorkerLease {
    * the server has answered, it keeps trying through outages.
    */
   async take(previous: WorkerLease | null): Promise<void> {
-    if (previous !== null) this.#version = previous.#version;
+    if (previous !== null) {
+      // Suppose that its release was lost. Under a new name, the worker would have to wait for its own lease.
+      this.#holder = previous.#holder;
+      this.#version = previous.#version;
+    }
     for (let mayWait = previous !== null; ; mayWait = true) {
       try {
         await this.#write(this.#ms, this.signal);

@@ -87,7 +87,7 @@ describe("a live reader", () => {
 
   it("ends with the problem if its next records are trimmed, or the log is deleted", async () => {
     const trimmed = new FakeServer();
-    const next = valuesOf(trimmed);
+    const next = valuesOf(trimmed, { from: 0 });
     const socket = await trimmed.socket(0);
     trimmed.answers.push(problem("trimmed", 410, { earliest: 7, tail: 9 }));
     await socket.begin();
@@ -100,6 +100,18 @@ describe("a live reader", () => {
     await expect(never).rejects.toMatchObject({ problem: { kind: "log-not-found" } });
     // The name may be that of another log by now.
     expect(deleted.requests).toHaveLength(1);
+  });
+
+  it.each([0, 1])("from the earliest record floats only until it has one: %i", async (tail) => {
+    const server = new FakeServer();
+    server.tail = tail;
+    const values = valuesOf(server);
+    await server.socket(0);
+    server.answers.push(problem("trimmed", 410, { earliest: 7, tail: 9 }));
+    await endWith("trimmed", server, 0);
+    if (tail > 0) return expect(values).rejects.toMatchObject({ problem: { kind: "trimmed" } });
+    await endWith("closed", server, 1);
+    expect(await values).toEqual([]);
   });
 
   it("waits for a server that is away or badly deployed, but not after a refusal", async () => {

@@ -106,3 +106,17 @@ test.each([
     expect(await working).toHaveLength(1);
   }),
 );
+
+test("a worker whose release is lost does not wait for its own lease", () =>
+  inRegions(1, async (cluster) => {
+    const { world } = cluster;
+    const log = logIn(cluster);
+    await log.create();
+    const { fetch: send = fetch, ...options } = new Edge(cluster).clientOptions;
+    const losing = (url: string, init: RequestInit) =>
+      String(init.body).includes('"ttl_ms":0') ? Promise.reject(new TypeError("lost")) : send(url, init);
+    const first = firstOf(new Timberline({ ...options, fetch: losing }).log("a").consume("c", { lease: "10m" }));
+    await world.sleep(40_000);
+    await log.append(records(1));
+    expect(await Promise.race([first, world.sleep(30_000)])).toBe(0);
+  }));

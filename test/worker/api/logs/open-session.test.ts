@@ -201,7 +201,7 @@ describe("events", () => {
     api.cluster.restart(opened?.node ?? 0);
     api.cluster.pass(0);
     expect(await response.text()).toMatch(
-      /^retry: \d+\n\nid: 2@\d+\nevent: record\n.*"data":"1"}\n\nevent: caught-up\n.*\n\n$/,
+      /^retry: \d+\nid: start\n\nid: 2@\d+\nevent: record\n.*"data":"1"}\n\nevent: caught-up\n.*\n\n$/,
     );
   });
 

@@ -32,7 +32,7 @@ test("each event's id is checked, even that of the last event of a closed log", 
   for (const query of ["", "?consistency=cached"]) {
     const { text } = await before.read("s", query, "text/event-stream");
     const statuses: number[] = [];
-    for (const [, id = ""] of text.matchAll(/^id: (.*)$/gm)) {
+    for (const [, id = ""] of text.matchAll(/^id: (\d.*)$/gm)) {
       const headers = { Accept: "text/event-stream", "Last-Event-ID": id };
       statuses.push((await after.send("GET", `/v1/logs/s/records${query}`, { headers })).status);
     }
