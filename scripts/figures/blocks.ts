@@ -86,7 +86,7 @@ function readmeTable({
     ],
     ["a handler with a 200 ms `fetch`", `**${perSecond(many.jobs, "jobs")}**`],
     [
-      "the longest wait when a region is lost",
+      "the longest wait when a region is lost, in single runs",
       `**${waitText(longestInvoiceWait(shop, outages))}** for an invoice, ${waitText(longestWait(three, outages, "new"))} for a new request, ${waitText(longestWait(three, outages, "open"))} on an open connection`,
     ],
   ];

@@ -50,7 +50,9 @@ function byUse([a, pathA]: Route, [b, pathB]: Route): number {
 
 function section(route: Route): string {
   const [method, path, { summary, description, security, parameters = [], requestBody, responses }] = route;
-  const needed = security?.[0]?.bearer?.map((action) => `\`${action}\``).join(" or ");
+  const needed =
+    security?.map(({ bearer = [] }) => bearer.map((action) => `\`${action}\``).join(" and ")).join(" or ") ||
+    undefined;
   const rows = parameters
     .filter(({ name, in: where }) => where !== "path" && !shared.includes(name))
     .map(parameterRow);

@@ -32,7 +32,7 @@ function chapter(title: string, names: readonly string[]): string {
 
 function section(name: ProblemName): string {
   const { status, title, description, retryAfterS }: ProblemDefinition = problemTable[name];
-  const next = leavesOutcomeUnknown({ kind: name })
+  const next = leavesOutcomeUnknown({ status, kind: name })
     ? ", may have happened"
     : retryAfterS
       ? ", try again"

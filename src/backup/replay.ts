@@ -12,6 +12,7 @@ import { restoredEpochs } from "../log/epochs.ts";
 import { FORGOTTEN_LOG, PRODUCER_MEMORY_MS } from "../log/limits.ts";
 import { decodeAppSnapshot } from "../log/metadata.ts";
 import { sliceBatch } from "../log/records.ts";
+import { mapSettings, type Settings } from "../log/settings.ts";
 import { isBeingRestored, keepAll } from "../log/state.ts";
 import { nonDefaultSettings } from "../log/state-codec.ts";
 import { type LogId, type RestoreCommand, type RestoreStep, type Seq, toSeq } from "../log/types.ts";
@@ -238,7 +239,10 @@ class Replay {
     for (const value of log.layer.steps({ extent, tail, seek }))
       yield this.#step(target, { kind: "layer", value });
     const forever = this.#options.keepsAll && { retention: keepAll, ttlS: null, expiresAt: null };
-    const settings = nonDefaultSettings({ ...state, ...forever });
+    const stored = nonDefaultSettings({ ...state, ...forever });
+    // After a rollback, a log may have a later version's setting. The cluster would refuse the whole log for
+    // it.
+    const settings = mapSettings<Partial<Settings>>((_, key) => stored[key]);
     const { closed, closedBy, writerSeq, fencingToken } = state;
     const earliest = deleted ? tail : toSeq(Math.min(state.earliest, tail));
     const last = { ...settings, earliest, closed, closedBy, writerSeq, fencingToken };

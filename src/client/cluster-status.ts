@@ -206,9 +206,9 @@ export interface ShardOverload {
   readonly threshold: "load" | "storage";
   /**
    * `uneven`: a split would not help, as with one busy log. `shards-max`: the shard is as small as
-   * a shard can be.
+   * a shard can be. `manual`: a split would help, but automatic splits are off.
    */
-  readonly reason: "uneven" | "shards-max";
+  readonly reason: "uneven" | "shards-max" | "manual";
 }
 
 /** A member, as it and its leader report it. Unknown fields are omitted. */
@@ -342,6 +342,8 @@ export interface ClusterConfiguration {
    * and the new voters decide together.
    */
   readonly state: "stable" | "learning" | "joint";
+  /** The format in use. A version that only understands older ones can't run this shard. */
+  readonly format: number;
   /** Voters elect the leader and commit entries. While `joint`, the new voters. */
   readonly voters: readonly number[];
   /** While `joint`: the old voters. A majority of them is needed too. */

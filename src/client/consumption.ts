@@ -120,7 +120,9 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
   }
 }
 
-/** A live reader gives up if its first page meets a long outage. A worker opens many readers, and must not. */
+/**
+ * A live reader gives up if its first page meets a long outage. A worker opens many readers, and must not.
+ */
 const isOutage = (error: unknown): boolean =>
   error instanceof TimberlineError &&
   !isRefusal(error) &&

@@ -13,13 +13,23 @@ export class EventLoopWatch {
   #since: number | null = null;
   #cancelTimer = (): void => {};
 
+  /** For how long the event loop has had no turn. A hidden page delays its timers, so there we can't tell. */
+  get blockedMs(): number {
+    const ms = this.#since === null ? 0 : performance.now() - this.#since;
+    return ms >= BLOCKED_MS_MAX && Reflect.get(globalThis, "document")?.hidden ? 0 : ms;
+  }
+
   /** Call this in each step. If the event loop needs a turn, it returns a promise to wait for. */
   turn(): Promise<void> | null {
-    if (this.#since !== null) return performance.now() - this.#since < BLOCKED_MS_MAX ? null : pause(1);
+    if (this.#since === null) this.start();
+    return this.blockedMs < BLOCKED_MS_MAX ? null : pause(1).then(this.start);
+  }
+
+  readonly start = (): void => {
+    this.#cancelTimer();
     this.#since = performance.now();
     this.#cancelTimer = startPlainTimer(1, () => this.stop());
-    return null;
-  }
+  };
 
   stop(): void {
     this.#cancelTimer();

@@ -218,9 +218,23 @@ export async function* readTextChunks(
   }
 }
 
+/** The server errors that say what has happened. Any other may come from a later version. */
+const definiteKinds: readonly Problem["kind"][] = [
+  "account-limit",
+  "call-pending",
+  "cluster-incomplete",
+  "handler-behind",
+  "misconfigured",
+  "no-leader",
+  "node-lost",
+  "storage-full",
+  "unavailable",
+  "unreadable",
+];
+
 /** Whether a write may have happened although it got this problem. */
-export function leavesOutcomeUnknown({ kind }: Pick<Problem, "kind">): boolean {
-  return kind === "outcome-unknown" || kind === "internal";
+export function leavesOutcomeUnknown({ kind, status }: Pick<Problem, "kind" | "status">): boolean {
+  return kind === "outcome-unknown" || (status >= 500 && !definiteKinds.includes(kind));
 }
 
 /** Whether an error is also the outcome of earlier attempts that got no answer. */

@@ -59,6 +59,10 @@ export class WorkerLease {
   #saved: number | undefined;
   /** When the oldest unsaved job began. */
   #unsavedSince = 0;
+  /** When the last write was answered. */
+  #savedAt = 0;
+  /** Whether this worker has waited for another one, and has had no record since. */
+  #isStandby = false;
   #hasCaughtUp = false;
   /** Since when the loop has been waiting for a record. Infinite while it has one. */
   #waitingSince = 0;
@@ -100,6 +104,7 @@ export class WorkerLease {
         if (this.signal.aborted || !isRefusal(error)) this.#until = Date.now() + this.#ms;
         this.signal.throwIfAborted();
         const refusal = error instanceof OutcomeUnknownError ? error.cause : error;
+        this.#isStandby ||= isProblem(refusal, "lease-held");
         // The refusal tells us the consumer's real version.
         if (isProblem(refusal, "version-mismatch")) this.#version = refusal.problem.version;
         else if (isProblem(refusal, "misconfigured")) throw error;
@@ -124,6 +129,7 @@ export class WorkerLease {
   async deliver(seq: number): Promise<void> {
     this.signal.throwIfAborted();
     this.#waitingSince = Number.POSITIVE_INFINITY;
+    this.#isStandby = false;
     if (this.#position === undefined) this.#position = this.#next = seq;
     while (this.#saved === undefined || Date.now() >= this.#until)
       await unlessAborted(this.#save(this.#ms), this.signal);
@@ -139,9 +145,12 @@ export class WorkerLease {
    */
   async afterJob(): Promise<void> {
     this.#reportIfBlocked();
-    // A write that began before the job has neither its progress nor a fresh lease.
-    if (this.#isOverdue && this.#saving !== null) await unlessAborted(this.#saving, this.signal);
-    if (this.#isOverdue) await unlessAborted(this.#save(this.#ms), this.signal);
+    // On a slow link, a short lease is due again as soon as it is renewed. The loop must still get some time.
+    if (this.#isOverdue && Date.now() - this.#savedAt >= Math.min(SAVE_MS, this.#ms / 6)) {
+      // A write that began before the job has neither its progress nor a fresh lease.
+      if (this.#saving !== null) await unlessAborted(this.#saving, this.signal);
+      if (this.#isOverdue) await unlessAborted(this.#save(this.#ms), this.signal);
+    }
     this.#waitingSince = Date.now();
   }
 
@@ -170,6 +179,7 @@ export class WorkerLease {
 
   /** Stores the position and releases the lease, unless it has already expired. */
   async end(): Promise<void> {
+    this.#reportIfBlocked();
     this.#stopSaves?.();
     const leftMs = Math.min(this.#until - Date.now(), END_MS);
     const cancelTimer = startPlainTimer(leftMs, () => this.#ended.abort(takenOver));
@@ -206,7 +216,9 @@ export class WorkerLease {
     const now = Date.now();
     this.#reportIfBlocked();
     const isAllStored = this.#hasCaughtUp && this.#next === (this.#saved ?? 0);
-    if (isAllStored && now - this.#waitingSince >= Math.min(IDLE_MS, this.#ms)) this.#idle.abort(idle);
+    // Suppose that a record wakes six workers. If each in turn waited for more, the shard would hardly sleep.
+    const idleMs = this.#isStandby ? 0 : Math.min(IDLE_MS, this.#ms);
+    if (isAllStored && now - this.#waitingSince >= idleMs) this.#idle.abort(idle);
     else if (this.#unsaved > 0 || this.#isRenewalDue) void this.#save(this.#ms);
   }
 
@@ -249,5 +261,6 @@ export class WorkerLease {
     this.#until = sentAt + ms;
     this.#saved = floating ? undefined : position;
     this.#unsavedSince = sentAt;
+    this.#savedAt = Date.now();
   }
 }

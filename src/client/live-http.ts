@@ -74,9 +74,9 @@ export async function receiveStateEvents(
       for (const line of events.split("\n")) {
         if (line.startsWith("event: ")) name = line.slice(7);
         else if (line.startsWith("data: ") && name === "state") mailbox.put(JSON.parse(line.slice(6)));
+        isOpen ||= name === "state";
+        if (line === "event: deleted") mailbox.end("deleted");
       }
-      isOpen ||= name === "state";
-      if (name === "deleted") mailbox.end(name);
     }
     // The server ends the stream whenever the state needs a read, for example after a deployment.
     mailbox.end(isOpen ? "done" : "unopened");
@@ -131,6 +131,7 @@ function updatesOf(events: string): readonly (LiveUpdate | LiveEnd)[] {
   for (const line of events.split("\n")) {
     if (line.startsWith("event: ")) name = line.slice(7);
     else if (line.startsWith("id: ")) id = line;
+    else if (name === "closed" || name === "deleted") break;
     else if (line.startsWith("data: ") && name === "record") records.push(parseRecord(line.slice(6)));
   }
   const [, epoch] = id.split("@");

@@ -20,6 +20,12 @@ export interface ProducerOptions extends ProducerIdentity, BatchingOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/**
+ * After a job has blocked the thread for this long, `ready` waits until all is stored. A request needs
+ * several turns of the event loop. With only one after each job, it would time out.
+ */
+const LONG_JOB_MS = 500;
+
 const room = Promise.resolve();
 
 /**
@@ -92,6 +98,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
    */
   ready(): Promise<void> {
     this.#checkRequest();
+    if (this.#eventLoop.blockedMs >= LONG_JOB_MS) return this.#afterLongJob();
     return this.#backlog.isFull || this.#delivery.hasEnded ? this.#room() : (this.#eventLoop.turn() ?? room);
   }
 
@@ -101,9 +108,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
    */
   async flush(): Promise<void> {
     this.#checkRequest();
-    const last = this.#backlog.batches.at(-1);
-    this.#backlog.flush();
-    await last?.settled();
+    await this.#settled();
     this.#delivery.throwIfFailed();
   }
 
@@ -124,6 +129,19 @@ export class Producer<In = unknown> implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  async #settled(): Promise<void> {
+    const last = this.#backlog.batches.at(-1);
+    this.#backlog.flush();
+    await last?.settled();
+  }
+
+  async #afterLongJob(): Promise<void> {
+    await this.#eventLoop.turn();
+    await this.#settled();
+    await this.#room();
+    this.#eventLoop.start();
   }
 
   async #room(): Promise<void> {

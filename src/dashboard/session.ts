@@ -20,7 +20,7 @@ export interface Access {
    * Whether the token allows an action on a log, or on the cluster if `log` is omitted. While that is not
    * known, everything is offered: an operator needs the buttons most when the cluster does not answer.
    */
-  readonly allows: (action: "append" | "admin", log?: string) => boolean;
+  readonly allows: (action: "append" | "close" | "admin", log?: string) => boolean;
 }
 
 interface DashboardSession extends Access {

@@ -14,7 +14,7 @@ import { api } from "./isolate-api.ts";
 /** Only the routes that the client uses. The whole app would bring the dashboard into each bundle. */
 const clientApp = createApp(api, handlerApi);
 
-const mount = { prefix: "", isOwn: true, authorize: async () => adminGrant };
+const mount = { prefix: "", isOwn: true, authorize: async () => ({ ...adminGrant, subject: null }) };
 const execution = () => ({ exports, waitUntil }) as ExecutionContext;
 
 /** Copies the bindings, and adds `mount`. A spread would read each binding twice from the runtime's proxy. */

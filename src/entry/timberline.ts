@@ -39,7 +39,10 @@ export interface ServerOptions<Bindings extends object = Cloudflare.Env> {
    * `TIMBERLINE_REGIONS`.
    */
   readonly regions?: readonly Region[];
-  /** Web origins whose pages may use the API, or `*` for all. Like the variable `TIMBERLINE_CORS_ORIGINS`. */
+  /**
+   * Web origins whose pages may use the API, or `*` for all if there is no `authorize`. Like the variable
+   * `TIMBERLINE_CORS_ORIGINS`.
+   */
   readonly origins?: readonly string[] | "*";
   /**
    * Decides what the caller may do, for example from your site's session cookie. Return null for an unknown

@@ -23,8 +23,9 @@ import { crc32c } from "../raft/crc32c.ts";
 import type { Entry } from "../raft/types.ts";
 import { requiredFormat } from "./format-of.ts";
 import { toPosition } from "./position-codec.ts";
-import { producerCodec, logStateCodec as state } from "./state-codec.ts";
+import { logStateCodec, producerCodec } from "./state-codec.ts";
 import type { Batch, Block, LogEntry, LoggedBatch, Segment } from "./types.ts";
+import { remembering } from "./verbatim.ts";
 
 /** The tag that identifies each kind of entry. Tags are stored, so never reuse one. */
 const tags = {
@@ -61,6 +62,7 @@ export const segmentCodec = tuple<Segment>({
   slot: toNatural,
 });
 
+const state = remembering(logStateCodec);
 const position = { log: toRaftIndex, start: toPosition, bytes: toNatural };
 const batch = nullable(tuple<Batch>({ count: toNatural, records: toBytes }));
 const appended = { producer: nullable(producerCodec), batch };
@@ -94,7 +96,7 @@ const codecs = {
   delete: tuple({ name: toText, ...position, state }),
   alter: tuple({ name: toText, ...position, trims: toBoolean, state, ...appended }),
   metadata: tuple({ ...position, key: toText, value: nullable(toBytes), due: nullable(toText) }),
-  archive: tuple({ name: toText, ...position, state, segment: segmentCodec }),
+  archive: tuple({ name: toText, ...position, state, segment: remembering(segmentCodec) }),
 };
 
 /** The data of a Raft entry. */

@@ -23,22 +23,28 @@ import { toPosition } from "./position-codec.ts";
 import { isShallowEqual, type Settings } from "./settings.ts";
 import { defaultSettings } from "./state.ts";
 import type { ChangeTimes, Epoch, FencedAt, Fork, LogState, ProducerTuple } from "./types.ts";
+import { laterFields } from "./verbatim.ts";
 
 /** Most appends have a producer, so this is coded by hand, and leaves out the fields that are not set. */
 export const producerCodec: Codec<ProducerTuple, unknown[]> = {
-  write({ id, epoch, seq, fingerprint, nonce }) {
+  write(producer) {
+    const { id, epoch, seq, fingerprint, nonce } = producer;
+    const later = laterFields.get(producer);
+    if (later) return [id, epoch, seq, fingerprint ?? null, nonce ?? null, ...later];
     if (nonce !== undefined) return [id, epoch, seq, fingerprint ?? null, nonce];
     return fingerprint === undefined ? [id, epoch, seq] : [id, epoch, seq, fingerprint];
   },
   read(field) {
-    const [id, epoch, seq, fingerprint = null, nonce = null] = toList(field);
-    return {
+    const [id, epoch, seq, fingerprint = null, nonce = null, ...later] = toList(field);
+    const producer = {
       id: toText(id),
       epoch: toNatural(epoch),
       seq: toNatural(seq),
       ...(fingerprint !== null && { fingerprint: toText(fingerprint) }),
       ...(nonce !== null && { nonce: toNatural(nonce) }),
     };
+    if (later.length > 0) laterFields.set(producer, later);
+    return producer;
   },
 };
 

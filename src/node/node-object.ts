@@ -180,7 +180,10 @@ export class NodeObject extends DurableObject<NodeEnv> {
 
   /** @internal Where this node keeps its state. */
   protected openStorage(options: NodeOptions): NodeTables {
-    return new NodeTables(this.#counted(), memory(), options.store);
+    // Simulated regions share one isolate. If they shared its memory, their checkpoints would come at other
+    // times than those of real regions, and so would have another price.
+    const own = this.env.TIMBERLINE_DISTANT === "on" ? new StoreMemory() : memory();
+    return new NodeTables(this.#counted(), own, options.store);
   }
 
   /**

@@ -52,6 +52,7 @@ const readers: Readers<SleepHints> = {
   ),
   debts: arrayOf(exactFields({ prefix: toText, rate: toNumber, left: toNumber, at: toNumber })),
   decommissioned: arrayOf(toNatural),
+  evenBytes: toNumber,
   exhausted: arrayOf(toNatural),
   large: exactPair(toNumber, toNumber),
   reclaimer: arrayOf(toText),

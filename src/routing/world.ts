@@ -46,6 +46,8 @@ export interface RequestScope {
   readonly location: GeoLocation | null;
   /** Fields that are added to each request to a node. */
   readonly header?: RequestHeader;
+  /** The secret that has admitted the caller. Only its id leaves the Worker. */
+  readonly secret?: string | undefined;
   /** Accounts for the memory of the pages that this request receives. */
   readonly workingSet?: { add(bytes: number): void } | undefined;
   /**

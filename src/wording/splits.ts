@@ -50,9 +50,14 @@ export function explainStuckSplit(split: ShardSplit): Explanation | null {
 }
 
 /** Why a shard over a threshold does not split, and what to do. */
-export function explainNoSplit({ threshold, reason }: ShardOverload): Explanation {
+export function explainNoSplit({ threshold, reason }: ShardOverload, shard: string): Explanation {
   const over =
     threshold === "load" ? "the shard receives too many writes" : "the shard's storage is half full";
+  if (reason === "manual")
+    return {
+      text: `${over}, and a split would help.`,
+      advice: `Run \`timberline shards split ${shard}\`. That can't be undone.`,
+    };
   if (reason === "shards-max")
     return {
       text: `${over}, and it is too small to split again.`,

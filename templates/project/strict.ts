@@ -1,11 +1,8 @@
 /** `npm start` runs worker.ts through this file, under Cloudflare's limits. The file is never deployed. */
-import { TimberlineCache as Cache } from "timberline";
-import { strictCache, strictObject, strictWorker } from "timberline/strict";
+import { strictObject, strictWorker } from "timberline/strict";
 import * as worker from "./worker.ts";
 
 export * from "./worker.ts";
-// Exporting the cache from worker.ts is optional.
-export const TimberlineCache = strictCache(Cache);
 export const TimberlineNode = strictObject(worker.TimberlineNode);
 export const TimberlineRunner = strictObject(worker.TimberlineRunner);
 

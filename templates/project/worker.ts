@@ -1,8 +1,8 @@
 import { Hono } from "hono";
 import { scheduled, timberline } from "timberline";
 
-// The cache and the Durable Objects that wrangler.toml refers to.
-export { TimberlineCache, TimberlineNode, TimberlineRunner } from "timberline";
+// The Durable Objects that wrangler.toml refers to.
+export { TimberlineNode, TimberlineRunner } from "timberline";
 
 const app = new Hono();
 // Put your routes and handlers here: README.md has an example.

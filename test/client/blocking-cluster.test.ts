@@ -64,3 +64,12 @@ test.concurrent("a job that outlasts the lease is reported, and counts if nobody
   expect(stderr).toMatch(/consumer c was blocked for \d+ ms at record 0/);
   expect((await logNamed("late").consumer("c").get()).position).toBe(1);
 });
+
+test.concurrent("a producer stores the result of a long job before the next one begins", async () => {
+  await logNamed("slow").create();
+  const { ended, jobs } = start("slow", "produce", 1_000);
+  await expect.poll(() => jobs.length).toBeGreaterThan(2);
+  ended.child.kill("SIGKILL");
+  await ended.catch(() => {});
+  expect((await logNamed("slow").describe()).tail).toBeGreaterThanOrEqual(2);
+});

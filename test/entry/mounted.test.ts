@@ -90,8 +90,8 @@ describe("with a login of the site", () => {
     api.nodes.sockets.length = 0;
     return api;
   }
-  const admin: Permissions = { actions: ["read", "append", "admin"], prefix: "" };
-  const own: Permissions = { actions: ["read"], prefix: "u/ann/", expiresAt: 5_000 };
+  const admin: Permissions = { subject: null, actions: ["read", "append", "admin"], prefix: "" };
+  const own: Permissions = { subject: null, actions: ["read"], prefix: "u/ann/", expiresAt: 5_000 };
   const as = (name: string) => ({ Cookie: name });
 
   test("each caller may do what it says, and nobody else anything", async () => {
@@ -147,7 +147,7 @@ describe("with a login of the site", () => {
   });
 
   test("the cookie does not count for a page of another origin that may use the API", async () => {
-    const api = site({ root: admin }, { origins: "*" });
+    const api = site({ root: admin }, { origins: ["https://evil.example"] });
     const status = async (headers: Record<string, string>) =>
       (await api.request("GET", "/log/v1/sessions", { headers: { ...upgrade, ...headers } })).status;
     const Origin = "https://evil.example";

@@ -89,10 +89,11 @@ describe("following the writers", () => {
 });
 
 describe("the plan", () => {
-  it("paid: a node fills its object, and shards split by themselves", () => {
+  it("paid: a node fills its object, and shards split by themselves only if asked to", () => {
+    expect(nodeOptionsFrom({ TIMBERLINE_PLAN: "paid-auto-split" }).split.isAutomatic).toBe(true);
     expect(nodeOptionsFrom({ TIMBERLINE_PLAN: "paid", TIMBERLINE_SHARDS: "16" })).toMatchObject({
       storageBytesMax: 10e9,
-      split: { shardsMax: 16, writesPerSecond: 300, afterMs: 180_000 },
+      split: { shardsMax: 16, isAutomatic: false, writesPerSecond: 300, afterMs: 180_000 },
     });
   });
 

@@ -225,7 +225,10 @@ describe("a split", () => {
 });
 
 describe("a shard by itself", () => {
-  const growing = { ...options, split: { shardsMax: 2, writesPerSecond: 20, afterMs: 1_200 } };
+  const growing = {
+    ...options,
+    split: { isAutomatic: true, shardsMax: 2, writesPerSecond: 20, afterMs: 1_200 },
+  };
 
   /** Appends 50 times a second, to the logs in turn. */
   function load(cluster: ScriptedCluster, logs: readonly string[], ms: number, bytes = 4): void {
@@ -247,6 +250,19 @@ describe("a shard by itself", () => {
     expect(cluster.node("main/1").status()).toMatchObject({
       splitPoints,
       overload: { reason: "shards-max" },
+    });
+  });
+
+  test.each([
+    ["load", 20, 4],
+    ["storage", 1_000, 7_000],
+  ])("only advises a split for its %s, unless it may split", (threshold, writesPerSecond, bytes) => {
+    const split = { ...growing.split, isAutomatic: false, writesPerSecond };
+    const cluster = filled({ ...growing, split, storageBytesMax: 4_000_000, appendBytesMax: 100_000 });
+    load(cluster, [low, high], 6_000, bytes);
+    expect(cluster.node("main/1").status()).toMatchObject({
+      splitPoints: [],
+      overload: { threshold, reason: "manual" },
     });
   });
 

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { Shop } from "./shop.ts";
 
 const worker = `import { handle } from "timberline";
-  export { default, TimberlineCache, TimberlineNode, TimberlineRunner } from "timberline";
+  export { default, TimberlineNode, TimberlineRunner } from "timberline";
   const options = { logs: "reminders/*", state: { last: "" } };
   export const reminders = handle("reminders", options, async ({ json }, { state, setTimer }) => {
     if (json === "set") setTimer("remind", { json: "due" }, { delay: "10m" });

@@ -31,7 +31,7 @@ function start(env: NodeJS.ProcessEnv, command: string, ...args: readonly string
 
 /** Its route `/greedy` makes more calls at once than a request may make. */
 const greedyWorker = `import { DurableObject } from "cloudflare:workers";
-export { TimberlineCache, TimberlineRunner, TimberlineNode } from "timberline";
+export { TimberlineRunner, TimberlineNode } from "timberline";
 export class Own extends DurableObject { greet() { return "hello"; } }
 export default { async fetch({ url }, { OWN }) {
   const own = OWN.getByName("one");

@@ -11,7 +11,7 @@ test.each([
 ])(
   "an append without a location, near node $nearest, goes to node $asked (own client: $isOwn)",
   async (one) => {
-    const mount = { prefix: "", isOwn: one.isOwn, authorize: async () => adminGrant };
+    const mount = { prefix: "", isOwn: one.isOwn, authorize: async () => ({ ...adminGrant, subject: null }) };
     const api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_DISTANT: "on", mount });
     const { nodes } = api;
     const ask = nodes.ask.bind(nodes);

@@ -1,3 +1,5 @@
+/// <reference lib="esnext.array" />
+
 /** Consumers and readers in distant regions, without faults. `workloads/consumers/` has the faults. */
 
 import { expect, test } from "vitest";
@@ -61,7 +63,7 @@ test.each<[string, (log: Log) => AsyncIterable<{ readonly seq: number }>]>([
   }),
 );
 
-test("two idle workers make no RPCs, do new work once, and notice a move with the next record", () =>
+test("two idle workers make no RPCs, do new work once, and notice a move or deletion with the next record", () =>
   inRegions(1, async (cluster) => {
     const { world, network } = cluster;
     const log = logIn(cluster);
@@ -83,9 +85,12 @@ test("two idle workers make no RPCs, do new work once, and notice a move with th
     expect(done).toEqual([0, 1]);
     await expectRest();
     await log.consumer("c").move(1);
+    await log.append(records(1));
+    await expectRest();
+    await log.consumer("c").delete();
     await log.append(records(1), { close: true });
     await Promise.all(workers);
-    expect(done).toEqual([0, 1, 1, 2]);
+    expect(done).toEqual([0, 1, 1, 2, 0, 1, 2, 3]);
   }));
 
 test.each([
@@ -115,7 +120,9 @@ test("a worker whose release is lost does not wait for its own lease", () =>
     const { fetch: send = fetch, ...options } = new Edge(cluster).clientOptions;
     const losing = (url: string, init: RequestInit) =>
       String(init.body).includes('"ttl_ms":0') ? Promise.reject(new TypeError("lost")) : send(url, init);
-    const first = firstOf(new Timberline({ ...options, fetch: losing }).log("a").consume("c", { lease: "10m" }));
+    const first = firstOf(
+      new Timberline({ ...options, fetch: losing }).log("a").consume("c", { lease: "10m" }),
+    );
     await world.sleep(40_000);
     await log.append(records(1));
     expect(await Promise.race([first, world.sleep(30_000)])).toBe(0);

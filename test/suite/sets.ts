@@ -47,7 +47,7 @@ export const tooLong = [
   "test/store/{damage,deferred-ranges,full-disk,long-log,model,row-counter}.test.ts",
   "test/worker/api/backup/restore-{again,input}.test.ts",
   "test/worker/api/cluster/{clusters,members,shard-commands}.test.ts",
-  "test/worker/api/consumers/consume-model.test.ts",
+  "test/worker/api/consumers/{consume-model,python-worker}.test.ts",
   "test/worker/api/ingest/bodies.test.ts",
   "test/worker/api/logs/{fork,long-read}.test.ts",
   "test/worker/api/{costs,cross-origin,failing-writes,memory}.test.ts",

@@ -29,6 +29,7 @@ function status(members: readonly ClusterMember[], status: Partial<ClusterStatus
     configuration: {
       index: 1,
       state: "stable",
+      format: 1,
       voters,
       outgoing: [],
       learners: [],
@@ -409,4 +410,14 @@ describe("while replicas differ and nobody is blamed", () => {
     const rivals = [member(1, { differsFrom: [2] }), member(2, { differsFrom: [1] })];
     expect(adviceOn(...rivals, member(3, fault))).not.toMatch(replacement);
   });
+});
+
+test("the advice to roll back names the format that the earlier version must understand", () => {
+  const { configuration } = status(three);
+  const adviceWith = (format: number) =>
+    status([member(1), member(2), member(3, { diverged: true })], {
+      configuration: configuration && { ...configuration, format },
+    }).verdicts[0]?.advice;
+  expect(adviceWith(1)).toContain("deployed, roll back");
+  expect(adviceWith(2)).toContain("understands format 2, roll back");
 });

@@ -3,10 +3,12 @@ import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
 import { Node } from "../../src/node/node.ts";
 import { adminGrant } from "../../src/protocol/auth/grant.ts";
+import { secretIdOf } from "../../src/protocol/auth/secrets.ts";
 import { encodeOpening } from "../../src/protocol/sessions/protocol.ts";
 import { openSocket } from "../../src/protocol/transport/rpcs.ts";
 import { Client } from "./client.ts";
 import { TestCluster } from "./cluster.ts";
+import { secrets } from "./worker.ts";
 
 const producer = (seq: number) => ({ id: "writer", epoch: 0, seq });
 const upTo = (count: number) => Array.from({ length: count }, (_, seq) => `record ${seq}`);
@@ -47,6 +49,38 @@ describe("a live reader outlives the memory of its object", () => {
     await vi.waitFor(() => expect(client.closed).toMatchObject({ code: 1012 }), 30_000);
     expect((await cluster.read(follower, "a")).tail).toBe(0);
   });
+
+  it.each(["TIMBERLINE_ADMIN_TOKEN", "TIMBERLINE_JWT_SECRET"])(
+    "and a rotation of %s, but not the end of its secret",
+    async (name) => {
+      secrets[name] = "old";
+      const { cluster, follower } = await started(env.DROWSY);
+      const client = await Client.open(cluster, follower, { secretId: secretIdOf("old") });
+      await client.until("welcome");
+      const appendAfterRotation = async (id: number, previous: string) => {
+        Object.assign(secrets, { [name]: "new", [`${name}_PREVIOUS`]: previous });
+        await evictDurableObject(cluster.stub(follower));
+        client.say({ kind: "append", id, log: "a", producer: producer(id), records: [{ data: "x" }] });
+      };
+      await appendAfterRotation(0, "old");
+      await client.until("appended");
+      await appendAfterRotation(1, "");
+      await vi.waitFor(() => expect(client.closed).toMatchObject({ code: 1008 }), 30_000);
+      expect((await cluster.read(follower, "a")).tail).toBe(1);
+
+      // A Worker that has yet to get the new secret admits the client again.
+      const before = Date.now();
+      await (await Client.open(cluster, follower, { secretId: secretIdOf("old") })).until("welcome");
+      const grants = await cluster.inside(follower, (state) =>
+        state.getWebSockets().map((one) => one.deserializeAttachment().grant),
+      );
+      expect(grants).toContainEqual(
+        expect.objectContaining({
+          expiresAt: expect.toSatisfy((at) => at >= before + 29_000 && at <= Date.now() + 31_000),
+        }),
+      );
+    },
+  );
 
   it("with the credit that it had", async () => {
     const { cluster, follower } = await started();

@@ -32,10 +32,13 @@ class Fragile extends Node {
   }
 }
 
+/** What a `DrowsyNode` gets at its next start. */
+export const secrets: Record<string, string> = {};
+
 /** A node that falls asleep soon, as do its peers. */
 class Drowsy extends Node {
   constructor(ctx: DurableObjectState, env: NodeEnv & { readonly DROWSY: DurableObjectNamespace }) {
-    super(ctx, { ...env, TIMBERLINE_NODES: env.DROWSY, TIMBERLINE_SLEEP_AFTER_MS: "300" });
+    super(ctx, { ...env, ...secrets, TIMBERLINE_NODES: env.DROWSY, TIMBERLINE_SLEEP_AFTER_MS: "300" });
   }
 }
 

@@ -67,6 +67,7 @@ app.route(
   "/log",
   timberline<Env>({
     authorize: (request) => ({
+      subject: nameOf(request),
       actions: nameOf(request) === "agent" ? ["read", "append", "admin"] : ["read"],
       prefix: "room",
       // Then a page that is open connects again, and needs the password of that time.

@@ -12,5 +12,8 @@ handle(
 
 // biome-ignore lint/style/noDefaultExport: the entry point of a Worker is its default export.
 export default new Hono()
-  .route("/visitors", timberline({ authorize: () => ({ actions: ["state"], prefix: "counters/" }) }))
+  .route(
+    "/visitors",
+    timberline({ authorize: () => ({ subject: null, actions: ["state"], prefix: "counters/" }) }),
+  )
   .route("/", timberline());

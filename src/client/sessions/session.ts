@@ -120,7 +120,7 @@ export class SharedSession {
     if (request === undefined) return;
     this.#inFlight.delete(request.id);
     this.#lengthInFlight -= request.text.length;
-    const problem = parseProblem(answer.problem, 0);
+    const problem = parseProblem(answer.problem, Object(answer.problem).status);
     if (problem?.kind === "moved" || problem?.kind === "forbidden") this.refusedLogs.add(request.log);
     request.onAnswer(answer, problem);
     // A node that is cut off from its peers still answers pings. The next session may reach another node.

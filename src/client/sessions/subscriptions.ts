@@ -149,7 +149,10 @@ export class Subscriptions {
     });
   }
 
-  /** Handles a message that is no answer: records, a state, or the end of a subscription. */
+  /**
+   * Handles a message that is no answer: records, a state, or the end of a subscription. Any other kind comes
+   * from a later version, and is ignored.
+   */
   receive(message: NodeMessage, text: string): void {
     const { kind, reader } = message;
     const subscription = this.#all.get(reader);
@@ -158,7 +161,8 @@ export class Subscriptions {
     if (kind === "records") this.#deliver(subscription, message, text);
     else if (kind === "state" || kind === "state-changed") this.#deliverState(subscription, message);
     else if (kind === "closed" || kind === "deleted") this.#end(subscription, kind);
-    else this.#end(subscription, kind === "moved" ? "lost" : "failed");
+    else if (kind === "moved") this.#end(subscription, "lost");
+    else if (["trimmed", "dropped", "unreadable"].includes(kind)) this.#end(subscription, "failed");
   }
 
   /** Yields the next item of an inbox, and grants credit once the reader has handled it. */

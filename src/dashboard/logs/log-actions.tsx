@@ -20,7 +20,8 @@ export function allowedLogActions(
   { allows }: Access,
 ): readonly ConfirmedAction[] {
   return [
-    ...(allows("append", log.name) ? [fence, close] : []),
+    ...(allows("append", log.name) ? [fence] : []),
+    ...(allows("close", log.name) || allows("admin", log.name) ? [close] : []),
     ...(allows("admin", log.name) ? [fork, retain, publish, trim, remove] : []),
   ].map((changeOf) => changeOf(log, description));
 }

@@ -36,7 +36,7 @@ export class TimberlineRunner extends DurableObject<RunnerEnv> {
     env: this.env,
     version: codeVersionOf(this.env),
     declarations: declarations(),
-    pool: this.env.TIMBERLINE_PLAN === "paid" ? runnerPoolsByPlan.paid : runnerPoolsByPlan.free,
+    pool: this.env.TIMBERLINE_PLAN?.startsWith("paid") ? runnerPoolsByPlan.paid : runnerPoolsByPlan.free,
     after: this.#deadlines.after,
     now: () => Date.now(),
     outages: outageCount,

@@ -22,6 +22,7 @@ import {
   type SetMetadataEntry,
   toSeq,
 } from "../types.ts";
+import { laterFields } from "../verbatim.ts";
 import type { Tail } from "../view.ts";
 import { removedByDeletion } from "./log-keys.ts";
 import { toProducerBatch, zoneOf } from "./producers.ts";
@@ -85,7 +86,9 @@ function changesBesidesBatch(entry: LogEntry, id: EntryId, batch: LoggedBatch | 
 
 function putProducer(log: LogId, batch: LoggedBatch, producer: ProducerTuple): MapChange {
   const key = schema.producers(log).at([producer.id, zoneOf(batch)]);
-  return key.put(toProducerBatch(batch, producer));
+  const [value, later] = [toProducerBatch(batch, producer), laterFields.get(producer)];
+  if (later) laterFields.set(value, later);
+  return key.put(value);
 }
 
 /**

@@ -24,6 +24,7 @@ import { batchCodec, segmentCodec } from "../entry-codec.ts";
 import { toPosition } from "../position-codec.ts";
 import { logStateCodec } from "../state-codec.ts";
 import type { LogId } from "../types.ts";
+import { laterFields, verbatim } from "../verbatim.ts";
 import type { Incarnation, MetadataEntry, ProducerBatch, Tail } from "../view.ts";
 import {
   ascendingNumber,
@@ -62,7 +63,7 @@ export const schema = {
   names: () => new KeyFamily("n/", escapedText, logId),
   /** A log's segments, by their ends. They lie apart, so that one read tells whether a shard has any. */
   segments: (log: LogId) =>
-    new KeyFamily(`${SEGMENTS}${ascendingNumber.write(log)}/`, ascendingNumber, segmentCodec),
+    new KeyFamily(`${SEGMENTS}${ascendingNumber.write(log)}/`, ascendingNumber, verbatim(segmentCodec)),
   /** The logs that will expire or pass their retention, by that time. It is 0 beyond a limit on size. */
   sweeps: () => new KeyFamily("t/", timeAndLog, nullCodec),
   /** What each name uses: see `usage.ts`. */
@@ -156,7 +157,7 @@ const incarnation = tuple<Incarnation>({
   name: toText,
   deleted: toBoolean,
   index: toRaftIndex,
-  state: logStateCodec,
+  state: verbatim(logStateCodec),
 });
 
 const metadata = tuple<StoredMetadata>({
@@ -168,8 +169,20 @@ const metadata = tuple<StoredMetadata>({
 
 /** All that the answer to a retry needs, because a producer's key outlives the batch. */
 const producerBatch: Codec<ProducerBatch> = {
-  write({ index, term, start, count, timestamp, epoch, seq, fingerprint = null, nonce = null }) {
-    return [index, term, start, count, timestamp, epoch, seq, fingerprint, nonce];
+  write(batch) {
+    const { index, term, start, count, timestamp, epoch, seq, fingerprint = null, nonce = null } = batch;
+    return [
+      index,
+      term,
+      start,
+      count,
+      timestamp,
+      epoch,
+      seq,
+      fingerprint,
+      nonce,
+      ...(laterFields.get(batch) ?? []),
+    ];
   },
   read(field) {
     const [index, term, start, count, timestamp, epoch, seq, fingerprint, nonce] = toList(field);

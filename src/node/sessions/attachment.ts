@@ -54,6 +54,7 @@ const attachmentCodec = objectCodec<Attachment>({
     expiresAt: nullable(toNumber),
     limits,
   }),
+  secretId: optional(toText),
   traceparent: optional(toText),
   tenant: optional(toText),
   subject: optional(toText),

@@ -274,6 +274,7 @@ export class Session implements ReaderSession {
   async #append(message: AppendMessage, characters: number): Promise<PendingReply> {
     const { grant, cluster } = this.context;
     assertAllowed(grant, "append", message.log);
+    if (message.close) assertAllowed(grant, "close", message.log);
     const { appendPermits } = this.#node;
     if (!appendPermits.hasRoom(this.context, characters)) throw failureProblem("too-many-requests", cluster);
     appendPermits.take(this.context, characters);

@@ -13,8 +13,9 @@ import { costMs } from "../../isolate/rate-limiter.ts";
 import type { Sender } from "../../isolate/sender.ts";
 import type { StartTimer } from "../../isolate/timers.ts";
 import { allSlots, type Slots } from "../../log/slot.ts";
+import { secretIdsOf } from "../../protocol/auth/secrets.ts";
 import { isCurrentCluster } from "../../protocol/http/cluster-name.ts";
-import type { Env } from "../../protocol/platform/env.ts";
+import type { Vars } from "../../protocol/platform/vars.ts";
 import { PING_TEXT, PONG_TEXT } from "../../protocol/sessions/messages.ts";
 import {
   chargedTenantOf,
@@ -23,6 +24,7 @@ import {
   decodeOpening,
   ONLY_READER,
   type SessionState,
+  type SocketContext,
   type SocketOpening,
 } from "../../protocol/sessions/protocol.ts";
 import { type AnswerOf, narrowAnswer } from "../../protocol/transport/answers.ts";
@@ -55,13 +57,19 @@ const debtMsMax = { socket: 100, message: 500 };
 /** The alarm for expired tokens is rounded up to a multiple of this, because each alarm costs a write. */
 const EXPIRY_STEP_MS = 10_000;
 
+/**
+ * How long a socket lasts if the Worker has admitted it with a secret that this node lacks. During a
+ * deployment, we can't tell whether that secret is older than ours or newer.
+ */
+const UNKNOWN_SECRET_MS = 30_000;
+
 /** How long a session waits for its node to answer a request. */
 const ASK_TIMEOUT_MS = 10_000;
 
 /** What the sockets need from their object. */
 interface SocketDeps {
   readonly state: DurableObjectState;
-  readonly env: Pick<Env, "TIMBERLINE_CLUSTER">;
+  readonly env: Vars;
   readonly node: Node;
   readonly host: Host;
   /**
@@ -83,6 +91,7 @@ export class Sockets implements SessionNode {
   readonly appendPermits = new PermitPool(CHARACTERS_MAX, (user) => this.#refused(user));
   readonly unread: UnreadBudget<WebSocket>;
   readonly #deps: SocketDeps;
+  readonly #secretIds: readonly string[];
   readonly #sessions = new Map<WebSocket, Session>();
   /**
    * The sender of each socket. A socket that this node has closed counts towards its tenant's limit until the
@@ -98,6 +107,7 @@ export class Sockets implements SessionNode {
   constructor(deps: SocketDeps) {
     const { state, env, node, host, fanOutOptions } = deps;
     this.#deps = deps;
+    this.#secretIds = secretIdsOf(env);
     this.#wasSick = node.isSickFollower;
     this.fanOut = new FanOut(() => node.replica, host, fanOutOptions);
     this.leaderWaits = new LeaderWaits(host);
@@ -113,6 +123,8 @@ export class Sockets implements SessionNode {
       // to the old cluster, which nobody else sees any more.
       if (socket.readyState === WebSocket.OPEN && !isCurrentCluster(env, saved.cluster))
         socket.close(closeCodes.moved, "the Worker now uses a different cluster");
+      if (socket.readyState === WebSocket.OPEN && !this.#hasSecretOf(saved))
+        socket.close(closeCodes.policy, "the token's secret was replaced");
       if (socket.readyState !== WebSocket.OPEN) this.#hold(socket, saved);
       else this.#add(socket, saved);
     }
@@ -158,7 +170,13 @@ export class Sockets implements SessionNode {
     const hasRoom = this.#permits.hasRoom(opening, 1) && this.#hasReadEnough(opening);
     if (!hasRoom || !this.#spend(opening, costMs.request, debtMsMax.socket))
       return new Response("too many sockets", { status: 429 });
-    return this.#accept(opening);
+    if (this.#hasSecretOf(opening)) return this.#accept(opening);
+    const expiresAt = Math.min(opening.grant.expiresAt ?? Infinity, this.now() + UNKNOWN_SECRET_MS);
+    return this.#accept({ ...opening, grant: { ...opening.grant, expiresAt } });
+  }
+
+  #hasSecretOf({ secretId }: SocketContext): boolean {
+    return secretId === undefined || this.#secretIds.includes(secretId);
   }
 
   #hasReadEnough(opening: SocketOpening): boolean {

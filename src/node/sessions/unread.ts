@@ -4,8 +4,8 @@
  * memory. So this file tracks the `bufferedAmount` of each socket.
  *
  * A closed socket still counts until its buffer is drained or released. Tokens for all logs have the empty
- * string as their tenant, and are not limited. Nothing here needs to be stored, because an object does not
- * hibernate while a socket has something to send.
+ * string as their tenant, and only their users are limited. Nothing here needs to be stored, because an
+ * object does not hibernate while a socket has something to send.
  */
 
 import { checkedSubtract } from "../../base/soft-invariant.ts";
@@ -25,6 +25,16 @@ export const unreadBytesMax = { records: 16_777_216, all: 25_165_824 } as const;
  * would only make its user open more. So a user is stopped well before the tenant's readers are.
  */
 export const userUnreadBytesMax = { records: 2_097_152, all: 10_485_760 } as const;
+
+/**
+ * What a tenant's users always get beside the one with the most unread bytes. Suppose that a login gives each
+ * user three prefixes, and one user stalls in all three. That uses up the node's room. We can't add up equal
+ * subjects instead, because they may be different people.
+ */
+const assuredBytes = { records: 262_144, all: 2_097_152 } as const;
+
+/** Nothing is assured once all tenants together have this many unread bytes. */
+const ASSURED_TOTAL_MAX = 2 * unreadBytesMax.all + 8_388_608;
 
 /** The memory overhead of one buffered message. */
 const MESSAGE_BYTES = 256;
@@ -64,6 +74,8 @@ export class UnreadBudget<Socket extends CountedSocket> {
   readonly #isReleased: (socket: Socket) => boolean;
   readonly #pool = new PermitPool(unreadBytesMax.all);
   readonly #bytesByUser = new Map<string, number>();
+  /** Each tenant's user with the most unread bytes, at the last poll. */
+  readonly #worstUsers = new Map<string, string | undefined>();
   readonly #backlogs = new Map<Socket, Backlog>();
   readonly #watched = new WeakSet<Socket>();
   /** The waiting callbacks and their users, by tenant and oldest first. A timer runs for each tenant. */
@@ -77,7 +89,7 @@ export class UnreadBudget<Socket extends CountedSocket> {
   }
 
   send(socket: Socket, tenant: string, message: string | Uint8Array, user?: string): void {
-    if (tenant === "") {
+    if (tenant === "" && user === undefined) {
       socket.send(message);
       return;
     }
@@ -93,11 +105,14 @@ export class UnreadBudget<Socket extends CountedSocket> {
 
   hasRoomForRecords(tenant: string, user?: string): boolean {
     const spare = unreadBytesMax.all - unreadBytesMax.records;
-    return this.#hasRoom(tenant, spare) && this.#heldBy(user) < userUnreadBytesMax.records;
+    const hasRoom =
+      this.#hasRoom(tenant, spare) || this.#heldBesideWorst(tenant, user) < assuredBytes.records;
+    return hasRoom && this.#heldBy(user) < userUnreadBytesMax.records;
   }
 
   hasRoomForAnswers(tenant: string, user?: string): boolean {
-    return this.#hasRoom(tenant, 0) && this.#heldBy(user) < userUnreadBytesMax.all;
+    const hasRoom = this.#hasRoom(tenant, 0) || this.#heldBesideWorst(tenant, user) < assuredBytes.all;
+    return hasRoom && this.#heldBy(user) < userUnreadBytesMax.all;
   }
 
   /** Calls `resume` once, when the tenant and the user have room for records. */
@@ -116,9 +131,16 @@ export class UnreadBudget<Socket extends CountedSocket> {
    * other tenants can't lock it out.
    */
   #hasRoom(tenant: string, spare: number): boolean {
-    if (tenant === "") return true;
     if (Math.abs(this.#host.now() - this.#polledAt) >= POLL_MS) this.#poll();
-    return this.#pool.heldBy(tenant) === 0 || this.#pool.hasRoom({ tenant }, spare + 1);
+    return tenant === "" || this.#pool.heldBy(tenant) === 0 || this.#pool.hasRoom({ tenant }, spare + 1);
+  }
+
+  /** Infinite for a sender to whom nothing is assured. */
+  #heldBesideWorst(tenant: string, user: string | undefined): number {
+    if (user === undefined || this.#pool.total >= ASSURED_TOTAL_MAX) return Number.POSITIVE_INFINITY;
+    const [worst, held] = [this.#worstUsers.get(tenant), this.#pool.heldBy(tenant)];
+    if (user !== worst) return held - this.#heldBy(worst);
+    return held < assuredBytes.records ? held : Number.POSITIVE_INFINITY;
   }
 
   #heldBy(user: string | undefined): number {
@@ -149,6 +171,9 @@ export class UnreadBudget<Socket extends CountedSocket> {
     this.#polledAt = this.#host.now();
     for (const socket of this.#backlogs.keys())
       this.#shrink(socket, this.#isReleased(socket) ? 0 : bufferedIn(socket));
+    this.#worstUsers.clear();
+    for (const { tenant, user } of this.#backlogs.values())
+      if (this.#heldBy(user) > this.#heldBy(this.#worstUsers.get(tenant))) this.#worstUsers.set(tenant, user);
   }
 
   /** Releases the permits of a socket's oldest messages, given that `left` bytes remain in its buffer. */
@@ -172,8 +197,7 @@ export class UnreadBudget<Socket extends CountedSocket> {
   #resumeLater(tenant: string): void {
     this.#host.after(POLL_MS, () => {
       const waiting = this.#waiting.get(tenant) ?? new Map<() => void, undefined>();
-      const candidates = this.hasRoomForRecords(tenant) ? [...waiting] : [];
-      const ready = candidates.filter(([, user]) => this.#heldBy(user) < userUnreadBytesMax.records);
+      const ready = [...waiting].filter(([, user]) => this.hasRoomForRecords(tenant, user));
       for (const [resume] of ready.slice(0, RESUMED_MAX)) {
         waiting.delete(resume);
         resume();

@@ -37,6 +37,7 @@ const isEven = ([lower, upper]: Halves): boolean => Math.min(lower, upper) > SHA
 interface Hints {
   /** The values of `#largeSince` and `#unevenBytes`. */
   readonly large?: readonly [number, number];
+  readonly evenBytes?: number;
 }
 
 export class AutoSplitter implements BackgroundTask {
@@ -58,6 +59,8 @@ export class AutoSplitter implements BackgroundTask {
   #largeSince: number | null;
   /** The storage's smallest size since a split was rejected as too uneven, or 0 if none was. */
   #unevenBytes: number;
+  /** The same, since a split was advised. */
+  #evenBytes: number;
   #weighing: { readonly halves: Halves; readonly after: string } | null = null;
 
   constructor(deps: Deps, limit: StorageLimit, splitter: Splitter, hints: Hints) {
@@ -66,11 +69,14 @@ export class AutoSplitter implements BackgroundTask {
     this.#limit = limit;
     this.#windowAt = deps.now();
     [this.#largeSince, this.#unevenBytes] = hints.large ?? [null, 0];
+    this.#evenBytes = hints.evenBytes ?? 0;
   }
 
   /** Without hints, each instance would weigh all logs again. */
   sleep(): Hints {
-    return this.#largeSince === null ? {} : { large: [this.#largeSince, this.#unevenBytes] };
+    return this.#largeSince === null
+      ? {}
+      : { large: [this.#largeSince, this.#unevenBytes], evenBytes: this.#evenBytes };
   }
 
   /** Whether the logs are being weighed. */
@@ -87,7 +93,9 @@ export class AutoSplitter implements BackgroundTask {
     if (!maySplit(this.#slots, this.#deps.options.split.shardsMax))
       return { threshold, reason: "shards-max" };
     const isUneven = isHot ? this.#evenWindows === 0 : this.#unevenBytes > 0;
-    return isUneven ? { threshold, reason: "uneven" } : null;
+    if (isUneven) return { threshold, reason: "uneven" };
+    const isDue = isHot ? this.#evenWindows >= WINDOWS : this.#evenBytes > 0;
+    return isDue && !this.#deps.options.split.isAutomatic ? { threshold, reason: "manual" } : null;
   }
 
   /**
@@ -101,7 +109,8 @@ export class AutoSplitter implements BackgroundTask {
   }
 
   tick(): void {
-    if (!this.#shouldSplit() || typeof this.#splitter.plan() !== "string") return;
+    if (!this.#shouldSplit() || !this.#deps.options.split.isAutomatic) return;
+    if (typeof this.#splitter.plan() !== "string") return;
     // The split was refused. Restart both measurements, so that it is not retried on every tick. Keep one
     // even window, because with none `overload` would wrongly report the load as uneven.
     this.#evenWindows = Math.min(1, this.#evenWindows);
@@ -110,7 +119,7 @@ export class AutoSplitter implements BackgroundTask {
 
   #shouldSplit(): boolean {
     const { raft, splits, host } = this.#deps;
-    const { shardsMax, afterMs } = this.#deps.options.split;
+    const { shardsMax, afterMs, isAutomatic } = this.#deps.options.split;
     if (shardsMax === 1 || raft.state.sleepState !== null) return false;
     this.#endWindow();
     const isOverHalf = raft.state.role.name === "leader" && this.#bytes > this.#limit.highWaterMark / 2;
@@ -125,7 +134,11 @@ export class AutoSplitter implements BackgroundTask {
     // begin until this clock had caught up.
     const isCoolingDown = splits.all.some(({ timestamp }) => Math.abs(host.now() - timestamp) < coolDownMs);
     const mayBegin = !isCoolingDown && maySplit(this.#slots, shardsMax);
-    const isUnweighed = this.#isLarge && this.#bytes > this.#unevenBytes * WEIGH_AGAIN_AT;
+    // After a split, the old measurements must not advise another one.
+    this.#evenBytes = mayBegin && isOverHalf && !isAutomatic ? Math.min(this.#evenBytes, this.#bytes) : 0;
+    if (!mayBegin && !isAutomatic) this.#evenWindows = Math.min(1, this.#evenWindows);
+    const isUnweighed =
+      this.#isLarge && this.#bytes > Math.max(this.#unevenBytes, this.#evenBytes) * WEIGH_AGAIN_AT;
     if (!mayBegin || !isUnweighed) this.#weighing = null;
     return mayBegin && (this.#evenWindows >= WINDOWS || (isUnweighed && this.#weigh()));
   }
@@ -180,6 +193,7 @@ export class AutoSplitter implements BackgroundTask {
     this.#weighing = last === undefined ? null : { halves, after: last[0] };
     if (this.#weighing !== null) return false;
     this.#unevenBytes = isEven(halves) ? 0 : this.#bytes;
+    this.#evenBytes = isEven(halves) ? this.#bytes : 0;
     return isEven(halves);
   }
 }

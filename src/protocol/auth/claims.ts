@@ -25,10 +25,15 @@ export const limitsSchema = z
     logs: limit(0, "The maximum number of logs."),
   })
   .meta({
-    ...z.openApiName("Limits"),
+    ...z.openApiName("LimitsInput"),
     description: "A limit that is null or missing does not apply.",
     example: { appends_per_second: 100, bytes: 1_000_000_000, logs: null },
   });
+
+/** The same in a response, to which a later version may add. */
+export const limitsOutput = z
+  .object(limitsSchema.shape)
+  .meta({ ...limitsSchema.meta(), ...z.openApiName("Limits") });
 
 export const toTenantLimits = ({
   appends_per_second: appendsPerSecond,

@@ -8,15 +8,19 @@ import { ProblemError } from "../http/problem.ts";
 /** What a caller may do. Return this from your own `authorize` function. */
 export interface Permissions {
   /**
-   * `append` also closes and fences logs, and moves consumers. `call` and `state` give what a handler's
-   * option `expose` lists. `admin` creates, trims and deletes logs, and manages the cluster. No action
-   * includes another.
+   * `append` and `read` together also fence logs and change consumers. `close` closes logs for good. `call`
+   * and `state` give what a handler's option `expose` lists. `admin` creates, closes, trims and deletes logs,
+   * and manages the cluster. It includes `close`, but no other action.
    */
-  readonly actions: readonly ("read" | "append" | "call" | "state" | "admin")[];
+  readonly actions: readonly ("read" | "append" | "close" | "call" | "state" | "admin")[];
   /** The permissions apply to logs whose names begin with this prefix. Use `""` for all logs. */
   readonly prefix: string;
-  /** The user's id, of up to 200 characters after `encodeId`. A handler gets it as a call's `caller`. */
-  readonly subject?: string | undefined;
+  /**
+   * The user's id, of up to 200 characters after `encodeId`. A handler gets it as a call's `caller`. Use null
+   * only for a caller whom you trust, because one without a subject can use up the share of all users with
+   * its prefix.
+   */
+  readonly subject: string | null;
   /**
    * When the permissions expire, in ms since the epoch. Sessions and event streams end at that time. By
    * default, or with null, they never expire.
@@ -35,7 +39,8 @@ export interface Permissions {
 export type Action = Permissions["actions"][number];
 
 /** The permissions of a caller: `actions`, on logs whose name begins with `prefix`. */
-export interface Grant extends Permissions {
+export interface Grant extends Omit<Permissions, "subject"> {
+  readonly subject?: string | undefined;
   readonly expiresAt: number | null;
   readonly limits?: TenantLimits;
   readonly callRate?: CallRate;
@@ -43,13 +48,16 @@ export interface Grant extends Permissions {
 
 /** The permissions of an administrator. */
 export const adminGrant: Grant = {
-  actions: ["read", "append", "call", "state", "admin"],
+  actions: ["read", "append", "close", "call", "state", "admin"],
   prefix: "",
   expiresAt: null,
 };
 
+const hasAction = ({ actions }: Grant, action: Action): boolean =>
+  actions.includes(action) || (action === "close" && actions.includes("admin"));
+
 export function allows(grant: Grant, action: Action, log: string): boolean {
-  return grant.actions.includes(action) && log.startsWith(grant.prefix);
+  return hasAction(grant, action) && log.startsWith(grant.prefix);
 }
 
 /** Throws the problem `forbidden` unless the grant allows the action on this log. */
@@ -69,7 +77,7 @@ export function assertMayFork(grant: Grant, source: string): void {
 /** Explains why a grant does not cover a request. */
 function whyForbidden(grant: Grant, action: Action, log: string): string {
   const allowed = grant.actions.map((one) => `"${one}"`).join(" and ") || "nothing";
-  if (!grant.actions.includes(action)) return `The token does not allow "${action}", only ${allowed}.`;
+  if (!hasAction(grant, action)) return `The token does not allow "${action}", only ${allowed}.`;
   const only = `The token is only for logs whose names begin with "${grant.prefix}".`;
   return log === "" ? `${only} This request needs a token for all logs.` : only;
 }

@@ -141,7 +141,8 @@ export function nodeOptionsFrom(given: NodeVars): NodeOptions {
       "misconfigured",
       `TIMBERLINE_ELECTION_TIMEOUT_MS must be at least twice the heartbeat of ${heartbeatMs} ms`,
     );
-  const isPaid = parseEnumVariable("TIMBERLINE_PLAN", vars.TIMBERLINE_PLAN, "free", "paid") === "paid";
+  const plan = parseEnumVariable("TIMBERLINE_PLAN", vars.TIMBERLINE_PLAN, "free", "paid", "paid-auto-split");
+  const isPaid = plan !== "free";
   const planBytes = isPaid ? platformBytes.paid : freeShare(vars);
   return {
     electionTimeoutMs,
@@ -181,6 +182,7 @@ export function nodeOptionsFrom(given: NodeVars): NodeOptions {
     split: {
       // A split copies data, which could use up a free account's storage and its daily allowance of rows.
       shardsMax: isPaid ? SHARDS_MAX : 1,
+      isAutomatic: plan === "paid-auto-split",
       writesPerSecond: constant("TIMBERLINE_SPLIT_WRITES_PER_SECOND", 300),
       afterMs: constant("TIMBERLINE_SPLIT_AFTER_MS", 180_000),
     },
@@ -353,6 +355,8 @@ export interface SplitOptions {
    * automatic splits off.
    */
   readonly shardsMax: number;
+  /** If false, the status only advises the split. */
+  readonly isAutomatic: boolean;
   /** The load threshold. */
   readonly writesPerSecond: number;
   /**

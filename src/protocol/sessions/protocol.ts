@@ -85,6 +85,8 @@ export interface SocketContext extends Omit<RequestHeader, "slot" | "views"> {
   readonly prefix?: string;
   /** The client's permissions. */
   readonly grant: Grant;
+  /** The secret that has admitted the client: see `secretIdOf`. */
+  readonly secretId?: string;
 }
 
 /** What the Worker tells the node about a socket, after it has checked the token. */

@@ -118,7 +118,7 @@ export interface SplitStatus extends Pick<SplitPoint, "at" | "regions"> {
 /** Why a shard does not split by itself, although its load or its storage is over the threshold. */
 export interface Overload {
   readonly threshold: "load" | "storage";
-  readonly reason: "uneven" | "shards-max";
+  readonly reason: "uneven" | "shards-max" | "manual";
 }
 
 /** A member as its leader sees it. A node that is just leaving is also reported. */

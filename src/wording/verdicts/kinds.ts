@@ -1,4 +1,6 @@
+import type { ShardSummary } from "../../client/cluster-status.ts";
 import type { ClusterVerdict } from "../../client/verdict.ts";
+import { FIRST_FORMAT } from "../../raft/format.ts";
 
 /** What a check finds. Unless it says otherwise, that is a warning about no node, which needs no operator. */
 export type VerdictDraft = Pick<ClusterVerdict, "kind" | "text" | "advice"> & Partial<ClusterVerdict>;
@@ -7,6 +9,13 @@ export type VerdictDraft = Pick<ClusterVerdict, "kind" | "text" | "advice"> & Pa
 export const outageFields = { level: "down", mustAct: true } as const;
 
 export const SEE_LOG = "Check the Worker's log in the Cloudflare dashboard.";
+
+/** The start of a sentence. A version that lacks the shard's format would not start (decision 17). */
+export function rollbackAdvice({ configuration }: ShardSummary): string {
+  const format = configuration?.format ?? FIRST_FORMAT;
+  const limit = format === FIRST_FORMAT ? "" : ` from a version that also understands format ${format}`;
+  return `If you have just deployed${limit}, roll back`;
+}
 
 /** Each kind with its section of docs/guides/incidents.md. Causes come before their effects. */
 export const runbooks = {

@@ -14,7 +14,7 @@ import {
   type ShardWording,
 } from "../members.ts";
 import { formatBytes, formatCount } from "../text.ts";
-import { SEE_LOG, type VerdictDraft } from "./kinds.ts";
+import { rollbackAdvice, SEE_LOG, type VerdictDraft } from "./kinds.ts";
 
 const symptoms = {
   "failing-calls": "many of its calls fail or stall",
@@ -36,7 +36,7 @@ export function* nodeVerdicts(shard: ShardSummary, ofShard: ShardWording): Gener
   const { members, configuration } = shard;
   const wording = { ...ofShard, hasDispute: disputedAmong(members).length > 0 };
   yield* crashes(shard, wording);
-  yield* differences(members, wording);
+  yield* differences(shard, wording);
   // Without a majority nobody can replace a member, and the shard's own verdict names them.
   if (configuration !== null && !lostQuorum(shard, (member) => !isUp(member)))
     yield* absences(members, wording);
@@ -92,7 +92,7 @@ function crashes(shard: ShardSummary, wording: NodeWording): readonly VerdictDra
     );
     const errors = [...new Set(nodes.flatMap(({ crashes }) => crashes?.lastError ?? []))].join("; ");
     const throws = nodes.some(keepsThrowing);
-    const step = throws ? "If you have just deployed, roll back." : replaceAdvice(nodes, wording);
+    const step = throws ? `${rollbackAdvice(shard)}.` : replaceAdvice(nodes, wording);
     const hasNoMajority = lostQuorum(shard, (member) => keepsThrowing(member) || !isUp(member)) !== undefined;
     return {
       kind: "node-crashing",
@@ -107,7 +107,8 @@ function crashes(shard: ShardSummary, wording: NodeWording): readonly VerdictDra
 }
 
 /** Nothing is replaced automatically, because two nodes with a bad build could outvote the right one. */
-function* differences(members: readonly ClusterMember[], { flag }: ShardWording): Generator<VerdictDraft> {
+function* differences(shard: ShardSummary, { flag }: ShardWording): Generator<VerdictDraft> {
+  const { members } = shard;
   const alarm = { kind: "replicas-differ", mustAct: true } as const;
   yield* verdictForMembers(
     members,
@@ -116,7 +117,7 @@ function* differences(members: readonly ClusterMember[], { flag }: ShardWording)
       ...alarm,
       text: `The data of ${nodeList(nodes)} differs from the majority's, so reads and leadership avoid it.`,
       advice:
-        "If you have just deployed, roll back and read the incident guide. Otherwise run " +
+        `${rollbackAdvice(shard)} and read the incident guide. Otherwise run ` +
         `\`timberline members replace ${nodes[0]?.id}${flag}\`.`,
     }),
   );

@@ -12,7 +12,7 @@ import {
   type ShardWording,
 } from "../members.ts";
 import { explainNoSplit, explainStuckSplit } from "../splits.ts";
-import { outageFields, SEE_LOG, type VerdictDraft } from "./kinds.ts";
+import { outageFields, rollbackAdvice, SEE_LOG, type VerdictDraft } from "./kinds.ts";
 import { unreachableReason } from "./nodes.ts";
 
 /** More recent elections than this get a warning. */
@@ -23,7 +23,7 @@ const SALVAGE = "see `--salvage` in `timberline backup --help`";
 export function* shardVerdicts(shard: ShardSummary, { noun, flag }: ShardWording): Generator<VerdictDraft> {
   const { configuration, members, split, overload, erasure } = shard;
   const unavailability =
-    afterRollback(withoutMajority(shard)) ?? (shard.leader === null ? leaderless(shard) : null);
+    afterRollback(withoutMajority(shard), shard) ?? (shard.leader === null ? leaderless(shard) : null);
   if (unavailability !== null) yield { ...unavailability, ...outageFields };
 
   const elections = Math.max(0, ...members.map(({ recentElections = 0 }) => recentElections));
@@ -58,15 +58,15 @@ export function* shardVerdicts(shard: ShardSummary, { noun, flag }: ShardWording
   }
   const stuck = split && explainStuckSplit(split);
   if (stuck) yield { kind: "split-stuck", mustAct: true, ...stuck };
-  if (overload) yield { kind: "cannot-split", ...explainNoSplit(overload) };
+  if (overload) yield { kind: "cannot-split", ...explainNoSplit(overload, shard.id) };
 }
 
 /**
  * Suppose that a build misreads intact rows. Its nodes look damaged, or fail to start. A rollback brings
  * everything back (decision 56), but a salvage by that build would leave those rows out.
  */
-function afterRollback(verdict: VerdictDraft | null): VerdictDraft | null {
-  const rollback = "If you have just deployed, roll back first, because the data may be intact.";
+function afterRollback(verdict: VerdictDraft | null, shard: ShardSummary): VerdictDraft | null {
+  const rollback = `${rollbackAdvice(shard)} first, because the data may be intact.`;
   return verdict && { ...verdict, advice: `${rollback} Otherwise ${verdict.advice}` };
 }
 

@@ -4,6 +4,7 @@
 
 import type { Context } from "hono";
 import { timingSafeEqual } from "hono/utils/buffer";
+import type { JWTPayload } from "jose";
 import { snakeCase, snakeCased } from "../../client/errors.ts";
 import { CALLS_PER_SECOND_MIN, type CallRate } from "../../log/call-rate.ts";
 import { fingerprintOf } from "../../log/fingerprint.ts";
@@ -16,6 +17,7 @@ import {
   type Grant,
   type Permissions,
 } from "../../protocol/auth/grant.ts";
+import { secretsOf } from "../../protocol/auth/secrets.ts";
 import { LOOKS_LIKE_SECONDS, looksLikeSeconds } from "../../protocol/http/instant.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { type Env, isAuthDisabled } from "../../protocol/platform/env.ts";
@@ -67,10 +69,12 @@ function subjectIn({ subject }: Grant): string | undefined {
   return fits ? subject : fingerprintOf(new TextEncoder().encode(JSON.stringify(subject)));
 }
 
-async function grantIn({ env, req }: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
+async function grantIn(c: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
+  const { env, req } = c;
   // The admin token comes first: an operator needs it most when the site's login is broken.
   if (credential !== null && (await isAdminToken(credential.token, env))) {
     if (credential.isInQuery) assertShortLived(adminGrant);
+    c.set("secret", credential.token);
     return adminGrant;
   }
   if (env.mount?.authorize) return grantBySite(await env.mount.authorize(withoutForeignCookie(req.raw)));
@@ -78,7 +82,9 @@ async function grantIn({ env, req }: Context<AppEnv>, credential: Credential | n
   if (isAuthDisabled(env)) return adminGrant;
   const keysUrl = keysUrlOf(env);
   if (credential === null) throw unauthorized("The request carries no bearer token.");
-  const grant = await grantOf(credential.token, env, keysUrl);
+  const { payload, secret } = await verifyToken(credential.token, env, keysUrl);
+  c.set("secret", secret);
+  const grant = grantOf(payload, env);
   if (credential.isInQuery) assertShortLived(grant);
   return grant;
 }
@@ -93,7 +99,13 @@ function grantBySite(permissions: Permissions | null): Grant {
   const { actions, prefix, subject, expiresAt = null, limits, callRate } = permissions;
   if (expiresAt !== null && looksLikeSeconds(expiresAt))
     throw new ProblemError("misconfigured", `The \`expiresAt\` of \`authorize\` ${LOOKS_LIKE_SECONDS}.`);
-  const grant = { actions, prefix, subject, expiresAt, ...(callRate && { callRate: rateBySite(callRate) }) };
+  const grant = {
+    actions,
+    prefix,
+    subject: subject ?? undefined,
+    expiresAt,
+    ...(callRate && { callRate: rateBySite(callRate) }),
+  };
   if (!limits) return grant;
   const { appendsPerSecond = null, bytes = null, logs = null } = limits;
   return { ...grant, limits: { appendsPerSecond, bytes, logs } };
@@ -103,13 +115,14 @@ function grantBySite(permissions: Permissions | null): Grant {
  * Suppose that a site in plain JavaScript returns a `Date` as `expiresAt`. It would reach the node as text,
  * and the session would never expire. Throws `misconfigured`.
  */
-function assertWellTyped({ actions, prefix, expiresAt, limits }: Permissions): void {
+function assertWellTyped({ actions, prefix, subject, expiresAt, limits }: Permissions): void {
   const mistake = (field: string, type: string) =>
     new ProblemError("misconfigured", `The \`${field}\` of \`authorize\` must be ${type}.`);
   const isText = (value: unknown) => typeof value === "string";
   const isNumberOrUnset = (value: unknown) => typeof (value ?? 0) === "number" && !Number.isNaN(value);
   if (!Array.isArray(actions) || !actions.every(isText)) throw mistake("actions", "an array of strings");
   if (!isText(prefix)) throw mistake("prefix", "a string");
+  if (subject === undefined) throw mistake("subject", "the user's id, or null if the caller is not a user");
   if (!isNumberOrUnset(expiresAt)) throw mistake("expiresAt", "a number of milliseconds");
   if (![limits?.appendsPerSecond, limits?.bytes, limits?.logs].every(isNumberOrUnset))
     throw mistake("limits", "numbers");
@@ -138,13 +151,12 @@ function assertConfigured(env: Env): void {
 }
 
 async function isAdminToken(token: string, env: Env): Promise<boolean> {
-  for (const adminToken of [env.TIMBERLINE_ADMIN_TOKEN, env.TIMBERLINE_ADMIN_TOKEN_PREVIOUS])
-    if (adminToken && (await timingSafeEqual(token, adminToken))) return true;
+  for (const adminToken of secretsOf(env, "TIMBERLINE_ADMIN_TOKEN"))
+    if (await timingSafeEqual(token, adminToken)) return true;
   return false;
 }
 
-async function grantOf(token: string, env: Env, keysUrl: string | null): Promise<Grant> {
-  const { exp, sub: subject, ...payload } = await verifyToken(token, env, keysUrl);
+function grantOf({ exp, sub: subject, ...payload }: JWTPayload, env: Env): Grant {
   const claim = env.TIMBERLINE_JWT_CLAIM || null;
   const parsed = claimsSchema.safeParse(claim === null ? payload : payload[claim]);
   if (parsed.error?.issues.every(({ path }) => path[0] === "limits"))

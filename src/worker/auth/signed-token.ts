@@ -1,4 +1,5 @@
 import { decodeProtectedHeader, errors, type JWTPayload, type JWTVerifyOptions, jwtVerify } from "jose";
+import { secretsOf } from "../../protocol/auth/secrets.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { providerKeys } from "./provider-keys.ts";
@@ -12,11 +13,17 @@ export const CLOCK_TOLERANCE_S = 5;
  */
 const algorithms = { secret: ["HS256"], provider: ["RS256", "ES256", "EdDSA"] };
 
+interface Verified {
+  readonly payload: JWTPayload;
+  /** Absent if an identity provider has signed the token. */
+  readonly secret?: string;
+}
+
 /**
  * Verifies a JWT (RFC 7519) and returns its claims. `keysUrl` comes from `keysUrlOf`. Throws the problems
  * `unauthorized` and `unavailable`.
  */
-export async function verifyToken(token: string, env: Env, keysUrl: string | null): Promise<JWTPayload> {
+export async function verifyToken(token: string, env: Env, keysUrl: string | null): Promise<Verified> {
   try {
     return await verify(token, env, keysUrl);
   } catch (error) {
@@ -25,7 +32,7 @@ export async function verifyToken(token: string, env: Env, keysUrl: string | nul
   }
 }
 
-async function verify(token: string, env: Env, keysUrl: string | null): Promise<JWTPayload> {
+async function verify(token: string, env: Env, keysUrl: string | null): Promise<Verified> {
   const { TIMBERLINE_JWT_ISSUER: issuer, TIMBERLINE_JWT_AUDIENCE: audience } = env;
   const expected = {
     clockTolerance: CLOCK_TOLERANCE_S,
@@ -36,15 +43,14 @@ async function verify(token: string, env: Env, keysUrl: string | null): Promise<
   if (algorithms.secret.includes(alg)) return bySecret(token, env, expected);
   if (keysUrl === null || !algorithms.provider.includes(alg)) throw new errors.JOSEAlgNotAllowed();
   const options = { ...expected, algorithms: algorithms.provider };
-  return (await jwtVerify(token, providerKeys(keysUrl).keyOf, options)).payload;
+  return jwtVerify(token, providerKeys(keysUrl).keyOf, options);
 }
 
-async function bySecret(token: string, env: Env, expected: JWTVerifyOptions): Promise<JWTPayload> {
+async function bySecret(token: string, env: Env, expected: JWTVerifyOptions): Promise<Verified> {
   const options = { ...expected, algorithms: algorithms.secret };
-  for (const secret of [env.TIMBERLINE_JWT_SECRET, env.TIMBERLINE_JWT_SECRET_PREVIOUS]) {
-    if (!secret) continue;
+  for (const secret of secretsOf(env, "TIMBERLINE_JWT_SECRET")) {
     try {
-      return (await jwtVerify(token, await keyOf(secret), options)).payload;
+      return { ...(await jwtVerify(token, await keyOf(secret), options)), secret };
     } catch (error) {
       if (!(error instanceof errors.JWSSignatureVerificationFailed)) throw error;
     }

@@ -46,7 +46,7 @@ export interface Permit {
   close(): void;
 }
 
-/** The account of each request of a tenant. A request with a token for all logs has none. */
+/** The account of each request that was admitted. */
 export const accounts = new WeakMap<Request, MemoryAccount>();
 
 /**
@@ -89,7 +89,7 @@ export class WorkingSet {
   }
 }
 
-/** The working set of each request of a tenant, also behind the cache. */
+/** The working set of each such request, also behind the cache. */
 export const workingSets = new WeakMap<Request, WorkingSet>();
 
 /** The requests whose handlers have paid for their responses. */

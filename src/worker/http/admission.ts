@@ -61,7 +61,6 @@ export class Admission {
     }
     const sender = { tenant, subject: c.get("subject"), address };
     await this.#enter(c, limiters.tenants, sender);
-    if (tenant === "") return;
     workingSets.set(raw, new WorkingSet(raw, held.permit(sender)));
     accounts.set(raw, {
       payForBody: (bytes) => charge(limiters, sender, bytes * costMs.byteTaken),

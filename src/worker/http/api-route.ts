@@ -4,7 +4,7 @@
 
 import type { ResponseConfig, RouteConfig } from "@asteasolutions/zod-to-openapi";
 import type { Context } from "hono";
-import type { Action, Grant } from "../../protocol/auth/grant.ts";
+import { type Action, assertAllowed, type Grant } from "../../protocol/auth/grant.ts";
 import { plainMessages } from "../../protocol/http/issue-messages.ts";
 import { parseMediaType } from "../../protocol/http/media-type.ts";
 import { errorResponses, problemResponses } from "../../protocol/http/openapi.ts";
@@ -13,10 +13,11 @@ import { decodeText, parseJson } from "../../protocol/http/parse-json.ts";
 import { prepare } from "../../protocol/http/prepare.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import type { ProblemName } from "../../protocol/http/problem-table.ts";
-import { invalidBody, parseRequestPart } from "../../protocol/http/validation.ts";
+import { invalidBody, invalidParameter, parseRequestPart } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import type { Api, RequestContext } from "../../routing/context.ts";
-import { authorize } from "../auth/auth.ts";
+import { authenticate } from "../auth/auth.ts";
+import { credentialInHeader } from "../auth/credential.ts";
 import type { OpenApiPart, Route, Routes } from "./api-app.ts";
 import { readBody } from "./body.ts";
 import { parseQuery, validatedHeaders } from "./query-and-headers.ts";
@@ -29,8 +30,8 @@ export interface Operation extends Omit<RouteConfig, "request"> {
   readonly headers?: z.ZodObject;
   /** A small JSON body. If the schema is optional, the body may be missing. */
   readonly body?: z.ZodType;
-  /** The action that the token must allow on the log in the path, or the operation's own check. */
-  readonly allows?: Action | ((c: Context<AppEnv>) => Promise<Grant>);
+  /** The actions that the token must allow on the log in the path, or the operation's own check. */
+  readonly allows?: Action | readonly Action[] | ((c: Context<AppEnv>) => Promise<Grant>);
   /** The problems of this operation, besides the problems of any request. */
   readonly problems?: readonly ProblemName[];
   /** Describes the body in the document, if the handler reads the body itself. */
@@ -106,8 +107,13 @@ export function route<
       responses,
     });
     for (const schema of named) routes.descriptions.push(() => ({ type: "schema", schema }));
+    const isRead = endpoint.method === "get" || endpoint.method === "head";
+    const unsupported = isRead ? [] : preconditions.filter((name) => !headers?.shape[name]);
     routes.on(endpoint.method, endpoint.path, async (c) => {
       const grant = await grantOf(c, allows);
+      const condition = unsupported.find((name) => c.req.raw.headers.has(name));
+      if (condition)
+        throw invalidParameter("header", condition, "is a condition that this route can't check");
       const asked = (query ? parseRequestPart(query, "query", parseQuery(c)) : {}) as {
         readonly timeout_ms?: number;
       };
@@ -125,11 +131,17 @@ export function route<
   };
 }
 
-function grantOf(c: Context<AppEnv>, allows: Operation["allows"]): Grant | Promise<Grant> {
+async function grantOf(c: Context<AppEnv>, allows: Operation["allows"]): Promise<Grant> {
   if (allows === undefined) return { actions: [], prefix: "", expiresAt: null };
   if (typeof allows === "function") return allows(c);
-  return authorize(c, allows, c.req.param("log") ?? c.req.param("path") ?? "");
+  const grant = await authenticate(c, credentialInHeader(c));
+  const log = c.req.param("log") ?? c.req.param("path") ?? "";
+  for (const action of typeof allows === "string" ? [allows] : allows) assertAllowed(grant, action, log);
+  return grant;
 }
+
+/** RFC 9110 §13.1. If a write ignored one, its sender would believe that the condition had held. */
+const preconditions = ["if-match", "if-none-match", "if-unmodified-since"];
 
 const BODY_BYTES_MAX = 4_096;
 
@@ -180,7 +192,7 @@ function described(operation: Operation): ReturnType<OpenApiPart> {
     ...(requestBody && { body: requestBody }),
   };
   const responses = { ...problemResponses(problems), ...config.responses };
-  const security = typeof allows === "string" ? { security: [{ bearer: [allows] }] } : {};
+  const security = allows && typeof allows !== "function" ? { security: [{ bearer: [allows].flat() }] } : {};
   return { type: "route", route: { ...security, ...config, request, responses } };
 }
 

@@ -66,7 +66,7 @@ export async function readRawBody(request: Request, bytesMax: number): Promise<U
 }
 
 /**
- * Whether to read the body in one call, which is faster. A tenant's large body is read in chunks instead, and
+ * Whether to read the body in one call, which is faster. A large body is read in chunks instead, and
  * charged as it arrives. We can't go by `Content-Length`, because declaring a large body costs an attacker
  * nothing.
  */

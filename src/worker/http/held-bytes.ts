@@ -14,6 +14,9 @@ import { noteRefusal } from "./unreported-refusals.ts";
  */
 export const HELD_BYTES_MAX = 32 * 1_048_576;
 
+/** What tokens for all logs can always hold, so that no tenants can lock the operator out. */
+const OWNER_BYTES_MIN = 8 * 1_048_576;
+
 /** How long a permit may make no progress before it expires, in ms. No body takes longer. */
 const STALL_MS_MAX = BODY_TIMEOUT_MS;
 
@@ -108,6 +111,7 @@ export class HeldBytes {
     const all = [...this.#reservations].filter((other) => other !== permit);
     all.push({ ...permit, bytes, shared });
     const ofTenant = all.filter(({ tenant }) => tenant === permit.tenant);
+    if (permit.tenant === "" && sumOf(ofTenant) <= OWNER_BYTES_MIN) return true;
     const ofAddress = ofTenant.filter(({ address }) => address !== undefined && address === permit.address);
     const ofUser = ofSameUser(ofTenant, permit);
     const free = 2 * HELD_BYTES_MAX - sumOf(all);

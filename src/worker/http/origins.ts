@@ -56,10 +56,15 @@ export function withoutForeignCookie(request: Request): Request {
 /**
  * Protects a site's own `authorize`, which may recognize a caller by a cookie. A browser adds the cookie to
  * the requests of any page, so pages of other origins are refused, unless they are in
- * `TIMBERLINE_CORS_ORIGINS`. Throws the problem `forbidden`.
+ * `TIMBERLINE_CORS_ORIGINS`. Throws the problems `forbidden` and `misconfigured`.
  */
 export function guardSiteLogin(c: Context<AppEnv>): void {
   if (c.env.mount?.authorize === undefined) return;
+  // We drop a foreign page's cookies, but a browser also lends it a Basic login or a client certificate.
+  if (allowedOrigins(c.env) === "*" && !c.env.mount.isOwn) {
+    const detail = "With `authorize`, `origins` and TIMBERLINE_CORS_ORIGINS can't be *. List your origins.";
+    throw new ProblemError("misconfigured", detail);
+  }
   const own = new URL(c.req.url).origin;
   const origin = c.req.header("Origin") ?? own;
   if (c.req.method !== "OPTIONS" && origin !== own && !includesOrigin(allowedOrigins(c.env), origin)) {

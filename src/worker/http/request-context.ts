@@ -21,6 +21,8 @@ export interface AppEnv {
     tenant?: string;
     /** The user of that token: see `subjectIn`. */
     subject?: string | undefined;
+    /** The secret that has admitted that token, if one of ours has. */
+    secret?: string | undefined;
     /** The limits in that token. */
     limits?: TenantLimits | undefined;
     /**
@@ -86,6 +88,7 @@ export function scopeOf(
     // retried it and made newer changes, which this late copy must not undo.
     beganAt: c.get("heldSince") ?? now,
     location: c.req ? locationOf(c.req.raw) : null,
+    secret: c.get("secret"),
     workingSet: c.req && workingSets.get(c.req.raw),
     header: {
       ...(traceparent !== undefined && { traceparent }),

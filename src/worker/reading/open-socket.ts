@@ -2,6 +2,7 @@
 
 import { startInterval, startPlainTimer } from "../../isolate/timers.ts";
 import { clusterNameOf } from "../../log/slot.ts";
+import { secretIdOf } from "../../protocol/auth/secrets.ts";
 import { nullIfProblem } from "../../protocol/http/problem.ts";
 import { basePathOf } from "../../protocol/platform/env.ts";
 import { PING_TEXT, PONG_TEXT } from "../../protocol/sessions/messages.ts";
@@ -30,7 +31,15 @@ export async function openNearestSocket(
   const { views: _, ...header } = scope.header ?? {};
   // A socket has little room. The header has the subject already, and no call comes through a socket.
   const { subject: _subject, callRate: _callRate, ...grant } = opening.grant;
-  const text = encodeOpening({ ...opening, ...header, grant, cluster, prefix: basePathOf(scope.env) });
+  const secret = scope.secret === undefined ? {} : { secretId: secretIdOf(scope.secret) };
+  const text = encodeOpening({
+    ...opening,
+    ...header,
+    ...secret,
+    grant,
+    cluster,
+    prefix: basePathOf(scope.env),
+  });
   return api.router.socket(scope, shard, text, opening.kind === "session");
 }
 

@@ -125,8 +125,7 @@ export async function serveCacheMiss(
     const subject = decodeURIComponent(request.headers.get(SUBJECT_HEADER) ?? "") || undefined;
     c.set("tenant", tenant);
     c.set("subject", subject);
-    if (tenant !== "")
-      workingSets.set(request, new WorkingSet(request, heldBytesOf(api).permit({ tenant, subject })));
+    workingSets.set(request, new WorkingSet(request, heldBytesOf(api).permit({ tenant, subject })));
     // The reader of an immutable page reads the log's head next, and that renews the log.
     const isRenewedElsewhere = (page: PageResult) => key.isRenewed ?? isImmutablePage(key.from, page);
     const terms = { timeout_ms: TIMEOUT_MS, isRenewedElsewhere };

@@ -15,7 +15,7 @@ import {
 } from "../../protocol/records/page-body.ts";
 import { isEndOfClosedLog, withoutRecords } from "../../protocol/transport/answers.ts";
 import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
-import { accounts, meteredBody, meteredPages } from "../http/account.ts";
+import { meteredBody, meteredPages } from "../http/account.ts";
 
 /**
  * A page as a response in one of its formats. `index` is the committed index at which it was read. Throws as
@@ -109,11 +109,7 @@ export async function longResponse(
     }
     if (after !== "") yield new TextEncoder().encode(after);
   }
-  const body = await meteredPages(
-    request,
-    toReadableStream(chunks(), accounts.has(request) ? 0 : 1),
-    "break off",
-  );
+  const body = await meteredPages(request, toReadableStream(chunks(), 0), "break off");
   return new Response(body, { headers: headersOf(asked, whole, index) });
 }
 

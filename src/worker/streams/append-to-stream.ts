@@ -4,6 +4,7 @@ import { WRITER_SEQ_LENGTH_MAX } from "../../log/limits.ts";
 import type { OutcomeOf } from "../../log/outcome.ts";
 import { appendCommand } from "../../log/state.ts";
 import type { AppendCommand } from "../../log/types.ts";
+import { assertAllowed } from "../../protocol/auth/grant.ts";
 import { problemContent } from "../../protocol/http/openapi.ts";
 import { producerFromHeaders, producerHeaders } from "../../protocol/http/parameters.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
@@ -12,6 +13,7 @@ import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { executeCommand, type RequestContext, remainingMs } from "../../routing/context.ts";
 import { UnsettledRefusalError } from "../../routing/refusal.ts";
+import { authorize } from "../auth/auth.ts";
 import { route } from "../http/api-route.ts";
 import { documentedHeaders } from "./header-docs.ts";
 import { closingHeader, endHeaders, progressHeaders } from "./headers.ts";
@@ -35,7 +37,11 @@ const progress = ["Stream-Next-Offset", "Stream-Closed", "Producer-Epoch", "Prod
 export const appendToStream = route({
   summary: "Append to a stream, close it, or both at once",
   description: "The messages are appended atomically. A request without a body only closes the stream.",
-  allows: "append",
+  allows: (c) => {
+    const closes = closingHeader.safeParse(c.req.header("Stream-Closed")).data;
+    return authorize(c, closes ? "close" : "append", c.req.param("path") ?? "");
+  },
+  security: [{ bearer: ["append"] }, { bearer: ["close"] }],
   params: streamParams,
   query: null,
   headers: appendHeaders,
@@ -64,7 +70,7 @@ export const appendToStream = route({
       content: problemContent,
     },
   },
-  async handle({ c, params: { path: name }, headers, context }) {
+  async handle({ c, params: { path: name }, headers, grant, context }) {
     const producer = producerFromHeaders(headers);
     const body = await readMessages(c.req.raw);
     const { "stream-closed": closes, "stream-seq": writerSeq = null } = headers;
@@ -78,6 +84,7 @@ export const appendToStream = route({
         ...progressHeaders(producer, null),
       });
     }
+    assertAllowed(grant, "append", name);
     const contentType = contentTypeOf(c.req.raw.headers);
     if (contentType === null) throw invalidParameter("header", "Content-Type", "is needed with a body");
     const batch = toOptionalBatch(toRecords(body, contentType));

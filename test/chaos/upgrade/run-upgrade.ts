@@ -26,6 +26,14 @@ const STEP_TIMEOUT_MS = 30_000;
 /** The format in which two builds differ. */
 type Difference = "storage" | "wire" | null;
 
+interface Course {
+  readonly passes: readonly ("out" | "back")[];
+  /** Runs after the checkers, which can only read today's format. */
+  readonly atEnd?: (url: string) => Promise<void>;
+  /** Gets the parts that run the new build. */
+  readonly afterStep?: (url: string, upgraded: ReadonlySet<string>) => Promise<void>;
+}
+
 /** Upgrades from a commit to the working tree. */
 export async function* runUpgrades(
   ref: string,
@@ -47,16 +55,19 @@ export async function runUpgrade(
   next: MutatedCopy,
   seed: number,
   batches: number,
+  course: Course = { passes: ["out", "back"] },
 ): Promise<Run> {
   const [from, to] = [formatsOf(old), formatsOf(next)];
   const difference = (["storage", "wire"] as const).find((format) => from[format] !== to[format]) ?? null;
   const cluster = new UpgradedCluster({ entryPoint: joinBuilds(old, next) });
   const scene = new Scene({ ...drawPlan(seed, batches), faults: [] }, cluster);
-  const work = () => workByPlan(scene, () => new Rollout(scene, cluster, difference).run(batches));
+  const work = () => workByPlan(scene, () => new Rollout(scene, cluster, difference).run(batches, course));
   try {
     await cluster.start();
     const check = difference === "storage" ? outcomeOfClients : outcomeOf;
-    return runOf(scene, batches, await outcomeInTime(scene, () => check(scene, work)));
+    const outcome = await outcomeInTime(scene, () => check(scene, work));
+    if (outcome.findings.length === 0) await course.atEnd?.(cluster.url);
+    return runOf(scene, batches, outcome);
   } finally {
     await cluster.stop();
     cluster.remove();
@@ -98,26 +109,27 @@ class Rollout {
     this.#difference = difference;
   }
 
-  async run(batches: number): Promise<void> {
+  async run(batches: number, { passes, afterStep }: Course): Promise<void> {
     const scene = this.#scene;
     const random = scene.randomOf("upgrade");
-    const share = Math.ceil(batches / (2 * PARTS.length + 2));
+    const share = Math.ceil(batches / (passes.length * PARTS.length + 2));
     scene.heldAt = share;
-    for (const isUpgrade of [true, false]) {
+    for (const pass of passes) {
       for (let left = PARTS; left.length > 0; ) {
         const part = random.pick(left);
         left = left.filter((other) => other !== part);
         // The writers get a share of their batches for each step, so that each mix of builds stores some.
         if (!this.#cluster.isHidden) await until(() => scene.settled >= scene.heldAt, 5_000);
         scene.heldAt += share;
-        await (isUpgrade ? this.#upgrade(part) : this.#rollBack(part));
+        await (pass === "out" ? this.#upgrade(part) : this.#rollBack(part));
+        await afterStep?.(this.#cluster.url, this.#upgraded);
       }
     }
     scene.heldAt = Number.POSITIVE_INFINITY;
     const { members } = await statusOf(this.#cluster.url);
     const states = members.map(({ id, state }) => `${id} ${state}`).join(", ");
     if (states !== NODES.map((id) => `${id} started`).join(", "))
-      scene.faults.push(`after the rollback, the members are: ${states}`);
+      scene.faults.push(`in the end, the members are: ${states}`);
   }
 
   async #upgrade(part: string): Promise<void> {

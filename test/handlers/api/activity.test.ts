@@ -33,7 +33,9 @@ async function setUp(prefix = "") {
   declarations().push(bill);
   await app.deployAll([bill]);
   const harness = new Harness({ TIMBERLINE_ADMIN_TOKEN: "secret" }, new ScriptedNodes(app.cluster));
-  const api = harness.within("", { authorize: () => ({ actions: ["read", "append", "admin"], prefix }) });
+  const api = harness.within("", {
+    authorize: () => ({ subject: null, actions: ["read", "append", "admin"], prefix }),
+  });
   const get = (query: string) => api.send("GET", `/v1/handlers-activity?${query}`);
   const page = async (from = 0, log = "in/a") => (await get(`log=${log}&from=${from}`)).json;
   return { app, api, get, page };

@@ -25,8 +25,12 @@ export async function setUp(options: Partial<HandlerOptions> = {}, ...others: re
   });
   await app.deployAll(definitions);
   const api = new Harness({ TIMBERLINE_ADMIN_TOKEN: "secret" }, new ScriptedNodes(app.cluster));
-  const as = (actions: readonly Action[], prefix: string, subject?: string, callRate?: Partial<CallRate>) =>
-    api.within("", { authorize: () => ({ actions, prefix, subject, ...(callRate && { callRate }) }) });
+  const as = (
+    actions: readonly Action[],
+    prefix: string,
+    subject: string | null = null,
+    callRate?: Partial<CallRate>,
+  ) => api.within("", { authorize: () => ({ actions, prefix, subject, ...(callRate && { callRate }) }) });
   const admin = as(["read", "append", "call", "admin"], "");
   const client = new Timberline({
     url,

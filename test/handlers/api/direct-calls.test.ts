@@ -93,7 +93,7 @@ async function play(way: "http" | "direct", steps: readonly Step[]) {
   const nodes = new ScriptedNodes(app.cluster);
   const api = createApi(nodes.world);
   const routes = createApp(api, handlerApi);
-  const mount = { prefix: "", isOwn: true, authorize: async () => adminGrant };
+  const mount = { prefix: "", isOwn: true, authorize: async () => ({ ...adminGrant, subject: null }) };
   const executionCtx = {} as ExecutionContext;
   const seen = [];
 

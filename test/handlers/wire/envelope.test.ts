@@ -32,6 +32,6 @@ test("a new isolate follows an alias to the state of a fork", async () => {
   await bill.call(fork, { json: 2 });
 
   const isolate = new Harness({}, new ScriptedNodes(app.cluster));
-  const reader = isolate.within("", { authorize: () => ({ actions: ["read"], prefix: "" }) });
+  const reader = isolate.within("", { authorize: () => ({ subject: null, actions: ["read"], prefix: "" }) });
   expect((await reader.send("GET", `/v1/handlers/bill/${path}/state`)).json).toMatchObject({ position: 2 });
 });

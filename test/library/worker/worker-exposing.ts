@@ -14,11 +14,12 @@ const app = timberline({
   authorize: (request) =>
     request.headers.get("Accept") === "text/event-stream"
       ? {
+          subject: null,
           actions: ["state"],
           prefix: "notes/",
           expiresAt: Date.now() + Number(request.headers.get("Lasts-Ms")),
         }
-      : { actions: ["read", "append", "call", "admin"], prefix: "" },
+      : { subject: null, actions: ["read", "append", "call", "admin"], prefix: "" },
 });
 
 /** As in production, nodes then only send states whose views the Worker has told them. */

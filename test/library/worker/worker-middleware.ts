@@ -37,7 +37,7 @@ handle("notes", { logs: "notes", state: { text: "" } }, ({ json }, { state }) =>
 });
 
 const app = new Hono();
-const authorize = () => adminGrant;
+const authorize = () => ({ ...adminGrant, subject: null });
 
 /** By the names of their modules. */
 const builtIn: Record<string, MiddlewareHandler> = {

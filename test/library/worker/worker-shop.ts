@@ -15,5 +15,7 @@ handle("invoicing", options, async ({ json }, { emit, env }: HandlerContext<{ CU
 
 export default new Hono().route(
   "/log",
-  timberline({ authorize: () => ({ actions: ["read", "append", "admin"], prefix: "orders/" }) }),
+  timberline({
+    authorize: () => ({ subject: null, actions: ["read", "append", "admin"], prefix: "orders/" }),
+  }),
 );

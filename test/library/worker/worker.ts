@@ -16,8 +16,10 @@ export class TimberlineNode extends Node {
 /** Knows users by a cookie: each has the logs below its name. A guest may only read. */
 function authorize(request: Request): Permissions | null {
   const user = /(?:^|; )user=(\w+)/.exec(request.headers.get("Cookie") ?? "")?.[1];
-  if (user === "guest") return { actions: ["read"], prefix: "guest/" };
-  return user === undefined ? null : { actions: ["read", "append", "admin"], prefix: `${user}/` };
+  if (user === "guest") return { subject: null, actions: ["read"], prefix: "guest/" };
+  return user === undefined
+    ? null
+    : { subject: null, actions: ["read", "append", "admin"], prefix: `${user}/` };
 }
 
 const app = new Hono();

@@ -19,9 +19,9 @@ export const names = {
   // These files have numbers of their own. Suppose that a request gets an optional field. That must not take
   // a new `WIRE_FORMAT`, which older nodes would refuse.
   control: "control-6.txt",
-  rpcs: "rpcs-1.txt",
-  maps: "maps-2.txt",
-  kept: "kept-1.txt",
+  rpcs: "rpcs-2.txt",
+  maps: "maps-3.txt",
+  kept: "kept-2.txt",
   clients: "clients-1.txt",
 } as const;
 

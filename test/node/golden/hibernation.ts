@@ -5,6 +5,7 @@ import { dueKey } from "../../../src/handlers/rules/due.ts";
 import { toSeq } from "../../../src/log/types.ts";
 import type { Attachment } from "../../../src/node/sessions/attachment.ts";
 import type { SleepHints } from "../../../src/node/sleep-hints.ts";
+import { secretIdOf } from "../../../src/protocol/auth/secrets.ts";
 import type {
   SavedReader,
   SessionState,
@@ -23,6 +24,7 @@ export const hints: Complete<SleepHints & HandlerHints> = {
   counts: [["t/", { logs: 5, bytes: 6, upTo: "t/a" }]],
   debts: [{ prefix: "t/", rate: 1, left: -2.5, at }],
   decommissioned: [4],
+  evenBytes: 7,
   exhausted: [2],
   large: [at, 1],
   reclaimer: ["0001/"],
@@ -46,6 +48,7 @@ const context: Complete<Omit<Attachment, "kind" | "readers">> = {
   alias: { log: "t/fork", slot: 4 },
   prefix: "/api",
   grant: { actions: ["read", "append", "call", "state", "admin"], prefix: "t/", expiresAt: 2 * at, limits },
+  secretId: secretIdOf("a secret"),
   traceparent: "00-1-2-01",
   tenant: "t/",
   subject: "ann",

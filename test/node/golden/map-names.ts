@@ -268,7 +268,7 @@ const names = {
     =checkpoint =clearing =copy =copying =damaged =divergence =failing =failing-calls =follower
     =handler-behind =handler-blocked =leader =learner =load =log =log-incomplete =logs-limit
     =outcome-unknown =outgoing =overloaded =pre-candidate =prepared =probe =refused =replicate =request
-    =shards-max =sickness =slow-links =slow-writes =slowed =snapshot =started =stopped =storage
+    =manual =shards-max =sickness =slow-links =slow-writes =slowed =snapshot =started =stopped =storage
     =storage-full =storage-lost =timeout =too-many-calls =too-many-requests =uneven =upgrade-in-progress
     =voter =waits-for-checkpoint =waits-for-copy =writers`,
   timers: "after kind limit log",

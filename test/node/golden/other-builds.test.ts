@@ -121,6 +121,8 @@ describe("a socket's attachment", () => {
   });
 
   it("may have fields that a newer Worker has added", () => {
-    expect(closeCodeWith(new ScriptedCluster({ regions: ["weur"] }), { ...own, added: 1 })).toBeUndefined();
+    expect(
+      closeCodeWith(new ScriptedCluster({ regions: ["weur"] }), { ...own, secretId: undefined, added: 1 }),
+    ).toBeUndefined();
   });
 });

@@ -2,7 +2,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { keyOfSender } from "../../../src/isolate/sender.ts";
-import { UnreadBudget, unreadBytesMax } from "../../../src/node/sessions/unread.ts";
+import { UnreadBudget, unreadBytesMax, userUnreadBytesMax } from "../../../src/node/sessions/unread.ts";
 import { closeCodes } from "../../../src/protocol/sessions/protocol.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { appendTo } from "../database/fixture.ts";
@@ -206,4 +206,37 @@ describe("the sessions of a tenant", () => {
     await expect.poll(survivors).toEqual([false]);
     expect(kinds()).toEqual([]);
   });
+});
+
+test.each([3, 5])(
+  "a user who stalls under %i prefixes holds up no other user, and no namesake",
+  async (prefixes) => {
+    for (let nth = 0; nth < prefixes; nth += 1)
+      stalled("a".repeat(nth + 1), userUnreadBytesMax.all, "mallory");
+    scene.pass(100);
+    const [other, namesake, same] = [client("a", "ann"), client("b", "mallory"), client("a", "mallory")];
+    for (const { follow } of [other, namesake, same]) await follow();
+    expect([other, namesake, same].map(({ kinds }) => kinds().includes("records"))).toEqual([
+      true,
+      true,
+      false,
+    ]);
+  },
+);
+
+test("a user of all logs is limited too", async () => {
+  stalled("", userUnreadBytesMax.records, "mallory");
+  const { follow, kinds } = client("", "mallory");
+  await follow();
+  expect(kinds()).toEqual(["following"]);
+});
+
+test("users under any number of prefixes can't fill the node", () => {
+  let bytes = 0;
+  for (let nth = 0; nth < 60; nth += 1) {
+    const sender = { tenant: `${nth}/`, subject: "mallory" };
+    while (scene.unread.hasRoomForAnswers(sender.tenant, keyOfSender(sender)))
+      bytes += stalled(sender.tenant, 32_768, sender.subject).bufferedAmount;
+  }
+  expect(bytes).toBeLessThan(60 * 1_048_576);
 });

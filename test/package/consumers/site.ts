@@ -17,7 +17,7 @@ export class EuropeanNode extends TimberlineNode {
   }
 }
 
-const everything: Permissions = { actions: ["read", "append", "admin"], prefix: "" };
+const everything: Permissions = { subject: null, actions: ["read", "append", "admin"], prefix: "" };
 
 const app = new Hono<{ Bindings: Env }>();
 const authorize = (request: Request, env: Env) =>

@@ -46,7 +46,7 @@ export const testOptions: NodeOptions = {
   retentionRules: [],
   heldBackMax: defaultHeldBackMax,
   pool: runnerPoolsByPlan.paid,
-  split: { shardsMax: 1, writesPerSecond: 300, afterMs: 5_000 },
+  split: { isAutomatic: true, shardsMax: 1, writesPerSecond: 300, afterMs: 5_000 },
 };
 
 class NoChance extends Random {

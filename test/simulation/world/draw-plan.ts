@@ -188,7 +188,7 @@ function drawOptions(seed: number, random: Random, timeoutMs: number, store: Sto
     retentionRules: [],
     heldBackMax: defaultHeldBackMax,
     pool: runnerPoolsByPlan.paid,
-    split: { shardsMax: 1, writesPerSecond: 1, afterMs: 1 },
+    split: { isAutomatic: true, shardsMax: 1, writesPerSecond: 1, afterMs: 1 },
     leaderRegions: random.pick([[], [], ["weur"], ["enam", "weur"]]),
     followWriters: random.chance(on),
     writers: {

@@ -53,7 +53,12 @@ test("the client throws that refusal, also for a date that was made from seconds
 });
 
 test("a site's login can't pass a token's `exp` as the end of its permissions", async () => {
-  const authorize = () => ({ actions: ["read"] as const, prefix: "", expiresAt: 1_798_761_600 });
+  const authorize = () => ({
+    subject: null,
+    actions: ["read"] as const,
+    prefix: "",
+    expiresAt: 1_798_761_600,
+  });
   const { json } = await (await withLog()).within("/log", { authorize }).send("GET", "/log/v1/logs/a");
   expect(json.detail).toContain("looks like seconds");
 });

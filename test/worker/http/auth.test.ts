@@ -164,10 +164,6 @@ describe("a signed token", () => {
   test.each([
     ["GET", "consumers", null, "read"],
     ["GET", "consumers/c", null, "read"],
-    ["PUT", "consumers/c", { position: 0 }, "append"],
-    ["DELETE", "consumers/c", null, "append"],
-    ["POST", "fence", { token: "t" }, "append"],
-    ["POST", "close", null, "append"],
     ["POST", "trim", { before: 0 }, "admin"],
     ["GET", "snapshot", null, "read"],
     ["PUT", "snapshot?before=0", { count: 0 }, "admin"],

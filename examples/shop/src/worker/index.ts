@@ -47,7 +47,12 @@ app.get("/api/spending", async (c) => {
 async function authorize(request: Request): Promise<Permissions | null> {
   const user = await userOf(request);
   return (
-    user && { actions: ["read"], prefix: `users/${encodeId(user.id)}/`, expiresAt: Date.now() + 300_000 }
+    user && {
+      subject: user.id,
+      actions: ["read"],
+      prefix: `users/${encodeId(user.id)}/`,
+      expiresAt: Date.now() + 300_000,
+    }
   );
 }
 app.route("/api/log", timberline({ authorize }));

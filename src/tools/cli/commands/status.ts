@@ -83,8 +83,10 @@ function statusText(status: ClusterStatus, rate: number | null): string {
   const { level, text } = healthOf(status);
   const speed = rate === null ? "" : `  ${rate} batches/s`;
   const where = status.jurisdiction === undefined ? "" : `jurisdiction ${status.jurisdiction}  `;
+  const format = Math.max(...reportedShards(status).map(({ configuration }) => configuration?.format ?? 0));
   const headline = (what: string): string =>
-    `${styled("bold", status.name)}  ${where}${what}${speed}  ${styled(colours[level], text)}\n\n`;
+    `${styled("bold", status.name)}  ${where}${what}${speed}  ${styled(colours[level], text)}\n` +
+    (format === 0 ? "\n" : `${styled("dim", `format ${format} in use`)}\n\n`);
   if (status.shards !== undefined)
     return (
       headline(`${status.shards.length} shards`) +

@@ -2,7 +2,9 @@
  * Converts between the bytes of files and the API's records, so that `read` gives back what `append` was
  * given. JSON values are passed on as text, because parsing would round large numbers.
  */
+
 import { isUtf8 } from "node:buffer";
+import { jsonMemberText } from "../../../client/json-text.ts";
 import { RECORD_BYTES_MAX } from "../../../log/limits.ts";
 import {
   JSON_DEPTH_MAX,
@@ -106,18 +108,10 @@ export function originalBytesOf(lines: readonly string[]): Buffer {
   return Buffer.concat([...parts, Buffer.from(text)]);
 }
 
-/** It can't occur in the headers or in a text, because a string escapes its quotes. */
-const AFTER_HEADERS = '},"json":';
-
-/**
- * A JSON record with the text of its value as `data`, or null for any other line. The API writes the value
- * last, right after the headers, so it need not be scanned.
- */
+/** A JSON record with the text of its value as `data`, or null for a line that needs to be parsed. */
 function jsonAsText(line: string): Partial<RecordLine> | null {
-  const at = line.startsWith('{"seq":') ? line.indexOf(AFTER_HEADERS) : -1;
-  if (at === -1) return null;
-  const data = line.slice(at + AFTER_HEADERS.length, -1).trim();
-  return line[at - 1] === "{" ? { data } : { data, headers: JSON.parse(`${line.slice(0, at)}}}`).headers };
+  const data = line.includes('"json":') && !line.includes(lineEnd.name) && jsonMemberText(line, "json");
+  return data ? { data } : null;
 }
 
 /** A record of text if the bytes are valid UTF-8, or else of base64. */

@@ -16,13 +16,13 @@ const holdInput = z
   })
   .meta({ ...z.openApiName("HoldInput"), example: { hold_ms: 15_000 } });
 
-const heldShard = z.strictObject({
+const heldShard = z.object({
   slot: z.int().min(0).lt(SLOTS).describe("The shard's first slot."),
   version: z.int().min(1).describe("The version of its hold."),
 });
 
 const hold = z
-  .strictObject({
+  .object({
     shards: z.array(heldShard).max(SHARDS_MAX).describe("The shards, in the order of their slots."),
   })
   .meta({ ...z.openApiName("Hold"), example: { shards: [{ slot: 0, version: 812 }] } });

@@ -6,6 +6,7 @@ const ids = z.array(z.int());
 export const configurationExample = {
   index: 0,
   state: "stable",
+  format: 1,
   voters: [1, 2, 3],
   outgoing: [],
   learners: [],
@@ -25,6 +26,9 @@ export const configurationOutput = z
         "`stable`: no change is in progress; `learning`: new members receive the log; `joint`: the " +
           "old and the new voters decide together.",
       ),
+    format: z
+      .int()
+      .describe("The format in use. A version that only understands older ones can't run this shard."),
     voters: ids.describe("Voters elect the leader and commit entries. While `joint`, the new voters."),
     outgoing: ids.describe("While `joint`: the old voters. A majority of them is needed too."),
     learners: ids.describe("Learners are promoted to voters automatically, once all of them have caught up."),
@@ -58,6 +62,7 @@ export function toConfigurationOutput(indexed: Indexed): ConfigurationOutput {
   return {
     index,
     state: isJoint(configuration) ? "joint" : learners.length > 0 ? "learning" : "stable",
+    format: configuration.format,
     voters: [...voters],
     outgoing: [...outgoing],
     learners: [...learners],

@@ -99,10 +99,10 @@ export const growthOutput = z.object({
         .enum(["load", "storage"])
         .describe("`load`: more than 300 writes a second. `storage`: half of the storage is used."),
       reason: z
-        .enum(["uneven", "shards-max"])
+        .enum(["uneven", "shards-max", "manual"])
         .describe(
           "`uneven`: a split would not help, as with one busy log. `shards-max`: the shard is as " +
-            "small as a shard can be.",
+            "small as a shard can be. `manual`: a split would help, but automatic splits are off.",
         ),
     })
     .optional()

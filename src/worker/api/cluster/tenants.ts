@@ -6,7 +6,7 @@ import { TENANTS_LOG } from "../../../log/limits.ts";
 import { decodeLimits, encodeLimits, hasLimits, noLimits } from "../../../log/metadata.ts";
 import { firstSlotOf, shardIdOf } from "../../../log/slot.ts";
 import { createCommand } from "../../../log/state.ts";
-import { limitsSchema, toTenantLimits } from "../../../protocol/auth/claims.ts";
+import { limitsOutput, limitsSchema, toTenantLimits } from "../../../protocol/auth/claims.ts";
 import { logPrefix } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -59,7 +59,7 @@ const tenantOutput = z
     prefix: z
       .string()
       .describe("The prefix of the tenant's tokens. It is empty for tokens that cover all logs."),
-    limits: limitsSchema,
+    limits: limitsOutput,
     logs: count("The number of logs whose names begin with the prefix."),
     bytes: count("The size of these logs, counted in the same way as `limits.bytes`."),
     complete: z.boolean().describe("False if the tenant has too many logs to count them all."),
@@ -153,7 +153,7 @@ export const limitTenant = route({
   problems: ["storage-full", "cluster-incomplete"],
   params: tenantParams,
   body: limitsSchema,
-  responses: { 200: jsonResponseDoc("The new limits.", limitsSchema) },
+  responses: { 200: jsonResponseDoc("The new limits.", limitsOutput) },
   async handle({ c, params: { prefix }, body, context }) {
     await storeLimits(await context(), prefix, encodeLimits(toTenantLimits(body)));
     return c.json(body);

@@ -32,9 +32,6 @@ const ingestHeaders = z.object({
   "content-encoding": z.string().optional().describe("`gzip`, if the body is compressed."),
 });
 
-/** If we ignored these, a sender would believe that its condition held, or that its retries are safe. */
-const refusedHeaders = ["if-match", "producer-id"];
-
 const ingestOutput = z
   .object({
     stored: z.int().min(0).describe("The number of records in the body. All of them are committed."),
@@ -89,8 +86,9 @@ export const ingestRecords = route({
   },
   async handle({ c, params: { log }, query, headers, grant, context }) {
     const { raw } = c.req;
-    const refused = refusedHeaders.find((name) => raw.headers.has(name));
-    if (refused) throw invalidParameter("header", refused, "only works on /v1/logs/{log}/records");
+    // If we ignored it, the sender would believe that its retries are safe.
+    if (raw.headers.has("producer-id"))
+      throw invalidParameter("header", "producer-id", "only works on /v1/logs/{log}/records");
     const body = await readDecompressed(raw, INGEST_BYTES_MAX);
     const syntax = syntaxOf(raw.headers.get("Content-Type"), body);
     const batches = splitIntoBatches(body, syntax);

@@ -1,7 +1,7 @@
 import { withFingerprint } from "../../../log/fingerprint.ts";
 import type { Refusal } from "../../../log/outcome.ts";
 import { appendCommand } from "../../../log/state.ts";
-import { allows } from "../../../protocol/auth/grant.ts";
+import { allows, assertAllowed } from "../../../protocol/auth/grant.ts";
 import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import {
   fencingToken,
@@ -34,10 +34,10 @@ import { endingWithRequest } from "../../http/request-context.ts";
 const appendQuery = queryWithTimeout({
   expected_seq: naturalParameter().optional().describe("Append only if this is the log's tail."),
   fencing_token: fencingToken.optional().describe("Append only if this is the log's fencing token."),
-  close: z
-    .enum(["true", "false"])
-    .default("false")
-    .meta({ description: "Close the log with this batch. That can't be undone.", default: "false" }),
+  close: z.enum(["true", "false"]).default("false").meta({
+    description: "Close the log with this batch. That can't be undone, and needs `close` or `admin`.",
+    default: "false",
+  }),
   create: z
     .enum(["true", "false", "untyped"])
     .default("true")
@@ -116,6 +116,7 @@ export const appendRecords = route({
   },
   responses: { 200: jsonResponseDoc("The records are committed.", appendOutput) },
   async handle({ c, params: { log: name }, query, headers, grant, context }) {
+    if (query.close === "true") assertAllowed(grant, "close", name);
     const tail = headers["if-match"];
     if (tail !== undefined && query.expected_seq !== undefined)
       throw invalidParameter(

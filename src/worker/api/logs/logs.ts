@@ -181,7 +181,9 @@ const logsOutput = z
     prefix: z.string().describe("The prefix that was used to filter the list."),
     actions: z
       .array(z.string())
-      .describe("What the caller may do with these logs: `read`, `append`, `call`, `state` or `admin`."),
+      .describe(
+        "What the caller may do with these logs: `read`, `append`, `close`, `call`, `state` or `admin`.",
+      ),
     cursor: z
       .string()
       .nullable()
@@ -362,7 +364,7 @@ export const fenceLog = route({
   description:
     "Writers that send another token are refused from now on. Writers that send none are not. The " +
     "answer shows the log at the moment when the token took effect, even if the fence is repeated.",
-  allows: "append",
+  allows: ["append", "read"],
   problems: [...writeProblems, "fenced"],
   params: logParams,
   body: fenceInput,
@@ -383,8 +385,8 @@ export const closeLog = route({
   description:
     "The log permanently stops accepting records, and its readers learn that it has ended. " +
     "Idempotent. With a producer's headers, the close is that producer's next batch: if another " +
-    "client has closed the log, the answer is `log-closed`.",
-  allows: "append",
+    "client has closed the log, the answer is `log-closed`. `admin` allows this too.",
+  allows: "close",
   problems: [
     ...writeProblems,
     "log-closed",

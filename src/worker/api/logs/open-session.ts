@@ -38,7 +38,7 @@ export const openSession = route({
     "`#/components/schemas/SessionClientMessage` from the client, a " +
     "`#/components/schemas/SessionServerMessage` from the node.",
   allows: grantOf,
-  security: [{ bearer: ["read", "append", "state"] }],
+  security: [{ bearer: ["read"] }, { bearer: ["append"] }, { bearer: ["state"] }],
   problems: ["upgrade-required"],
   query: z.strictObject({ log: sessionLog, ...accessTokenQuery }),
   responses: { 101: { description: "The session has begun." } },

@@ -23,7 +23,7 @@ const retention = z
     bytes: bound.describe("Keep at least this many bytes of the newest records."),
     records: bound.describe("Keep this many of the newest records."),
   })
-  .meta({ ...z.openApiName("Retention"), description: settingsTable.retention.help });
+  .meta({ ...z.openApiName("RetentionInput"), description: settingsTable.retention.help });
 
 const archive = z
   .strictObject({
@@ -32,7 +32,7 @@ const archive = z
     ),
     after_age_ms: bound.describe("Archive records that are older than this, in ms."),
   })
-  .meta({ ...z.openApiName("ArchiveRule"), description: settingsTable.archive.help });
+  .meta({ ...z.openApiName("ArchiveRuleInput"), description: settingsTable.archive.help });
 
 /** RFC 9110 §8.3.1, without parameters. */
 const mediaType = z
@@ -68,9 +68,21 @@ const settingsInput = shapeOf(({ type, help, isChangeable }) =>
     .optional(),
 );
 
+/** A request may have no unknown field, but the response of a later version may. */
+const ruleOutputs = {
+  retention: z
+    .object(retention.shape)
+    .meta({ ...z.openApiName("Retention"), description: settingsTable.retention.help }),
+  archive: z
+    .object(archive.shape)
+    .meta({ ...z.openApiName("ArchiveRule"), description: settingsTable.archive.help }),
+};
+
 const settingsOutput = shapeOf(({ type, help, default: unset }) => {
   // A stream can have a time to live of 0.
-  const schema = { ...settingInputs, seconds: z.int(), time: z.int(), mediaType: z.string() }[type];
+  const schema = { ...settingInputs, ...ruleOutputs, seconds: z.int(), time: z.int(), mediaType: z.string() }[
+    type
+  ];
   return unset === null
     ? schema.nullable().describe(`${help} Null if not set.`)
     : schema.meta({ description: help });

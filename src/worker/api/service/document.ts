@@ -20,9 +20,9 @@ const documentConfig = {
   },
   security: [{ bearer: [] }],
   tags: [
-    { name: "logs", description: STABLE },
-    { name: "records", description: `${STABLE} Only \`/ingest\` may change.` },
-    { name: "consumers", description: STABLE },
+    { name: "logs", description: `${STABLE} Only snapshots and forks may change.` },
+    { name: "records", description: `${STABLE} Only \`/ingest\` and sessions may change.` },
+    { name: "consumers", description: `${STABLE} Only leases may change.` },
     { name: "streams", description: STABLE },
     { name: "handlers", description: MAY_CHANGE },
     { name: "cluster", description: `${MAY_CHANGE} Automatic splits are experimental.` },

@@ -74,7 +74,9 @@ export async function checkVerdicts(end: RunEnd, edge: Edge, drill: DrillName | 
 function raiseLimits(end: RunEnd): void {
   const { options, vars } = end.world.plan;
   const { store, split, archive: _, ...production } = nodeOptionsFrom(vars);
-  Object.assign(options, production, { split: { ...split, shardsMax: options.split.shardsMax } });
+  Object.assign(options, production, {
+    split: { ...split, isAutomatic: true, shardsMax: options.split.shardsMax },
+  });
   Object.assign(options.store, { catchUpMax: store.catchUpMax });
   // Raft reads its options when it starts.
   redeploy(end);

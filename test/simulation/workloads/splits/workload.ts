@@ -41,6 +41,7 @@ export function planForSplits(plan: ClusterPlan): ClusterPlan {
     ...plan.options,
     inflightMax: random.pick([2, 8]),
     split: {
+      isAutomatic: true,
       shardsMax: cause === "hand" ? 1 : 4,
       writesPerSecond: cause === "load" ? 1 : 1_000_000,
       afterMs: cause === "hand" && script !== "straggler" ? random.pick([16_000, 60_000]) : 8_000,

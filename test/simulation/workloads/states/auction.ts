@@ -13,7 +13,7 @@ import { firstShape, nextShape, type Shape } from "./shapes.ts";
 
 export type Role = "user" | "operator";
 
-const user: Permissions = { actions: ["state"], prefix: lotLogs.replace("*", "") };
+const user: Permissions = { subject: null, actions: ["state"], prefix: lotLogs.replace("*", "") };
 
 /** The application: its code, its Worker, and the cluster that the Worker uses now. */
 export class Auction {

@@ -89,7 +89,7 @@ describe("a backup", () => {
     [["read"], 403],
     [["admin", "read"], 200],
   ] as const)("for a caller with %j has the status %i", async (actions, status) => {
-    const site = api.within("/log", { authorize: () => ({ actions, prefix: "" }) });
+    const site = api.within("/log", { authorize: () => ({ subject: null, actions, prefix: "" }) });
     expect((await site.request("GET", "/log/v1/cluster/backup")).status).toBe(status);
   });
 

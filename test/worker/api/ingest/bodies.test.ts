@@ -256,23 +256,26 @@ describe("a tenant", () => {
     expect(await ingest(api, "x", await tenant({ actions: ["append"] }))).toMatchObject(refusal);
   });
 
-  test("has no room for a fourth body that unpacks to 8 MiB, until one has ended", async () => {
-    const packed = gzipSync("x".padEnd(8 * MIB, "\n"));
-    const headers = { ...(await tenant()), ...asGzip };
-    const released = Promise.withResolvers<void>();
-    const held: Promise<unknown>[] = [];
-    while (held.length < 3)
-      await new Promise<void>((arrived) => {
-        const happen = () => Promise.all([arrived(), released.promise]);
-        api.nodes.events.push({ when: "before", matches: isCommand("append"), happen });
-        held.push(ingest(api, packed, headers));
-      });
-    const detail = expect.stringContaining("too many bytes");
-    expect(await ingest(api, packed, headers)).toMatchObject(problem(429, "too-many-requests", { detail }));
-    released.resolve();
-    await Promise.all(held);
-    expect((await ingest(api, packed, headers)).status).toBe(200);
-  });
+  test.each(["a", ""])(
+    "with the prefix %j has no room for a fourth body that unpacks to 8 MiB",
+    async (prefix) => {
+      const packed = gzipSync("x".padEnd(8 * MIB, "\n"));
+      const headers = { ...(await tenant({ prefix })), ...asGzip };
+      const released = Promise.withResolvers<void>();
+      const held: Promise<unknown>[] = [];
+      while (held.length < 3)
+        await new Promise<void>((arrived) => {
+          const happen = () => Promise.all([arrived(), released.promise]);
+          api.nodes.events.push({ when: "before", matches: isCommand("append"), happen });
+          held.push(ingest(api, packed, headers));
+        });
+      const detail = expect.stringContaining("too many bytes");
+      expect(await ingest(api, packed, headers)).toMatchObject(problem(429, "too-many-requests", { detail }));
+      released.resolve();
+      await Promise.all(held);
+      expect((await ingest(api, packed, headers)).status).toBe(200);
+    },
+  );
 
   test("pays for unpacking, also for bombs whose requests were all admitted first", async () => {
     const bomb = gzipSync(Buffer.alloc(9 * MIB));

@@ -7,7 +7,7 @@ test.each([{ "If-Match": '"77"' }, { "Producer-Id": "p", "Producer-Epoch": "0", 
   "%j is refused, because its sender would rely on it",
   async (headers) => {
     const api = new Harness(oneRegion);
-    const detail = expect.stringContaining("/records");
+    const detail = expect.stringMatching(/\/records|a condition/);
     expect(await ingest(api, "x", headers)).toMatchObject(problem(400, "invalid-request", { detail }));
     expect((await api.read("a")).status).toBe(404);
   },

@@ -7,7 +7,11 @@ import { Harness, problem, withLog } from "../harness.ts";
 
 const secret = "a secret of a good length, for tests";
 const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
-const everything = { actions: ["read", "append", "call", "state", "admin"], prefix: "", expiresAt: null };
+const everything = {
+  actions: ["read", "append", "close", "call", "state", "admin"],
+  prefix: "",
+  expiresAt: null,
+};
 
 let api: Harness;
 beforeEach(async () => {
@@ -29,7 +33,9 @@ describe("a session", () => {
   });
 
   test("spends none of its room on the rate of calls", async () => {
-    api = api.within("", { authorize: () => ({ actions: ["state"], prefix: "a", callRate: {} }) });
+    api = api.within("", {
+      authorize: () => ({ subject: null, actions: ["state"], prefix: "a", callRate: {} }),
+    });
     await open("/v1/sessions");
     expect(api.nodes.sockets[0]?.opening.grant).toEqual({ actions: ["state"], prefix: "a", expiresAt: null });
   });
@@ -42,7 +48,9 @@ describe("a session", () => {
       { actions: ["read", value] },
     ]);
     for (const part of parts) {
-      api = api.within("", { authorize: () => ({ actions: ["read"], prefix: "a", ...part }) as Permissions });
+      api = api.within("", {
+        authorize: () => ({ subject: null, actions: ["read"], prefix: "a", ...part }) as Permissions,
+      });
       const response = await open("/v1/sessions");
       if (response.status !== 101) expect(await response.text()).toContain("of `authorize`");
     }

@@ -5,8 +5,8 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { withLog } from "../worker/api/harness.ts";
-import { filesOf } from "./page.ts";
+import { filesOf } from "../../../docs/page.ts";
+import { withLog } from "../harness.ts";
 
 test("the guide's Python worker goes on with its next attempt after a 503", async () => {
   const api = await withLog();
