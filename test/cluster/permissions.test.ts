@@ -1,7 +1,8 @@
-/** The table of `docs/reference/authorization.md`, with every set of actions, in each interface. */
+/** The table of `docs/reference/authorization.md`, in each interface. At night, with every set of actions. */
 
 import { sign } from "hono/jwt";
 import { expect, test } from "vitest";
+import { searchSize } from "../suite/nightly.ts";
 import { useCluster } from "./local-cluster.ts";
 import { Socket } from "./sockets.ts";
 
@@ -129,8 +130,14 @@ test.each(table)("%s needs %j, and the log's prefix", async (_, needs, attempts)
     expect(statuses.filter((status) => [400, 401, 429, 500].includes(status))).toEqual([]);
     return statuses.map((status) => status === 403);
   };
-  for (const granted of subsets) {
-    const isAllowed = needs.some((all) => all.split(" ").every((one) => granted.includes(one)));
+  const suffice = (granted: readonly string[]) =>
+    needs.some((all) => all.split(" ").every((one) => granted.includes(one)));
+  const smallestAllowed = needs.map((all) => all.split(" "));
+  const largestRefused = subsets.filter(
+    (set) => !suffice(set) && actions.every((one) => set.includes(one) || suffice([...set, one])),
+  );
+  for (const granted of searchSize({ usual: [...smallestAllowed, ...largestRefused], nightly: subsets })) {
+    const isAllowed = suffice(granted);
     expect(await refusals("own-log", granted), granted.join()).toEqual(attempts.map(() => !isAllowed));
   }
   expect(await refusals("other", actions)).not.toContain(false);

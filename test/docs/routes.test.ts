@@ -40,7 +40,7 @@ test("the README's route stores no bad order", async () => {
 
   expect((await post("{")).status).toBe(400);
   expect((await post('{"quantity":true}')).status).toBe(400);
-  expect(await (await post('{"quantity":3}')).json()).toBe("sold");
+  expect(await (await post('{"quantity":3}')).json()).toEqual({ order: 0 });
   expect(await shop.client.log("orders").describe()).toMatchObject({ tail: 1 });
   expect((await post('{"quantity":3}'.padEnd(2_000))).status).toBe(413);
 });

@@ -7,6 +7,7 @@ export const simulations = {
   splits: 3_000,
   handlers: 1_000,
   states: 2_000,
+  consumers: 3_000,
 };
 
 export type Simulation = keyof typeof simulations;

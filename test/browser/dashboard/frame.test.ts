@@ -60,7 +60,8 @@ test("the dashboard offers only what the token allows", async () => {
     return changes;
   };
   expect(await changesOf(["read"])).toEqual([]);
-  expect(await changesOf(["read", "append"])).toEqual(["Fence …", "Close the log …", "Append a record"]);
+  expect(await changesOf(["read", "append"])).toEqual(["Fence …", "Append a record"]);
+  expect(await changesOf(["read", "close"])).toEqual(["Close the log …"]);
 });
 
 test("the guide for incidents is shown without a token", async () => {

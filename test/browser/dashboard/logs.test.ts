@@ -83,7 +83,8 @@ test("an empty list shows a command that makes the first log", async () => {
   const { page } = await openView(browser, empty.url, "logs");
   const command = await page.locator(".empty pre").innerText();
   const [, input = "", words = ""] = /^echo '(.+)' \| npx timberline (.+)$/.exec(command) ?? [];
-  expect(await new Program(cluster.directory).pipe(`${input}\n`, ...words.split(" "))).toMatchObject({
+  const unquoted = words.replaceAll("'", "").split(" ");
+  expect(await new Program(cluster.directory).pipe(`${input}\n`, ...unquoted)).toMatchObject({
     code: 0,
   });
   await page.reload();

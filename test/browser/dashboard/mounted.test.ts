@@ -14,7 +14,7 @@ test("within a Worker of one's own the dashboard works below its path, for the u
   await page.context().addCookies([{ name: "user", value: "ada", url: cluster.url }]);
   await page.goto(`${cluster.url}/log`);
   await page.getByText("There are no logs yet.").waitFor();
-  await page.getByText("append ada/hello").waitFor();
+  await page.getByText("-- 'ada/hello'").waitFor();
   await page.getByRole("button", { name: "New log" }).click();
   const name = page.getByLabel("Name", { exact: true });
   expect(await name.inputValue()).toBe("ada/");

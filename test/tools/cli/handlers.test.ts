@@ -91,7 +91,8 @@ test("an erasure removes dead letters, names a fork, and keeps a timer for anoth
   await orders.fork("copy");
   await shop.client.handlersIdle();
   expect(await shop.run("erase", "orders", "--yes")).toMatch(/^Found no log .+--prefix orders\//);
-  expect(await shop.refusal("erase", "--prefix", "orders/a@b/", "--yes")).toContain("encodeId");
+  expect(await shop.refusal("erase", "--prefix", "orders/a&b/", "--yes")).toContain("encodeId");
+  expect(await shop.run("erase", "--prefix", "orders/a@b/", "--yes")).toMatch(/^Found no log .+encodeId/);
   const erase = ["erase", "--prefix", "orders/anna-"];
   expect(await shop.refusal(...erase)).toContain("Add --yes");
   expect(await shop.refusal(...erase, "--yes")).toContain("stay in the fork copy");

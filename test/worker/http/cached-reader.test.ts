@@ -467,7 +467,8 @@ describe.each(["with", "without"])("a public log, %s the cache,", (how) => {
     await put("brief", { public: true, ttl_s: 3 });
     for (let page = 0; page < 12; page += 1) await append("brief", "x".repeat(530_000));
     const { body } = await api.request("GET", `/v1/${path}`, { headers: { ...token, ...events } });
-    for await (const _ of body ?? []) pass(1);
+    // A page takes a second, however many chunks it arrives in.
+    for await (const chunk of body ?? []) pass(chunk.length / 530_000);
     const commands = api.nodes.asked.flatMap(({ request }) => ("command" in request ? request.command : []));
     expect(commands.filter((command) => command.kind === "renew" && command.touch)).toHaveLength(renewals);
   });

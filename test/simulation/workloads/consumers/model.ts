@@ -12,6 +12,7 @@ export class ConsumerModel {
   /** How many versions the log had when each record was first done. */
   readonly #doneAt = new Map<number, number>();
   #reportedLosses = 0;
+  #lastWrite = { version: 0, seenAt: 0 };
 
   constructor(oracle: Oracle, log: string) {
     this.#oracle = oracle;
@@ -44,11 +45,15 @@ export class ConsumerModel {
   }
 
   /** What keeps the consumer from resting, if anything. */
-  get obstacle(): string | null {
+  obstacle(now: number): string | null {
     const log = this.#history.at(-1) ?? null;
     const consumer = consumerOf(log, CONSUMER);
     const position = consumer?.floating ? log?.state.earliest : consumer?.position;
-    const isDone = position === log?.records.length && consumer?.lease === null;
+    const { version = 0, lease } = consumer ?? {};
+    if (version !== this.#lastWrite.version) this.#lastWrite = { version, seenAt: now };
+    // A lease that expired in an outage stays in the store, but nobody holds it.
+    const isFree = !lease || now - this.#lastWrite.seenAt > lease.ms;
+    const isDone = position === log?.records.length && isFree;
     return isDone ? null : `${this.#log} ends at ${log?.records.length}, but has ${JSON.stringify(consumer)}`;
   }
 

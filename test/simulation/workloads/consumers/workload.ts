@@ -31,8 +31,9 @@ export class ConsumerWorkload implements Workload {
   }
 
   async settle(): Promise<void> {
+    const { world } = this.#cluster;
     for (const model of this.#models)
-      await this.#cluster.world.eventually("positions advance", 300_000, () => model.obstacle);
+      await world.eventually("positions advance", 300_000, () => model.obstacle(world.scheduler.now));
     this.#stop.abort();
     await Promise.all(this.#workers);
   }

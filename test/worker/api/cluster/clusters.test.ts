@@ -315,6 +315,7 @@ describe("the status of a cluster", () => {
       last_transfer: { to: 2, cause: "request", at: transferredAt },
       configuration: {
         index: 0,
+        format: 1,
         state: "stable",
         fault_tolerance: 1,
         voters: [1, 2, 3],
