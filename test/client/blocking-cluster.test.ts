@@ -28,14 +28,18 @@ function start(log: string, role: string, ...times: readonly number[]) {
 /** Two seconds of jobs. We count jobs, because a busy machine slows them down as it does the client. */
 const [JOB_MS, JOBS_MAX] = [50, 40];
 
-test.concurrent("two workers run each job once, although all jobs together outlast the lease", async () => {
+test.concurrent("two workers run each job once, although the jobs outlast the lease", async ({ expect }) => {
   const jobMs = searchSize({ usual: 700, nightly: 7_000 });
   await fill("long", 20);
   const workers = [1, 2].map(() =>
     start("long", "consume", jobMs, searchSize({ usual: 9_000, nightly: 30_000 })),
   );
+  const begun = () => workers.flatMap(({ jobs }) => jobs);
+  // A worker that writes only after its lease has expired could be lucky, and still do each job once.
+  await expect.poll(() => begun().length, { timeout: 100_000 }).toBeGreaterThan(8);
+  expect((await logNamed("long").consumer("c").get()).position).toBeGreaterThan(0);
   await Promise.all(workers.map(({ ended }) => ended));
-  expect(workers.flatMap(({ jobs }) => jobs)).toEqual(upTo(20));
+  expect(begun()).toEqual(upTo(20));
 });
 
 test.concurrent.for(["consume", "tail", "produce"])(

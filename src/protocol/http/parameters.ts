@@ -67,7 +67,8 @@ export const logPrefix = z
   .max(LOG_NAME_LENGTH_MAX)
   .regex(
     /^[\w.@|+=~:/-]*$/,
-    "must have only letters (a-z, A-Z), digits and ._-@|+=~:/. `encodeId` escapes the rest. In a query, write + as %2B",
+    "must have only letters (a-z, A-Z), digits and ._-@|+=~:/. `encodeId` escapes the rest. " +
+      "In a query, write + as %2B",
   );
 
 /** The name of a log's consumer. */

@@ -2,6 +2,7 @@ import { mutants as chaosMutants, processMutants } from "../../chaos/mutants/mut
 import type { Simulation } from "../replay-command.ts";
 import { bankMutants } from "./bank-mutants.ts";
 import { clusterMutants } from "./cluster-mutants.ts";
+import { consumerMutants } from "./consumer-mutants.ts";
 import { handlerMutants } from "./handler-mutants.ts";
 import { loadMutants } from "./load-mutants.ts";
 import { mixedMutants } from "./mixed-mutants.ts";
@@ -22,6 +23,7 @@ export const simulatedMutants: Readonly<Record<Simulation, readonly Mutant[]>> =
   cluster: [...clusterMutants, ...loadMutants, ...runtimeMutants, ...verdictMutants],
   handlers: [...handlerMutants, ...bankMutants, ...handlerVerdictMutants],
   states: stateMutants,
+  consumers: consumerMutants,
   mixed: mixedMutants,
 };
 
