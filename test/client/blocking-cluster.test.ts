@@ -2,7 +2,8 @@
 
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { expect, test } from "vitest";
+// Each test uses its own `expect`. The global one can't poll once another concurrent test has ended.
+import { test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { searchSize } from "../suite/nightly.ts";
@@ -62,14 +63,18 @@ test.concurrent.for(["consume", "tail", "produce"])(
   },
 );
 
-test.concurrent("a job that outlasts the lease is reported, and counts if nobody has taken over", async () => {
+test.concurrent("a job that outlasts the lease is reported, and counts if nobody has taken over", async ({
+  expect,
+}) => {
   await fill("late", 1);
   const { stderr } = await start("late", "consume", 3_500, 3_000).ended;
   expect(stderr).toMatch(/consumer c was blocked for \d+ ms at record 0/);
   expect((await logNamed("late").consumer("c").get()).position).toBe(1);
 });
 
-test.concurrent("a producer stores the result of a long job before the next one begins", async () => {
+test.concurrent("a producer stores the result of a long job before the next one begins", async ({
+  expect,
+}) => {
   await logNamed("slow").create();
   const { ended, jobs } = start("slow", "produce", 1_000);
   await expect.poll(() => jobs.length).toBeGreaterThan(2);
