@@ -41,7 +41,7 @@ function seenFrom(here: Endpoint, env: Env, wait = waitWithOwnTimer): Env {
       const end = endpointOf(id);
       // As on Cloudflare, an object stays where its first hint has put it.
       end.region ||= options?.locationHint ?? "";
-      end.restart ??= (other) =>
+      end.restart ??= async (other) =>
         Reflect.get(other, name)
           .get(id, { retry: { maxRetries: 0 } })
           .fetch(internalOriginOf(id) + RESTART_PATH, { method: "POST" });
@@ -63,6 +63,21 @@ function seenFrom(here: Endpoint, env: Env, wait = waitWithOwnTimer): Env {
 }
 
 const RESTART_PATH = "/distance/restart";
+
+let isRestarting = false;
+
+/**
+ * Restarts one object at a time, even across requests. If two objects abort in the same turn, and each has a
+ * call to the other in flight, workerd itself crashes with "Promise callback destroyed itself".
+ */
+async function restartRegion(region: string, env: Env): Promise<void> {
+  while (isRestarting) await waitWithOwnTimer(1);
+  isRestarting = true;
+  // Each object dies before it can answer.
+  for (const end of [...objects.values()])
+    if (end.region === region) await end.restart?.(env).catch(() => undefined);
+  isRestarting = false;
+}
 
 type ObjectClass = new (
   ctx: DurableObjectState,
@@ -117,7 +132,12 @@ export function distantWorker(program: Program): Program {
   return {
     ...program,
     fetch(request, env, ctx) {
-      if (new URL(request.url).pathname.startsWith(DISTANCE_PATH)) return control(request, env);
+      if (new URL(request.url).pathname.startsWith(DISTANCE_PATH)) {
+        const answer = control(request, env);
+        // A restart must finish even if its client leaves, because the next one waits for it.
+        ctx.waitUntil(answer);
+        return answer;
+      }
       const region = request.headers.get(REGION_HEADER) ?? defaultRegion(env);
       if (!isRegion(region)) return expected(regions);
       const { latitude, longitude } = locations[region];
@@ -186,12 +206,9 @@ async function change(route: string, region: string, body: string, env: Env): Pr
     case "DELETE faults":
       network.faults.delete(region);
       return null;
-    case "POST restart": {
-      const hit = [...objects.values()].filter((end) => end.region === region);
-      // Each object dies before it can answer.
-      await Promise.allSettled(hit.map((end) => end.restart?.(env)));
+    case "POST restart":
+      await restartRegion(region, env);
       return null;
-    }
     case "PUT client":
       if (!isRegion(body)) return expected(regions);
       chosenRegion = body;

@@ -163,7 +163,7 @@ export class Distance extends Control<{ readonly calls: Record<string, number> }
     await this.ask("DELETE", `faults/${region}`);
   }
 
-  /** Restarts all objects of a region at once. */
+  /** Restarts all objects of a region. */
   async restart(region: string): Promise<void> {
     await this.ask("POST", `restart/${region}`);
   }

@@ -167,8 +167,9 @@ async function crashRunners(scene: Scene, shard: string): Promise<void> {
 
 /** Crashes one, two or all nodes of a new shard. The API may not know that shard yet. */
 async function crashNew(scene: Scene, shard: string, place: number): Promise<void> {
-  const nodes = [1, 2, 3].slice(place);
-  await Promise.all(nodes.map((node) => ask(scene, "POST", `/chaos/abort?place=${node}&shard=${shard}`)));
+  // One at a time, because candidates call each other: see `restartRegion` in src/tools/distance.
+  for (const node of [1, 2, 3].slice(place))
+    await ask(scene, "POST", `/chaos/abort?place=${node}&shard=${shard}`);
 }
 
 const statusIn = ({ cluster }: Scene, shard: string) => statusOf(cluster.url, shardQuery(shard));
