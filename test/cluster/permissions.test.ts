@@ -3,6 +3,7 @@
 import { sign } from "hono/jwt";
 import { expect, test } from "vitest";
 import { searchSize } from "../suite/nightly.ts";
+import openApi from "../surface/openapi.json" with { type: "json" };
 import { useCluster } from "./local-cluster.ts";
 import { Socket } from "./sockets.ts";
 
@@ -143,19 +144,29 @@ test.each(table)("%s needs %j, and the log's prefix", async (_, needs, attempts)
   expect(await refusals("other", actions)).not.toContain(false);
 });
 
-test.each([
-  ...["cluster", "cluster/tenants", "handlers", "../metrics"].map(
-    (path) => [`GET ${path}`, ["read"]] as const,
-  ),
-  ...["erase", "cluster/leader", "cluster/members", "cluster/restore", "handlers/h/resume"].map(
-    (path) => [`POST ${path}`, ["admin"]] as const,
-  ),
-  ["GET cluster/backup", ["admin", "read"]] as const,
-])("%s needs %j on all logs", async (route, needs) => {
+/** Taken from the API's document, so that a new route can't be forgotten. The table above has the others. */
+const operatorRoutes = Object.entries(openApi.paths)
+  .flatMap(([path, methods]) => Object.keys(methods).map((method) => `${method.toUpperCase()} ..${path}`))
+  .filter((route) => /\.\.\/(metrics|v1\/(?!logs|stream|sessions))/.test(route))
+  .filter((route) => !/\/calls$|^GET .*\/state$/.test(route));
+
+/** Looking needs `read`, and changing needs `admin`. A backup and a new state need both. */
+function needsOf(route: string): readonly string[] {
+  if (/\/(backup|state)$/.test(route)) return ["admin", "read"];
+  return route.startsWith("GET") ? ["read"] : ["admin"];
+}
+
+test.each(operatorRoutes)("%s needs its actions on all logs", async (route) => {
+  const needs = needsOf(route);
+  const filled = route
+    .replace("{log}", "LOG")
+    .replace(/{(shard|into)}/g, "9")
+    .replace(/{\w+}/g, "none");
+  const attempt = http(filled, route.endsWith("/state") ? { state: {}, revision: "1" } : undefined);
   const statusWith = async (granted: readonly string[], prefix = "") =>
-    http(route)("", await bearer(granted, prefix));
+    attempt("own-log", await bearer(granted, prefix));
   expect(await statusWith(actions, "own")).toBe(403);
   for (const lacking of needs) expect(await statusWith(actions.filter((one) => one !== lacking))).toBe(403);
-  // These requests lack their bodies.
-  expect(await statusWith(needs)).toBeOneOf([200, 204, 400, 415]);
+  // Most of these requests lack their bodies, or name something that does not exist.
+  expect(await statusWith(needs)).toBeOneOf([200, 202, 204, 400, 404, 415]);
 });
