@@ -4,10 +4,13 @@
  * sent again until it gets through. So every function and loop is interrupted in its very first run.
  */
 import { convertV4MiniflareOptions, Miniflare } from "miniflare";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, test, vi } from "vitest";
 import { COMPATIBILITY_DATE } from "../../src/tools/local/manifest.ts";
 import { admin, arrange, operations, type Probe, probesOf, tenant, vars } from "../accounting/walk.ts";
 import { withPoints } from "./points.ts";
+
+// On a busy machine, the stops compute for nearly two minutes.
+vi.setConfig({ testTimeout: 600_000 });
 
 /** Longer than any request may make others wait. */
 const EXPIRY_MS = 15_000;
