@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
-import { searchSize } from "../suite/nightly.ts";
+import { isNightly, searchSize } from "../suite/nightly.ts";
 import { Run } from "../tools/cli/program.ts";
 import { compilers, Project } from "./project.ts";
 
@@ -121,7 +121,7 @@ test("a cluster for tests runs without a bundler", async () => {
   }
 });
 
-test("a local rehearsal takes every step", async () => {
+test.runIf(isNightly)("a local rehearsal takes every step", async () => {
   const report = join(project.directory, "report.md");
   const options = ["--time", "2s", "--writers", "8", "--suite", "Basic Stream", "-o", report];
   // It finds wrangler and the public suite in the current directory.

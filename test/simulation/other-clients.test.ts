@@ -49,7 +49,7 @@ const cases = Object.entries(senders).flatMap(([kind, sender]) =>
 );
 
 test.each(cases)("%s stores each message once when %s", async (kind, _, sender, fault) => {
-  for (let seed = 1; seed <= searchSize({ usual: 4, nightly: 40 }); seed += 1) {
+  for (let seed = 1; seed <= searchSize({ usual: 2, nightly: 40 }); seed += 1) {
     const plan = steadyPlan(seed, regions.slice(0, 3), { TIMBERLINE_LEADER_REGIONS: "wnam" });
     const { finding } = await runScene(plan, async (world) => {
       const { random } = world;

@@ -19,7 +19,11 @@ async function play(only: string, faultMs: number): Promise<number> {
 }
 
 test("a leader that is slow, stalls or keeps restarting costs little more than a dead one", async () => {
-  expect(await play("enam, (slow|.* inbound|restarts)", 50_000)).toBe(4);
+  const faults = searchSize({
+    usual: ["slow writes"],
+    nightly: ["slow writes", "slow links", ".* inbound", "restarts"],
+  });
+  expect(await play(`enam, (${faults.join("|")})`, 50_000)).toBe(faults.length);
 });
 
 test.each(searchSize({ usual: ["slow links"], nightly: ["slow links", "slow writes", "overload"] }))(

@@ -5,9 +5,10 @@ import type { BillName } from "../../scripts/bench/storage/figure.ts";
 import { inObject } from "./bare.ts";
 import { goals } from "./bills/goals.ts";
 
-const usual: readonly BillName[] = ["shop", "log"];
+const usual: readonly BillName[] = ["log"];
 const nightly: readonly BillName[] = [
   ...usual,
+  "shop",
   "lone",
   "idle",
   "replacement",

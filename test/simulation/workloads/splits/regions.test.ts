@@ -5,6 +5,7 @@ import { ProblemError } from "../../../../src/protocol/http/problem.ts";
 import type { Region } from "../../../../src/protocol/platform/regions.ts";
 import { decodeRequest } from "../../../../src/protocol/transport/request-codec.ts";
 import { decodeBodyFromHeaders, nodePaths } from "../../../../src/protocol/transport/rpcs.ts";
+import { searchSize } from "../../../suite/nightly.ts";
 import { encodeBatch } from "../../clients/payload.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
 import type { DirectClient } from "../../cluster/direct-client.ts";
@@ -104,7 +105,10 @@ async function clientIn(
   return client;
 }
 
-describe.each(regions.flatMap((region) => kinds.map((kind) => [kind, region] as const)))(
+/** The usual run has only the client that is farthest from the leader. */
+const origins = searchSize({ usual: regions.filter((region) => region === "weur"), nightly: [...regions] });
+
+describe.each(origins.flatMap((region) => kinds.map((kind) => [kind, region] as const)))(
   "a %s from %s",
   (kind, region) => {
     test("is at the limit of the distance", () =>
