@@ -28,6 +28,7 @@ import { PeerRpcs } from "./peer-rpcs.ts";
 import { type NewEntry, type ProposeResult, proposeEntry } from "./propose.ts";
 import { Replica } from "./reading/replica.ts";
 import { CallRates } from "./requests/call-rates.ts";
+import { EntryTimes } from "./requests/entry-times.ts";
 import { Load } from "./requests/load.ts";
 import { Quotas } from "./requests/quotas.ts";
 import { RoundTrips } from "./requests/round-trips.ts";
@@ -222,6 +223,7 @@ function createComponents(host: HostWithLayer, options: NodeOptions, boot: BootS
     limiter,
     quotas,
     callRates,
+    entryTimes: new EntryTimes(),
     splitter,
     alarm: new AlarmScheduler(serving, clock, [...tasks, readers]),
     replica,

@@ -7,6 +7,7 @@ import { mayWriteAfterSend, type Persist } from "../../raft/ready.ts";
 import type { Write } from "../../store/raft-store.ts";
 import { onlyAppends } from "../database/buffered-store.ts";
 import type { NodeDeps } from "../host.ts";
+import type { EntryTimes } from "../requests/entry-times.ts";
 import type { SicknessMonitor } from "../sickness/monitor.ts";
 import type { StorageLimit } from "../tasks/storage-limit.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
@@ -14,6 +15,7 @@ import type { Timeouts } from "../timeouts.ts";
 
 interface Deps extends Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "now"> {
   readonly storageLimit: StorageLimit;
+  readonly entryTimes: EntryTimes;
   readonly sickness: SicknessMonitor;
   readonly timeouts: Timeouts;
   readonly tasks: readonly BackgroundTask[];
@@ -50,13 +52,14 @@ export class Persistence {
 
   /** A leader's new entries wait for a flush, so that they share a row. All else is written at once. */
   write(persist: Persist): void {
-    const { raft, storage, splits, storageLimit } = this.#deps;
+    const { host, raft, storage, splits, storageLimit, entryTimes } = this.#deps;
     const waits = raft.state.role.name === "leader" && onlyAppends(persist);
     if (waits) storage.append(persist);
     else storage.write(this.#withHints(persist));
     if (waits && mayWriteAfterSend(persist)) this.#wrote ??= "behind";
     else this.#wrote = "before";
     splits.written(persist);
+    entryTimes.written(persist, host.now());
     storageLimit.gauge.written(persist);
   }
 

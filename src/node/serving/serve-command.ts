@@ -35,6 +35,7 @@ import type {
 import type { NodeDeps } from "../host.ts";
 import type { LayerDriver } from "../layer/driver.ts";
 import { type CallRates, ratedCallIn } from "../requests/call-rates.ts";
+import type { EntryTimes } from "../requests/entry-times.ts";
 import type { Quotas } from "../requests/quotas.ts";
 import {
   type Caller,
@@ -55,6 +56,7 @@ export interface CommandDeps
   readonly coalescing: CoalescingAppend[];
   readonly quotas: Quotas;
   readonly callRates: CallRates;
+  readonly entryTimes: EntryTimes;
   readonly limiter: RateLimiter;
   readonly layer: LayerDriver;
   readonly placement: Placement;
@@ -83,7 +85,7 @@ export function serveCommand(
   const command = schemas && mayAddRecords(given) ? { ...given, schemas } : given;
   const caller = { near: near ?? null, slot, quotas, rated: ratedCallIn(request, command), pending };
   const now = deps.host.now();
-  const began = beganAt ?? now;
+  const began = correctedStart(deps, command, beganAt ?? now, now);
   // Quotas are checked per append, so an append that is subject to one gets its own entry. So does an append
   // that creates its log, because the others in its entry might not be allowed to create it. A coalesced
   // append is decided without its `beganAt`, so one that has been overtaken would not be refused.
@@ -105,6 +107,19 @@ export function serveCommand(
   if (command.kind === "trim" || "sweeps" in command)
     deps.limiter.charge(request, (proposedBytes(deps) - bytesBefore) * costMs.byteTaken);
   return refusal;
+}
+
+/**
+ * Moves an append's start up to the stored time of its log's creation, if this node knows that the log came
+ * first. A handler's output needs no such help, because its sender tries again.
+ */
+function correctedStart(deps: CommandDeps, command: Command, beganAt: number, now: number): number {
+  if (command.kind !== "append" || command.sender) return beganAt;
+  const log = deps.logs.incarnation(command.name);
+  if (log === null) return beganAt;
+  const createdAt = log.state.changedAt.incarnation;
+  const seemsLate = beganAt < createdAt && createdAt <= now;
+  return seemsLate && deps.entryTimes.wasHeld(log.id, beganAt) ? createdAt : beganAt;
 }
 
 const mayAddRecords = (command: Command) => command.kind === "append" || command.kind === "create";

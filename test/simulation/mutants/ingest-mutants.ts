@@ -50,6 +50,24 @@ export const ingestMutants: readonly TestedMutant[] = [
       named: "at that rate",
     },
   ]),
+  ...foundBy("test/simulation/other-clients.test.ts", [
+    {
+      name: "entry times: a new leader believes its predecessor's clock",
+      file: "src/node/serving/serve-command.ts",
+      original: "deps.entryTimes.wasHeld(log.id, beganAt)",
+      fault: "false",
+      named: "a POST.*fast clock.*hangs",
+    },
+  ]),
+  ...foundBy("test/node/entry-times.test.ts", [
+    {
+      name: "entry times: an entry has the time of the one that it replaced",
+      file: "src/node/requests/entry-times.ts",
+      original: "index < truncateFrom",
+      fault: "true",
+      named: "never counts as held",
+    },
+  ]),
   ...foundBy("test/worker/api/ingest/bodies.test.ts", [
     {
       name: "ingest: a typed log is only checked against the first batch",
