@@ -24,6 +24,10 @@ test("a new project has its regions and the package, which may be in a folder of
   expect(existsSync(join(root, "project", dependencies.timberline.slice("file:".length)))).toBe(true);
 });
 
+test.each(["wrangler.toml", "worker.ts"])("a new project's %s leaves the experimental cache off", (name) => {
+  expect(readFileSync(join("templates/project", name), "utf8")).not.toContain("TimberlineCache");
+});
+
 test("a new project lets pnpm run the same install scripts as npm", () => {
   const read = (name: string) => parse(readFileSync(join("templates/project", name), "utf8"));
   expect(read("pnpm-workspace.yaml")).toEqual({ allowBuilds: read("package.json").allowScripts });
