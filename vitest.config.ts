@@ -45,6 +45,7 @@ const isolatedFiles = [
   // They look at what a module remembers.
   "test/worker/http/provider-tokens.test.ts",
   "test/routing/account-limit.test.ts",
+  "test/isolate/fake-date.test.ts",
   "test/handlers/runner/{registry,without-node}.test.ts",
   "test/base/soft-invariant.test.ts",
   // It measures processor time.

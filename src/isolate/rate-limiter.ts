@@ -3,7 +3,7 @@
 import type { Sender } from "./sender.ts";
 import { Clock, REQUEST_LAG_MS_MAX } from "./time.ts";
 import { ContentionDetector, TimeBalance } from "./time-balance.ts";
-import type { StartTimer } from "./timers.ts";
+import { fakeDateOffsetMs, type StartTimer } from "./timers.ts";
 
 /**
  * What work costs an object, in milliseconds of processor time. These are estimates: the platform's clock
@@ -70,7 +70,7 @@ export class RateLimiter {
 
   constructor(parts: RateLimiterParts) {
     this.#parts = parts;
-    this.#clock = new Clock(() => parts.now(), REQUEST_LAG_MS_MAX);
+    this.#clock = new Clock(() => parts.now() - fakeDateOffsetMs(), REQUEST_LAG_MS_MAX);
   }
 
   /** The tenants that caused most work, the busiest first. */

@@ -23,6 +23,22 @@ export function bypassFakeTimers(after: StartTimer): void {
 /** Vitest's fake functions each refer to their clock. This is always false in a deployed Worker. */
 export const areTimersFake = (): boolean => unfakedTimer !== null && "clock" in setTimeout;
 
+let unfakedNow: (() => number) | null = null;
+
+/** Gives this file the real time, in ms since the epoch, for when an application's test fakes `Date`. */
+export function bypassFakeDate(now: () => number): void {
+  unfakedNow = now;
+}
+
+/**
+ * How far a test's fake `Date` is ahead of the real time. This is always 0 in a deployed Worker.
+ *
+ * `vi.setSystemTime` stops the date. Suppose that Raft's clock stopped with it, and one message was lost. No
+ * heartbeat would follow, and reads would wait forever. So timeouts and alarms subtract this offset.
+ */
+export const fakeDateOffsetMs = (): number =>
+  unfakedNow !== null && "clock" in Date ? Date.now() - unfakedNow() : 0;
+
 const setTimer: StartTimer = (ms, run) => {
   if (unfakedTimer && areTimersFake()) return unfakedTimer(ms, run);
   const timer = setTimeout(run, ms);

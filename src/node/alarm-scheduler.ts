@@ -1,4 +1,5 @@
 import type { Clock } from "../isolate/time.ts";
+import { fakeDateOffsetMs } from "../isolate/timers.ts";
 import type { Term } from "../raft/types.ts";
 import type { NodeDeps } from "./host.ts";
 import type { LeaderContact } from "./leader-contact.ts";
@@ -70,8 +71,13 @@ export class AlarmScheduler {
     // task keeps the leader awake, that time lies in the past, and the alarm would fire in a tight loop.
     const isOverdue = this.isKeptAwake && role.name === "leader" && role.peers.size === 0;
     const dueAt = isOverdue ? now() + options.heartbeatMs : raft.wakeAt();
-    if (dueAt !== null) host.wakeAt(this.#clock.toWall(this.#withBackoff(dueAt)));
-    for (const { tickAt = null } of this.#tasks) if (tickAt !== null) host.wakeAt(this.#clock.toWall(tickAt));
+    if (dueAt !== null) this.#tickAt(this.#withBackoff(dueAt));
+    for (const { tickAt = null } of this.#tasks) if (tickAt !== null) this.#tickAt(tickAt);
+  }
+
+  /** Sets the alarm for a time on Raft's clock. */
+  #tickAt(time: number): void {
+    this.#deps.host.wakeAt(this.#clock.toWall(time) + fakeDateOffsetMs());
   }
 
   /**

@@ -3,7 +3,7 @@
 // Nothing here waits for the disk before sending, because the output gate already does.
 
 import { Clock } from "../isolate/time.ts";
-import { type Alarm, Deadlines, type StartTimer } from "../isolate/timers.ts";
+import { type Alarm, Deadlines, fakeDateOffsetMs, type StartTimer } from "../isolate/timers.ts";
 import type { RequestEnvelope } from "../protocol/transport/request-codec.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
 import {
@@ -63,7 +63,7 @@ export class ObjectHost implements HostWithLayer {
   #isInAlarm = false;
 
   constructor(deps: ObjectDeps) {
-    const clock = new Clock(() => this.now());
+    const clock = new Clock(() => this.now() - fakeDateOffsetMs());
     this.#deadlines = new Deadlines(
       () => clock.now(),
       () => deps.guard(() => deps.node().clockLags()),
@@ -205,7 +205,8 @@ export class ObjectHost implements HostWithLayer {
   }
 
   wakeAt(at: number): void {
-    this.#deps.alarm.ensure(at, this.now());
+    const offsetMs = fakeDateOffsetMs();
+    this.#deps.alarm.ensure(at - offsetMs, this.now() - offsetMs);
   }
 
   after(ms: number, run: () => void): () => void {

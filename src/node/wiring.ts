@@ -3,6 +3,7 @@
 
 import { RateLimiter } from "../isolate/rate-limiter.ts";
 import { Clock } from "../isolate/time.ts";
+import { fakeDateOffsetMs } from "../isolate/timers.ts";
 import { continuesTransaction } from "../log/entry-codec.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import type { MemberMeasures, Status } from "../protocol/transport/status.ts";
@@ -105,7 +106,7 @@ export function createMember(host: HostWithLayer, options: NodeOptions, boot: Bo
 function bootRaft(host: HostWithLayer, options: NodeOptions, boot: BootState) {
   const { identity, hardState } = boot;
   const storage = new BufferedStore(host.storage);
-  const clock = new Clock(() => host.now());
+  const clock = new Clock(() => host.now() - fakeDateOffsetMs());
   const now = (): number => clock.now();
   const ranked = { ...options, ...leaderRankOf(options.leaderRegions, identity.region) };
   const base = { configuration: identity.configuration, index: identity.configurationIndex };

@@ -7,6 +7,7 @@
 // Turns are given out by time, and nobody has to return one. The runtime stops a request without notice when
 // its client disconnects, so a lock could stay locked forever.
 
+import { fakeDateOffsetMs } from "../isolate/timers.ts";
 import type { NodeId } from "../raft/types.ts";
 
 /**
@@ -78,9 +79,10 @@ export class LeaderSearch {
    * same moment, and would otherwise search in step.
    */
   takeTurn(now: number, jitter: number): boolean {
-    const leftMs = this.#nextTurnAt - now;
+    const realNow = now - fakeDateOffsetMs();
+    const leftMs = this.#nextTurnAt - realNow;
     if (leftMs > 0 && leftMs <= TURN_MS_MAX) return false;
-    this.#nextTurnAt = now + jitter * this.intervalMs(now);
+    this.#nextTurnAt = realNow + jitter * this.intervalMs(now);
     return true;
   }
 

@@ -18,10 +18,11 @@ test("under Cloudflare's Vitest plugin, fake timers hang no test, and a fake dat
   project.copyWithout("test");
   await project.init();
   project.write("worker.js", worker);
+  project.write(".dev.vars", "TIMBERLINE_LOCAL=on");
   project.write("wrangler.jsonc", project.read("wrangler.jsonc").replace("src/worker/index.ts", "worker.js"));
   project.write(
     "timers.test.js",
     readFileSync(join(import.meta.dirname, "consumers/fake-timers.js"), "utf8"),
   );
-  expect(await project.run("npm", "test")).toContain("5 passed");
+  expect(await project.run("npm", "test")).toContain("17 passed");
 });

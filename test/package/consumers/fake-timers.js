@@ -1,7 +1,8 @@
-// An application's tests under Cloudflare's Vitest plugin. They run in order, and share one cluster.
-import "cloudflare:test";
+// An application's tests under Cloudflare's Vitest plugin. The first ones share a cluster, in order.
+import { reset } from "cloudflare:test";
+import { exports } from "cloudflare:workers";
 import { client } from "timberline";
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { reminders } from "./worker.js";
 
 afterEach(() => void vi.useRealTimers());
@@ -46,4 +47,56 @@ test("vi.setSystemTime makes a timer due", async () => {
 test("the test after that works too", async () => {
   await reminders.call("reminders/d", { json: "set" });
   await client.handlersIdle();
+});
+
+const DAY_MS = 86_400_000;
+
+/** A fake date stands still. It decides timestamps and timers, and the cluster must not wait for it. */
+describe.for([-400, 0, 400])("with a date that is %i days off", (days) => {
+  const name = "reminders/e";
+  const last = async () => (await reminders.state(name)).state.last;
+
+  beforeEach(async () => {
+    await reset();
+    vi.setSystemTime(Date.now() + days * DAY_MS);
+    await reminders.call(name, { json: "set" });
+  });
+
+  test("a busy shard fires a timer at its time, and no sooner", async () => {
+    for (let json = 1; json <= 12; json += 1) await client.log(name).append({ json });
+    vi.setSystemTime(Date.now() + 599_999);
+    await client.handlersIdle();
+    expect(await last()).toBe(12);
+    vi.setSystemTime(Date.now() + 1);
+    await client.handlersIdle();
+    expect(await last()).toBe("due");
+    expect((await client.log(name).page()).records.at(-1).timestamp).toBe(Date.now());
+  });
+
+  test("a long poll ends", async () => {
+    const response = await exports.default.fetch(
+      `http://localhost/v1/logs/${encodeURIComponent(name)}/records?from=1&wait=50`,
+    );
+    expect((await response.json()).records).toEqual([]);
+  });
+
+  test("a crashed leader is replaced", async () => {
+    const response = await exports.default.fetch("http://localhost/v1/local/nodes/leader/abort", {
+      method: "POST",
+    });
+    expect(await response.json()).toHaveProperty("leader");
+    await reminders.call(name, { json: "again" });
+    expect(await last()).toBe("again");
+  });
+
+  test("the date can jump while messages are in flight", async () => {
+    for (let json = 0; json < 6; json += 1) {
+      const appending = client.log(name).append({ json });
+      await scheduler.wait(2 * json);
+      vi.setSystemTime(Date.now() + 60_000);
+      await appending;
+      await client.handlersIdle();
+      expect(await last()).toBe(json);
+    }
+  });
 });
