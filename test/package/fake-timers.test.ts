@@ -3,8 +3,15 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { Shop } from "./shop.ts";
 
-const worker = `import { handle } from "timberline";
-  export { default, TimberlineNode, TimberlineRunner } from "timberline";
+const worker = `import { handle, TimberlineNode as Node } from "timberline";
+  export { default, TimberlineRunner } from "timberline";
+  export const losesNext = new Set();
+  export class TimberlineNode extends Node {
+    async fetch(request) {
+      if (losesNext.delete(this.ctx.id.name)) return new Response(null, { status: 503 });
+      return super.fetch(request);
+    }
+  }
   const options = { logs: "reminders/*", state: { last: "" } };
   export const reminders = handle("reminders", options, async ({ json }, { state, setTimer }) => {
     if (json === "set") setTimer("remind", { json: "due" }, { delay: "10m" });

@@ -3,7 +3,7 @@ import { reset } from "cloudflare:test";
 import { exports } from "cloudflare:workers";
 import { client } from "timberline";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { reminders } from "./worker.js";
+import { losesNext, reminders } from "./worker.js";
 
 afterEach(() => void vi.useRealTimers());
 
@@ -57,6 +57,7 @@ describe.for([-400, 0, 400])("with a date that is %i days off", (days) => {
   const last = async () => (await reminders.state(name)).state.last;
 
   beforeEach(async () => {
+    losesNext.clear();
     await reset();
     vi.setSystemTime(Date.now() + days * DAY_MS);
     await reminders.call(name, { json: "set" });
@@ -89,14 +90,10 @@ describe.for([-400, 0, 400])("with a date that is %i days off", (days) => {
     expect(await last()).toBe("again");
   });
 
-  test("the date can jump while messages are in flight", async () => {
-    for (let json = 0; json < 6; json += 1) {
-      const appending = client.log(name).append({ json });
-      await scheduler.wait(2 * json);
-      vi.setSystemTime(Date.now() + 60_000);
-      await appending;
-      await client.handlersIdle();
-      expect(await last()).toBe(json);
-    }
+  test("the leader repeats what both followers have lost", async () => {
+    await client.handlersIdle();
+    losesNext.add("main/2").add("main/3");
+    await reminders.call(name, { json: "again" });
+    expect(await last()).toBe("again");
   });
 });
