@@ -90,10 +90,10 @@ describe.for([-400, 0, 400])("with a date that is %i days off", (days) => {
     expect(await last()).toBe("again");
   });
 
-  test("the leader repeats what both followers have lost", async () => {
+  test("a read ends though both followers have lost its heartbeat", async () => {
     await client.handlersIdle();
     losesNext.add("main/2").add("main/3");
-    await reminders.call(name, { json: "again" });
-    expect(await last()).toBe("again");
+    expect(await last()).toBe("set");
+    expect(losesNext.size, "followers that the leader has not asked").toBeLessThan(2);
   });
 });
