@@ -18,9 +18,9 @@ export const logRequests: MiddlewareHandler<AppEnv> = (c, next) => {
 async function logged(c: Context<AppEnv>, next: Next, line: LogLine): Promise<void> {
   c.set("traceparent", line.traceparent);
   await next();
-  // Leave out the query, which can contain a token.
-  const { method, path } = c.req;
-  line.write({ method, path, status: c.res.status, error: c.error, ray: c.req.header("cf-ray") });
+  // Leave out the query, which can contain a token. `c.req.path` would decode some escapes, but not all.
+  const request = { method: c.req.method, path: new URL(c.req.url).pathname };
+  line.write({ ...request, status: c.res.status, error: c.error, ray: c.req.header("cf-ray") });
 }
 
 /** The line of a request that has yet to end. */

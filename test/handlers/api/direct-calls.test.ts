@@ -43,6 +43,7 @@ const cases: readonly (readonly [outcomes: string, Step])[] = [
   ["batch-mismatch", { options: { id: 'a"\\b' }, record: { json: 2 } }],
   ["not-found", { handler: "nobody", vars: { TIMBERLINE_LOG_REQUESTS: "1" } }],
   ["not-found", { log: "out" }],
+  ["not-found", { log: "out/auth0|ann@example.com", vars: { TIMBERLINE_LOG_REQUESTS: "1" } }],
   ["ok", { options: { id: 'a"\\b', caller: "änna +&%41" }, record: { json: 2 } }],
   ["invalid-request", { options: { caller: "a".repeat(256) } }],
   ["invalid-request", { handler: "a b" }],
