@@ -5,7 +5,7 @@ import { AFTER_KEYS } from "../../src/store/map/keys.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { ids, run, shardWith, times } from "./compacting.ts";
 import { appendTo } from "./database/fixture.ts";
-import { atIndex, damageRows, extraByte, lostRow, type Which } from "./database/stored.ts";
+import { atIndex, damageRows, extraByte, isLogIntact, lostRow, type Which } from "./database/stored.ts";
 import { options } from "./leader.ts";
 
 beforeEach(() => void vi.spyOn(console, "error").mockClear().mockReturnValue());
@@ -63,6 +63,17 @@ describe.each([
     cluster.pass(20 * options.heartbeatMs);
     expectFound(`row \\d+ of the log is ${how}`);
   });
+});
+
+// Chaos relies on `isLogIntact`. If it missed such a row, it would damage a second node, and so a majority.
+it("a node also finds a damaged row of the log that has no entry", () => {
+  const cluster = shardWith({ sleepAfterMs: 0 });
+  const { database } = cluster.machine(1);
+  expect(isLogIntact(database)).toBe(true);
+  cluster.damageRows(1, ({ table, entries }) => table === "wal" && entries.length === 0, extraByte);
+  expect(isLogIntact(database)).toBe(false);
+  cluster.pass(20 * options.heartbeatMs);
+  expectFound("row \\d+ of the log is damaged");
 });
 
 it("a pass is faster while the shard grows fast", () => {

@@ -2,10 +2,9 @@ import { applyEntry } from "../../../src/log/state-machine/apply.ts";
 import { schema } from "../../../src/log/state-machine/schema.ts";
 import { crc32c } from "../../../src/raft/crc32c.ts";
 import { queryFirstValue } from "../../../src/store/database.ts";
-import { nullIfDamaged } from "../../../src/store/errors.ts";
 import { Random } from "../../simulation/world/random.ts";
 import { type Cell, flipBit, pickCell } from "./simulated-damage.ts";
-import { type Disk, storedEntries, storedMap, type Which } from "./stored.ts";
+import { type Disk, isLogIntact, storedMap, type Which } from "./stored.ts";
 
 /** Which row of a node gets a wrong bit. */
 export interface Damage {
@@ -48,5 +47,5 @@ export function hasDamagedRow({ sql, kv }: DurableObjectStorage): boolean {
   const { table, column, rowid, checksum } = wrong;
   const value = queryFirstValue<ArrayBuffer>(sql, `SELECT ${column} FROM ${table} WHERE rowid = ?`, rowid);
   if (value === null || crc32c(new Uint8Array(value)) !== checksum) return false;
-  return table !== "wal" || nullIfDamaged(() => storedEntries({ sql })) === null;
+  return table !== "wal" || !isLogIntact({ sql });
 }

@@ -101,6 +101,16 @@ function logRowsOf({ sql }: Disk): StoredRow[] {
     });
 }
 
+/** Whether all rows that the log has in use are intact. The scrubber also reads those without an entry. */
+export function isLogIntact({ sql }: Disk): boolean {
+  const readAll = () => {
+    const log = new LogRows(sql);
+    for (let { number } = log.first; number <= log.last.number; number += 1) log.data(log.header(number));
+    return true;
+  };
+  return nullIfDamaged(readAll) ?? false;
+}
+
 /** A second store on the same rows, which only reads. Throws `StorageError`. */
 export const openStore = ({ sql }: Disk): RaftStore =>
   new RaftStore({ sql, kv: new Map(), transactionSync: (body) => body() }, stateMachine, new StoreMemory());
