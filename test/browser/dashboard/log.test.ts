@@ -313,8 +313,10 @@ test("a log whose restore has not ended says so", async () => {
 test("a log's snapshot is shown below its records, and opens like a record", async () => {
   await log.saveSnapshot(200, { json: { sum: 19_900 } });
   await page.reload();
+  await record(249).waitFor();
   const section = page.getByRole("region", { name: "Snapshot" });
   await section.getByText("The state before record 200").waitFor();
-  await section.locator("summary").click();
+  // The panels above load by themselves, and could move it away in the middle of a click.
+  await section.locator("summary").press("Enter");
   expect(await section.locator("pre").textContent()).toBe('{\n  "sum": 19900\n}');
 });
