@@ -31,5 +31,5 @@ test("under Cloudflare's Vitest plugin, fake timers hang no test, and a fake dat
     "timers.test.js",
     readFileSync(join(import.meta.dirname, "consumers/fake-timers.js"), "utf8"),
   );
-  expect(await project.run("npm", "test")).toContain("17 passed");
+  expect(await project.run("npm", "test")).toContain("20 passed");
 });

@@ -313,10 +313,10 @@ test("a log whose restore has not ended says so", async () => {
 test("a log's snapshot is shown below its records, and opens like a record", async () => {
   await log.saveSnapshot(200, { json: { sum: 19_900 } });
   await page.reload();
+  // If the records arrived in the middle of the click, they would push the snapshot away.
   await record(249).waitFor();
   const section = page.getByRole("region", { name: "Snapshot" });
   await section.getByText("The state before record 200").waitFor();
-  // The panels above load by themselves, and could move it away in the middle of a click.
-  await section.locator("summary").press("Enter");
+  await section.locator("summary").click();
   expect(await section.locator("pre").textContent()).toBe('{\n  "sum": 19900\n}');
 });

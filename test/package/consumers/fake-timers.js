@@ -90,6 +90,17 @@ describe.for([-400, 0, 400])("with a date that is %i days off", (days) => {
     expect(await last()).toBe("again");
   });
 
+  test("the date can jump while messages are in flight", async () => {
+    for (let json = 0; json < 6; json += 1) {
+      const appending = client.log(name).append({ json });
+      await scheduler.wait(2 * json);
+      vi.setSystemTime(Date.now() + 60_000);
+      await appending;
+      await client.handlersIdle();
+      expect(await last()).toBe(json);
+    }
+  });
+
   test("a read ends though both followers have lost its heartbeat", async () => {
     await client.handlersIdle();
     losesNext.add("main/2").add("main/3");
