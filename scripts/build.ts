@@ -4,10 +4,12 @@
  *
  * The Worker, the rehearsal Worker, the strict runtime and the simulated distance are also bundled into one
  * module each, so that they run without a bundler.
+ *
+ * `npm ci` runs this as `postprepare`, and `npm pack` as `prepack`. The usual `prepare` would cover both, but
+ * npm warns about that script in every project that installs our tarball.
  */
 
 import { execFileSync } from "node:child_process";
-import { existsSync } from "node:fs";
 import { chmod, rm, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { bundleWorker } from "../src/tools/local/bundle.ts";
@@ -16,10 +18,6 @@ import { buildDashboard } from "./build-dashboard.ts";
 import { packageBin } from "./package-bin.ts";
 
 process.chdir(fileURLToPath(new URL("..", import.meta.url)));
-
-// The first `npx timberline` in this folder prepares it like `npm ci`, which has built it already.
-const { npm_command: command, npm_lifecycle_event: event } = process.env;
-if (command === "exec" && event === "prepare" && existsSync("dist/worker.bundle.js")) process.exit();
 
 const nodeSources = ["src/tools/cli", "src/tools/local", "src/tools/testing.ts"];
 
