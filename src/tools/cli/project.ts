@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, dirname, join, resolve } from "node:path";
+import { basename, delimiter, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { readJson } from "../local/data-lock.ts";
 import { COMPATIBILITY_DATE, honoRanges, manifest } from "../local/manifest.ts";
@@ -51,10 +51,36 @@ export function makeProject(
 To add Timberline to an application, name the folder that has its cloudflare.config.ts or Wrangler file.`);
   if (isDryRun) return paths;
   mkdirSync(directory, { recursive: true });
-  for (const { path, text } of files) writeFileSync(path, text, { flag: "wx" });
+  const needsNode = !isNewEnough(shellNodeVersion(directory));
+  for (const { path, text } of files)
+    writeFileSync(path, needsNode ? text : withoutNodePackage(text), { flag: "wx" });
   packIfNeeded(directory);
   return paths;
 }
+
+/**
+ * What `node --version` prints in the user's shell, or nothing if that fails. This program may run on
+ * another Node: `npx` puts `node_modules/.bin` first on the path, and a checkout has its own Node there.
+ */
+function shellNodeVersion(directory: string): string {
+  const PATH = (process.env.PATH ?? "")
+    .split(delimiter)
+    .filter((folder) => !/node_modules[\\/]\.bin[\\/]?$/.test(folder))
+    .join(delimiter);
+  // A version manager may choose the version by the working directory.
+  const options = { cwd: directory, env: { ...process.env, PATH }, stdio: "pipe" } as const;
+  try {
+    return execSync("node --version", options).toString();
+  } catch {
+    return "";
+  }
+}
+
+/** Wrangler would run on Node 22, but the tests that the docs show use `await using`. */
+export const isNewEnough = (version: string): boolean => Number.parseInt(version.slice(1), 10) >= 24;
+
+/** Drops the dependency `node`, a third of an install, and the lines that allow its install script. */
+const withoutNodePackage = (text: string): string => text.replace(/^ +"?node"?: .*\r?\n/gm, "");
 
 /** How a project's package.json refers to this package. */
 export function ownDependency(): string {

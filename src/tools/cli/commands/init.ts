@@ -37,6 +37,7 @@ export const init = command({
         throw new CliError(
           `${directory} is part of an application. Run: timberline init ${shellQuote(around)}`,
         );
+      if (!isDryRun) say(`Creating a project in ${directory} …`);
       const files = makeProject(directory, { isDryRun, regions: regions?.join(",") });
       if (isDryRun) await printOutput({ files }, () => `Would create a project: ${files.join(", ")}`);
       else await printOutput({ directory }, () => newProjectText(directory) + regionsText(regions));
@@ -52,7 +53,10 @@ export const init = command({
     }
     const changes = draft.changes();
     if (!isDryRun) {
-      if (addsDependency(changes)) packIfNeeded(directory);
+      if (addsDependency(changes)) {
+        say("Adding Timberline to the project …");
+        packIfNeeded(directory);
+      }
       draft.save();
     }
     const report = { directory, path, isDryRun, changes, unfixed, ...describeEntry(project) };
