@@ -30,6 +30,7 @@ import {
   nodePaths,
 } from "../protocol/transport/rpcs.ts";
 import type { Status } from "../protocol/transport/status.ts";
+import { REQUESTED_CRASH } from "../protocol/transport/transport-error.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";
 import type { Database } from "../store/database.ts";
@@ -114,6 +115,8 @@ export class NodeObject extends DurableObject<NodeEnv> {
   #isEnding = false;
   /** Set after a simulated crash that keeps the node down. The instance is then ending too. */
   #isHalted = false;
+  /** On a local cluster, a function for each RPC in flight that answers it. */
+  readonly #inFlight = new Set<(response: Response) => void>();
   readonly #startedAt = Date.now();
   readonly #counters = new ObjectCounters(() => Date.now());
 
@@ -218,11 +221,14 @@ export class NodeObject extends DurableObject<NodeEnv> {
   override async fetch(request: Request): Promise<Response> {
     const path = internalPathOf(request, this.#origin);
     if (path === null) return refuseOutsider();
-    if (this.#isHalted && path !== nodePaths.abort) return new Response(null, { status: 503 });
+    if (this.#isHalted && path !== nodePaths.abort) return unavailable();
     this.#counters.requests += 1;
     this.#host.beginEvent();
     try {
-      return await this.#counters.until(this.#route(path, request));
+      const answer = this.#route(path, request);
+      return await this.#counters.until(
+        this.env.TIMBERLINE_LOCAL === "on" ? this.#untilHalt(answer) : answer,
+      );
     } catch (error) {
       if (error instanceof CodecError) return new Response(error.message, { status: 400 });
       if (isFullError(error) || isCorruptFile(error)) this.#stop(error);
@@ -240,17 +246,20 @@ export class NodeObject extends DurableObject<NodeEnv> {
   }
 
   override async webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> {
+    if (this.#isHalted) return;
     this.#counters.socketMessages += 1;
     this.#host.beginEvent();
     this.#run(() => this.#sockets?.message(socket, message));
   }
 
   override async webSocketClose(socket: WebSocket): Promise<void> {
+    if (this.#isHalted) return;
     this.#host.beginEvent();
     this.#run(() => this.#sockets?.gone(socket));
   }
 
   override async webSocketError(socket: WebSocket): Promise<void> {
+    if (this.#isHalted) return;
     this.#host.beginEvent();
     this.#run(() => this.#sockets?.gone(socket));
   }
@@ -410,16 +419,32 @@ export class NodeObject extends DurableObject<NodeEnv> {
     return new Response(null);
   }
 
+  /**
+   * Serves `requestAbort`. Wrangler prints an uncaught error for each RPC that is in flight when an object is
+   * aborted, which makes a requested crash look like a bug. So a node that halts fails its RPCs itself, and
+   * later restarts from a timer, when even the RPC that asked for it has been answered. Under load, an
+   * alarm or a new RPC may still arrive at that very moment.
+   */
   async #abort(query: URLSearchParams): Promise<Response> {
     if (this.env.TIMBERLINE_LOCAL !== "on") return new Response(null, { status: 404 });
     if (query.has("erase")) return this.#erase();
-    const restart = (): void => this.ctx.abort("a crash was asked for");
+    const restart = (): void => this.ctx.abort(REQUESTED_CRASH);
     if (query.has("halt")) {
       this.#isEnding = true;
       this.#isHalted = true;
+      for (const answer of this.#inFlight) answer(unavailable());
       startPlainTimer(HALT_MS_MAX, restart);
-    } else restart();
+    } else if (this.#isHalted) startPlainTimer(0, restart);
+    else restart();
     return new Response(null);
+  }
+
+  /** Resolves like `answer`, or to a failure if the node halts first. */
+  #untilHalt(answer: Promise<Response>): Promise<Response> {
+    return new Promise((resolve, reject) => {
+      this.#inFlight.add(resolve);
+      void answer.then(resolve, reject).finally(() => this.#inFlight.delete(resolve));
+    });
   }
 
   /**
@@ -493,6 +518,9 @@ export class NodeObject extends DurableObject<NodeEnv> {
     this.ctx.abort(String(error));
   }
 }
+
+/** A halted node's answer. Its caller treats it like a broken connection: the outcome is unknown. */
+const unavailable = (): Response => new Response(null, { status: 503 });
 
 /** Answers a request. In both directions, a short body travels in the headers (see `encodeBodyAsHeaders`). */
 async function exchange(

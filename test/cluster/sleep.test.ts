@@ -80,9 +80,9 @@ test("people who crash its leader see an election in the answer and in the log, 
   expect(next.term).toBeGreaterThan(term);
   expect(next.leader).not.toBe(leader);
   await expect
-    .poll(() => logged.filter((line) => line.startsWith("Node ")))
+    .poll(() => logged.filter((line) => /^(Crashed|Node) /.test(line)))
     .toEqual([
-      `Node ${leader}, the leader, crashed.`,
+      `Crashed node ${leader}, the leader, as requested.`,
       `Node ${next.leader} leads now, in term ${next.term}.`,
     ]);
 });

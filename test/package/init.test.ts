@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { Timberline } from "../../src/client/index.ts";
 import { holdUsualPort } from "../cluster/usual-port.ts";
 import { Run } from "../tools/cli/program.ts";
 
@@ -50,12 +51,20 @@ storage = "sqlite"
 `;
 
 describe("the project that timberline init makes", () => {
+  let installation = "";
+
   beforeAll(async () => {
     const program = join(import.meta.dirname, "../../dist/tools/cli/cli.js");
     const { stdout } = await run(process.execPath, [program, "init", "My.Log"], { cwd: directory });
     expect(stdout).toContain("npm install\n  npm start\n");
-    await run("npm", ["install", "--prefer-offline", "--no-audit", "--no-fund"], { cwd });
+    // `npm run --silent` would otherwise pass its level on, and hide the warnings.
+    const options = ["--prefer-offline", "--no-audit", "--no-fund", "--loglevel=warn"];
+    installation = (await run("npm", ["install", ...options], { cwd })).stderr;
   }, 300_000);
+
+  test("installs without a warning about install scripts", () => {
+    expect(installation).not.toMatch(/install.scripts/);
+  });
 
   test("starts without a token, and takes the first append and a tail", async () => {
     const server = start({}, "npm", "start", "--", "--port", "0");
@@ -66,6 +75,36 @@ describe("the project that timberline init makes", () => {
     expect(await append.ended).toMatchObject({ code: 0, stdout: expect.stringContaining("1 record at 0") });
     const tail = start(env, "npx", "timberline", "tail", "hello", "-f");
     await tail.until("stdout", /^first light$/m);
+  });
+
+  test("prints no error when its leader is crashed under a reader", async () => {
+    const server = start({}, "npm", "start", "--", "--port", "0", "--persist-to", join(directory, "crash"));
+    const [, url = ""] = await server.until("stdout", /Ready on (\S+)/);
+    const log = new Timberline({ url }).log("hello");
+    await log.append({ data: "before" });
+    const tail = start(
+      { TIMBERLINE_URL: url, XDG_CONFIG_HOME: directory },
+      "npx",
+      "timberline",
+      "tail",
+      "hello",
+      "-f",
+    );
+    await tail.until("stdout", /^before$/m);
+    // The tail may use a socket, so this adds a reader that uses HTTP.
+    const poll = fetch(`${url}/v1/logs/hello/records?from=1&wait=30000`);
+
+    const crash = await fetch(`${url}/v1/local/nodes/leader/abort`, { method: "POST" });
+    const { crashed, leader, term } = (await crash.json()) as Record<string, number>;
+    await log.append({ data: "after" });
+    await tail.until("stdout", /^after$/m);
+    expect(await (await poll).text()).toContain("after");
+    await server.until("stdout", /POST \/v1\/local\/nodes\/leader\/abort 200.*GET \S+\/records 200/s);
+    await server.stop();
+    const { stdout, stderr } = await server.ended;
+    expect(stdout).toContain(`Crashed node ${crashed}, the leader, as requested.\n`);
+    expect(stdout).toContain(`Node ${leader} leads now, in term ${term}.\n`);
+    expect(stdout + stderr).not.toMatch(/ERROR|Uncaught|did not answer/);
   });
 
   test("says at once if its Worker breaks a rule of Cloudflare, and leaves the Worker's own objects their methods", async () => {
@@ -102,7 +141,7 @@ describe("the project that timberline init makes", () => {
       await using timberline = await startTimberline();
       await timberline.crash();
       console.log(await (await fetch(timberline.url + "/readyz")).text());`;
-    const { stdout } = await run("npx", ["node", "--input-type=module", "--eval", program], { cwd });
+    const { stdout } = await run(process.execPath, ["--input-type=module", "--eval", program], { cwd });
     expect(JSON.parse(stdout)).toMatchObject({ status: "ready" });
   });
 

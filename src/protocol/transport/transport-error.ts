@@ -88,6 +88,9 @@ export async function reach<T>(
   }
 }
 
+/** The reason with which a node of a local cluster aborts when somebody crashes it. */
+export const REQUESTED_CRASH = "a crash was asked for";
+
 /** Classifies and logs errors of a stub's `fetch`, and answers that can't be decoded. */
 function toTransportError(error: unknown, callee: string): TransportError {
   if (error instanceof TransportError) return error;
@@ -95,7 +98,8 @@ function toTransportError(error: unknown, callee: string): TransportError {
   const linkBroke = !overloaded && (retryable || durableObjectReset);
   const { name, message: reason = String(error) } = Object(error) as Partial<Error>;
   const message = `${callee} did not answer${name === "AbortError" ? " in time" : `: ${reason}`}`;
-  logRarely(message);
+  // A stub stays broken after its node has restarted, and nobody needs a warning about their own request.
+  if (reason !== REQUESTED_CRASH) logRarely(message);
   return new TransportError(message, { refusal: refusalIn(error), linkBroke, cause: error });
 }
 

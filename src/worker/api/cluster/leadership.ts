@@ -20,6 +20,8 @@ import { contextForShard, statusOfShard } from "./cluster-status.ts";
 
 /** The pause between two checks for the new leader, in ms. */
 const POLL_MS = 50;
+/** How long a crashed leader without a successor stays down, so that its writes and its alarm can end. */
+const DOWN_MS = 500;
 /** The maximum number of attempts at one transfer. */
 const ASKS_MAX = 3;
 
@@ -114,13 +116,18 @@ export const abortNode: Route = (routes, api, { method, path }) => {
       await nodes.abort(member, kind);
       return c.body(null, 204);
     }
+    const halts = kind === "restart";
+    await nodes.abort(member, halts ? "halt" : kind);
+    console.log(`Crashed node ${node}, the leader, as requested.`);
     // A leader that restarts campaigns at once, and wins before the others miss it (decision 31). So it stays
     // down, unless the others are no majority without it.
-    const halts = kind === "restart" && status.leader.configuration.voters.length > 2;
-    await nodes.abort(member, halts ? "halt" : kind);
-    console.log(`Node ${node}, the leader, crashed.`);
+    const staysDown = halts && status.leader.configuration.voters.length > 2;
+    if (halts && !staysDown) {
+      await ctx.api.world.sleep(DOWN_MS);
+      await nodes.abort(member, "restart");
+    }
     const { identity, currentTerm: term } = await successor(ctx, status.leader.currentTerm).finally(
-      () => halts && nodes.abort(member, "restart"),
+      () => staysDown && nodes.abort(member, "restart"),
     );
     console.log(`Node ${identity.id} leads now, in term ${term}.`);
     // The line end puts the next prompt of a terminal on a line of its own.
