@@ -4,12 +4,12 @@ import { useEffect, useState } from "preact/hooks";
 import { ClusterView } from "./cluster/cluster-view.tsx";
 import { ClusterPoller, HealthBadge, HealthBanner, useClusterState } from "./cluster-state.tsx";
 import { HandlersView } from "./handlers/handlers.tsx";
-import { useRoute, useUserActivity } from "./hooks.ts";
+import { useQuery, useRoute, useUserActivity } from "./hooks.ts";
 import { Incidents } from "./incidents/incidents.tsx";
 import { statusPollMs } from "./intervals.ts";
 import { LogsView } from "./logs/logs.tsx";
 import { Rates } from "./rates/rates.tsx";
-import { DashboardSession, useAccess } from "./session.ts";
+import { DashboardSession, isLocalCluster, useAccess, useSession } from "./session.ts";
 import { Tenants } from "./tenants.tsx";
 import { CheckField, DialogHost, Field, submitHandler } from "./widgets.tsx";
 
@@ -72,7 +72,7 @@ export function App() {
   const pollMs = view === nodes ? statusPollMs.nodes : statusPollMs.others;
   const isInCluster = clusterViews.includes(view);
   return (
-    <DashboardSession.Provider value={{ ...access, isUserActive, offlineSince }}>
+    <DashboardSession.Provider value={{ ...access, token, isUserActive, offlineSince }}>
       {/* The key restarts the views with each new client, so nothing continues with an old token. */}
       <ClusterPoller key={token} everyMs={refusal === null ? pollMs : undefined}>
         <header class="frame">
@@ -103,7 +103,7 @@ export function App() {
                 </p>
               )}
               {isInCluster && <Tabs label="Cluster" views={clusterViews} current={view} />}
-              <view.Content rest={rest.join("/")} />
+              {isLocalCluster && name === "" ? <LocalStart /> : <view.Content rest={rest.join("/")} />}
             </DialogHost>
           ) : (
             <TokenForm reason={refusal} hadToken={token !== null} onEnter={enter} />
@@ -112,6 +112,24 @@ export function App() {
       </ClusterPoller>
     </DashboardSession.Provider>
   );
+}
+
+/**
+ * The first view of a local cluster. Without logs there is nothing to list, so an administrator gets the map.
+ * That changes the address, so the map stays when the first record arrives, and after a reload.
+ */
+function LocalStart() {
+  const { client } = useSession();
+  const { value, error } = useQuery(
+    // A local read is answered even if there is no leader.
+    (signal) => client.logsPage({ limit: 1, consistency: "local", signal }),
+    client,
+  );
+  const showsMap = value?.logs.length === 0 && value.prefix === "" && value.actions.includes("admin");
+  useEffect(() => {
+    if (showsMap) location.replace(`#/${nodes.name}`);
+  }, [showsMap]);
+  return showsMap || (value ?? error) === undefined ? null : <LogsView rest="" />;
 }
 
 /** Links to those of the views that the token may see. */

@@ -11,6 +11,9 @@ import { signedPermissions } from "../wording/settings.ts";
 /** The address of the API. The dashboard is part of it, with its files at `dashboard/`. */
 export const apiUrl = new URL("..", import.meta.url);
 
+/** Whether the cluster runs on a developer's machine. Only then can its nodes be crashed. */
+export const isLocalCluster = document.documentElement.dataset.local === "true";
+
 /** The client of the dashboard, and what its token allows. */
 export interface Access {
   readonly client: Timberline;
@@ -24,6 +27,8 @@ export interface Access {
 }
 
 interface DashboardSession extends Access {
+  /** For the requests that the client has no method for. */
+  readonly token: string | null;
   /** Whether the user has been active recently. */
   readonly isUserActive: boolean;
   /** When the API became unreachable, in milliseconds since the epoch. Null while it is reachable. */

@@ -9,9 +9,10 @@ import {
 } from "../cluster-state.tsx";
 import { historyHook, type Polled, type QueryState, useQuery } from "../hooks.ts";
 import { statusPollMs } from "../intervals.ts";
-import { useSession } from "../session.ts";
+import { isLocalCluster, useSession } from "../session.ts";
 import { type Column, ErrorNotice, Fact, formatTimeOfDay, Table, Time } from "../widgets.tsx";
 import { changesBetween } from "./changes.ts";
+import { FailoverDemo } from "./failover-demo.tsx";
 import { AddMember } from "./member-actions.tsx";
 import { addRateSample, MembersTable } from "./members.tsx";
 import { SplitProgress, SplitShard } from "./splits.tsx";
@@ -68,6 +69,7 @@ export function ClusterView() {
       )}
       {status && (
         <>
+          {isLocalCluster && <FailoverDemo status={status} />}
           <div class="overview">
             <WorldMap status={status} />
             <Changes changes={changes} status={status} />

@@ -16,6 +16,7 @@ test("the dashboard asks for a token, says why it is refused, and keeps it only 
   const opened = await browser.open(cluster.url);
   const { page } = opened;
   const tokenField = page.getByLabel("Token", { exact: true });
+  const map = page.getByRole("img", { name: "Map of the nodes" });
   await tokenField.fill("another");
   await page.getByRole("button", { name: "Continue" }).click();
   await page.waitForSelector("h1:text('This token does not work')");
@@ -24,14 +25,14 @@ test("the dashboard asks for a token, says why it is refused, and keeps it only 
 
   await tokenField.fill(token);
   await page.getByRole("button", { name: "Continue" }).click();
-  await page.getByText("There are no logs yet.").waitFor();
+  await map.waitFor();
   await page.reload();
   await tokenField.fill(token);
   await page.getByLabel("Keep it until this tab is closed").check();
   await page.getByRole("button", { name: "Continue" }).click();
-  await page.getByText("There are no logs yet.").waitFor();
+  await map.waitFor();
   await page.reload();
-  await page.getByText("There are no logs yet.").waitFor();
+  await map.waitFor();
 
   await new Timberline({ url: cluster.url, token }).log("a").create();
   await page.goto(`${cluster.url}/#/logs/a`);

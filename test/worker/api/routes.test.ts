@@ -67,6 +67,13 @@ describe("the root", () => {
     expect(answer.text).toContain('<a href="/openapi.json">');
   });
 
+  test("tells the dashboard whether the cluster is local", async () => {
+    const headers = { Accept: "text/html" };
+    expect((await api.send("GET", "/", { headers })).text).toContain('data-local="true"');
+    const deployed = new Harness({ TIMBERLINE_ADMIN_TOKEN: "t" });
+    expect((await deployed.send("GET", "/", { headers })).text).toContain('data-local="false"');
+  });
+
   test.each([{}, { Accept: "*/*" }, { Accept: "application/json" }])("is JSON for %j", async (headers) => {
     const answer = await api.send("GET", "/", { headers });
     expect([answer.status, answer.json.name, answer.headers.get("Vary")]).toEqual([

@@ -5,6 +5,7 @@ import { constantBody } from "../../../protocol/http/constant-body.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { basePathOf } from "../../../protocol/platform/env.ts";
+import { isLocal } from "../../../protocol/platform/vars.ts";
 import { route } from "../../http/api-route.ts";
 
 /** Links for people and programs, below the prefix of the app. */
@@ -26,9 +27,14 @@ const ICON =
   "data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'%3E" +
   "%3Cpath fill='%232f7d5b' d='M8 1 15 14H1Z'/%3E%3C/svg%3E";
 
-/** The HTML shell that `src/dashboard/` fills. Without scripts it shows the links. */
-const frameOf = (prefix: string, shown: Readonly<Record<string, string>>) => html`<!doctype html>
-<html lang="en">
+type Links = Readonly<Record<string, string>>;
+
+/**
+ * The HTML shell that `src/dashboard/` fills. Without scripts it shows the links. `data-local` tells the
+ * dashboard that it may offer to crash a node.
+ */
+const frameOf = (prefix: string, shown: Links, local: boolean) => html`<!doctype html>
+<html lang="en" data-local="${String(local)}">
 <head>
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
@@ -74,9 +80,9 @@ export const root = route({
     const format = accepts(c, { header: "Accept", supports, default: "application/json" });
     const prefix = basePathOf(c.env);
     const entries = Object.entries(links).map(([path, what]) => [prefix + path, what]);
-    const shown: Record<string, string> = Object.fromEntries(entries);
+    const shown: Links = Object.fromEntries(entries);
     if (format === "text/html")
-      return c.html(frameOf(prefix, shown), 200, { ...headers, "Cache-Control": "no-cache" });
+      return c.html(frameOf(prefix, shown, isLocal(c.env)), 200, { ...headers, "Cache-Control": "no-cache" });
     return c.json({ name: "timberline", links: shown }, 200, headers);
   },
 });
