@@ -31,22 +31,6 @@ interface Picture {
   readonly shows: (page: Page) => Locator;
 }
 
-/** The pictures of the dashboard, each with its part of the address. */
-const pictures: readonly (Picture & { readonly view: string })[] = [
-  { name: "cluster", view: "cluster", shows: (page: Page) => page.getByRole("table").first() },
-  {
-    name: "logs",
-    view: "logs",
-    shows: (page: Page) => page.getByRole("link", { name: "invoices" }),
-  },
-  {
-    name: "log",
-    view: "logs/orders",
-    shows: (page: Page) => page.getByRole("article", { name: "Handler invoicing" }),
-  },
-  { name: "rates", view: "rates", shows: (page: Page) => page.locator("canvas").first() },
-];
-
 await runProgram(USAGE, async () => {
   buildDashboard();
   await mkdir(images, { recursive: true });
@@ -56,7 +40,7 @@ await runProgram(USAGE, async () => {
     args: ["--no-sandbox"],
   });
   try {
-    await withCluster({ data, nodes: 5, port: 0, entryPoint }, ({ url }) => takePictures(browser, url));
+    await withCluster({ data, nodes: 3, port: 0, entryPoint }, ({ url }) => takePictures(browser, url));
     await takeSimulation(browser);
   } finally {
     await browser.close();
@@ -70,19 +54,17 @@ async function takePictures(browser: Browser, url: string): Promise<void> {
   const closing = new AbortController();
   const selling = sell(client.log("orders"), closing.signal);
   try {
-    // All are open for a while, so that the charts have a past.
-    const opened = await Promise.all(
-      pictures.map(async (picture) => ({ picture, page: await open(browser, `${url}/#/${picture.view}`) })),
-    );
-    const handler = await open(browser, `${url}/#/handlers/invoicing`);
+    // Both are open for a while, so that the charts have a past.
+    const log = await open(browser, `${url}/#/logs/orders`);
+    const cluster = await open(browser, `${url}/#/cluster`);
     await setTimeout(watchedMs);
-    for (const { page, picture } of opened) await take(page, picture);
-    // This comes last, because dead letters put a warning on each view.
-    await client
-      .log("orders")
-      .append([17_001, 17_002].map((order) => ({ json: { order, item: "gift card" } })));
-    await handler.getByText("2 dead letters").waitFor();
-    await take(handler, { name: "handler", shows: (page) => page.getByText("17002 has no price") });
+    await take(log, {
+      name: "log",
+      shows: (page) => page.getByRole("article", { name: "Handler invoicing" }),
+    });
+    for (const name of ["Append a sample record", "Crash the leader"])
+      await cluster.getByRole("button", { name }).click();
+    await take(cluster, { name: "cluster", shows: (page) => page.getByText("survived") });
   } finally {
     closing.abort();
     await selling;
@@ -100,7 +82,7 @@ async function takeSimulation(browser: Browser): Promise<void> {
 }
 
 async function open(browser: Browser, url: string): Promise<Page> {
-  const page = await browser.newPage({ viewport: { width: 1_280, height: 749 } });
+  const page = await browser.newPage({ viewport: { width: 1_280, height: 880 } });
   await page.goto(url);
   return page;
 }

@@ -31,7 +31,7 @@ export function distancesOf({ nodes, producers }: Places) {
   } satisfies Partial<Workload>;
 }
 
-const monthS = 30 * 86_400;
+export const monthS = 30 * 86_400;
 
 export const scaled = ({ requests, rows, activeS }: BilledWork, factor: number): BilledWork => ({
   requests: requests * factor,

@@ -7,10 +7,11 @@ import { yardstickOf } from "../bench/workloads.ts";
 import { shopMonth } from "../cost/shop.ts";
 import { table } from "../reference/table.ts";
 import { CHART_TITLE } from "./chart.ts";
-import { machineText, measuredText, type WithConditions } from "./conditions.ts";
+import { measuredText, type WithConditions } from "./conditions.ts";
 import { invoiceTimes, longestInvoiceWait } from "./handlers.ts";
-import { incidentDetails, incidentSummary } from "./incidents.ts";
+import { incidentDetails } from "./incidents.ts";
 import type { Figures } from "./parts.ts";
+import { readme } from "./readme.ts";
 import { faultTitles, longestWait, msText, outages, type Regions, waitText } from "./regions.ts";
 import {
   type Comparison,
@@ -27,20 +28,15 @@ import {
  */
 export const blocks: Readonly<Record<string, (figures: Figures) => readonly string[]>> = {
   readme,
-  why: ({ incidents }) => [
-    incidentSummary(incidents.runs),
-    `<sub>The median append (and the 99th percentile) from three regions, with retries, from 30 s into the fault. ${machineText(incidents)}, with [simulated distances and faults](docs/explanation/performance.md#beside-one-durable-object).</sub>`,
-  ],
-  incidents: ({ incidents }) => [
-    incidentDetails(incidents.runs),
-    measuredText(`in single runs, ${withDistances}`, incidents),
-  ],
-  summary: (figures) => [
-    picture("../images"),
-    headlines(figures)
-      .map((line) => `- ${line}`)
-      .join("\n"),
-  ],
+  // For users. The blocks after these have the full tables and their conditions.
+  chart: () => [picture("../images")],
+  "request-times": requestTimes,
+  waits,
+  incidents: ({ incidents }) => [incidentDetails(incidents.runs)],
+  rates: localRates,
+  "shop-bill": shopBill,
+  // For developers.
+  "incident-conditions": ({ incidents }) => [measuredText(`in single runs, ${withDistances}`, incidents)],
   latency,
   pauses,
   failover,
@@ -58,66 +54,49 @@ export const blocks: Readonly<Record<string, (figures: Figures) => readonly stri
 
 const withDistances = "with simulated distances and storage in memory";
 
-function readme(figures: Figures): readonly string[] {
-  const conditions = machineText(figures.three, figures.handlers, figures.logs, figures.reference);
-  return [
-    readmeTable(figures),
-    picture("./docs/images"),
-    `<sub>${conditions}, not on Cloudflare, ${withDistances}. On Cloudflare, plan for at most 1,000 requests a second per shard. [Performance](docs/explanation/performance.md) has the conditions.</sub>`,
-  ];
-}
-
-function readmeTable({
-  three,
-  handlers: shop,
-  logs: many,
-  reference,
-  bills,
-  "live-bill": live,
-}: Figures): string {
-  const rows = [
-    [
-      "the median append in [a shop with 1,000 customers](docs/development/benchmarks.md#the-reference-application)",
-      `**${msText(reference.medianMs)}**`,
-    ],
-    [
-      "[the cost](docs/explanation/cost.md) of its 26 million orders a month",
-      `**$${live.dollarsPerMonth.toFixed(0)}** at first; storage grows by ${monthlyGrowth(bills)}`,
-    ],
-    ["a handler with a 200 ms `fetch`", `**${perSecond(many.jobs, "jobs")}**`],
-    [
-      "the longest wait when a region is lost, in single runs",
-      `**${waitText(longestInvoiceWait(shop, outages))}** for an invoice, ${waitText(longestWait(three, outages, "new"))} for a new request, ${waitText(longestWait(three, outages, "open"))} on an open connection`,
-    ],
-  ];
-  return table(["with three regions", "measured"], rows);
-}
-
 const picture = (folder: string): string => `<picture>
   <source media="(prefers-color-scheme: dark)" srcset="${folder}/figures-dark.svg">
   <img alt="${CHART_TITLE}" src="${folder}/figures-light.svg" width="640">
 </picture>`;
 
-function headlines({
-  three,
-  handlers: shop,
-  logs: many,
-  reference,
-  bills,
-  "live-bill": live,
-  processes,
-}: Figures): readonly string[] {
-  const { append = [] } = three.rows;
-  const range = (rows: readonly Row[]): string => {
-    const times = rows.flatMap((row) => row.measured ?? []);
-    return `${Math.min(...times).toFixed(0)} to ${msText(Math.max(...times))}`;
-  };
-  const wait = (who: "new" | "open"): string => waitText(longestWait(three, outages, who));
+function requestTimes({ three, five, reference }: Figures): readonly string[] {
+  const line = (title: string, { rows }: Regions, name: string) => [
+    title,
+    ...(rows[name] ?? []).map((row) => msText(row.measured)),
+  ];
+  const rows = [
+    line("An append", three, "append"),
+    line("A default read, on the paid plan", three, "read"),
+    line("An append, with five nodes instead of three", five, "append"),
+  ];
   return [
-    `In [a shop with 1,000 customers](../development/benchmarks.md#the-reference-application) and three regions, the median append took **${msText(reference.medianMs)}**. Its 26 million orders a month cost [**$${live.dollarsPerMonth.toFixed(0)}**](../explanation/cost.md) at first. ${growthText(bills)}`,
-    `A handler with a 200 ms \`fetch\` finished **${perSecond(many.jobs, "jobs")}**. In the best case, with one log and no I/O, it reached ${perSecond(shop.backlog[0])}, and an append took ${range(append)}.`,
-    `When a region was lost, the longest wait was **${waitText(longestInvoiceWait(shop, outages))}** for an invoice, ${wait("new")} for a new request, and ${wait("open")} on an open connection.`,
-    `With each node in [its own process](../explanation/performance.md#separate-processes) and no distances, appends resumed **${msText(median(processes.timesMs))}** after \`kill -9\` of the leader.`,
+    table(["With the leader in `wnam`, from", "`wnam`", "`enam`", "`weur`"], rows),
+    `These are best times. In [a shop with 1,000 customers](../development/benchmarks.md#the-reference-application) in all three regions, the median append took **${msText(reference.medianMs)}**.`,
+  ];
+}
+
+function waits({ three }: Figures): readonly string[] {
+  const rows = Object.entries(faultTitles).map(([name, title]) => [
+    title,
+    waitText(longestWait(three, [name], "new")),
+    waitText(longestWait(three, [name], "open")),
+  ]);
+  return [table(["When", "A new request", "An open connection"], rows)];
+}
+
+function localRates({ throughput: part, logs: many, state: stateful }: Figures): readonly string[] {
+  const rows = [
+    ["Single appends, from 64 connections", `${rate(resultIn(part, "append-64"))} records a second`],
+    ["Batches of 1,000 records", `${rate(resultIn(part, "batch-1000-json"))} records a second`],
+    ["A handler with a 200 ms `fetch`, over 96 logs", perSecond(many.jobs, "records")],
+    ["Calls to one log, from 64 callers", perSecond(stateful.decisions, "calls")],
+  ];
+  return [table(["Load", "Rate"], rows)];
+}
+
+function shopBill({ bills, "live-bill": live }: Figures): readonly string[] {
+  return [
+    `[A shop](../development/benchmarks.md#the-bill-of-the-shop) with 1,000 customers, two handlers and ten orders a second costs **$${live.dollarsPerMonth.toFixed(0)}** in its first month, as counted on a local cluster. ${growthText(bills)} At one order a second, it costs ${priceText(bills, "tenth")}.`,
   ];
 }
 
@@ -273,10 +252,10 @@ function bill({ bills, "live-bill": live }: Figures): readonly string[] {
   const rows = [line("ten a second, 26 million a month", "shop"), line("one a second", "tenth")];
   const { date, commit } = bills.conditions;
   return [
-    `At ten orders a second, [a live cluster](../development/benchmarks.md#storage) wrote ${live.rowsPerOrder.toFixed(1)} rows for each. That makes **$${live.dollarsPerMonth.toFixed(0)}** for the first month. ${growthText(bills)}\n${measuredText(withDistances, live)}`,
+    `At ten orders a second, [a live cluster](#storage) wrote ${live.rowsPerOrder.toFixed(1)} rows for each. That makes **$${live.dollarsPerMonth.toFixed(0)}** for the first month. ${growthText(bills)}\n${measuredText(withDistances, live)}`,
     "A simulation, which the tests use, also counts a smaller load:",
     table(["orders", "rows for each", "requests for each", "a month"], rows),
-    `Counted on workerd's SQLite, [in simulated time](../development/benchmarks.md#storage) (${date}, commit \`${commit}\`).`,
+    `Counted on workerd's SQLite, [in simulated time](#storage) (${date}, commit \`${commit}\`).`,
   ];
 }
 

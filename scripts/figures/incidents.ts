@@ -13,13 +13,6 @@ const titles: Readonly<Record<Incident, string>> = {
 
 const systems = ["one Durable Object", "Timberline"];
 
-/** One row for each incident, whichever region it hits. */
-export function incidentSummary(runs: readonly IncidentRun[]): string {
-  const groups = Map.groupBy(runs, ({ incident }) => incident);
-  const rows = Array.from(groups, ([incident, group]) => [titles[incident], ...cellsOf(group)]);
-  return table(["the object's or leader's region", ...systems], rows);
-}
-
 export function incidentDetails(runs: readonly IncidentRun[]): string {
   const rows = runs.map((run) => [`\`${run.home}\` ${titles[run.incident]}`, ...cellsOf([run])]);
   return table(["median append (99th percentile)", ...systems], rows);
@@ -31,13 +24,15 @@ const cellsOf = (runs: readonly IncidentRun[]): readonly string[] => [
 ];
 
 /** The range of the medians, the worst 99th percentile, and any failures. */
-export function appendsText(runs: readonly Appends[]): string {
+export const appendsText = (runs: readonly Appends[]): string =>
+  mediansText(runs, ` (${Math.max(...runs.map(({ times }) => times?.p99Ms ?? 0)).toFixed(0)})`);
+
+/** The range of the medians, and any failures. */
+export function mediansText(runs: readonly Appends[], remark = ""): string {
   const total = (key: "sent" | "failed"): number => runs.reduce((sum, run) => sum + run[key], 0);
   const failures = `**${total("failed") === total("sent") ? "all" : `${total("failed")} of ${total("sent")}`} fail**`;
-  const times = runs.flatMap((run) => run.times ?? []);
-  if (times.length === 0) return failures;
-  const medians = times.map(({ medianMs }) => Math.round(medianMs));
+  const medians = runs.flatMap(({ times }) => (times === null ? [] : Math.round(times.medianMs)));
+  if (medians.length === 0) return failures;
   const range = [...new Set([Math.min(...medians), Math.max(...medians)])].join(" to ");
-  const text = `${range} ms (${Math.max(...times.map(({ p99Ms }) => p99Ms)).toFixed(0)})`;
-  return total("failed") === 0 ? text : `${text}, ${failures}`;
+  return total("failed") === 0 ? `${range} ms${remark}` : `${range} ms${remark}, ${failures}`;
 }

@@ -43,7 +43,7 @@ const characters = (value: number): string => `${count(value)} characters`;
 
 const disconnected = ["the connection is closed"] as const;
 const recordFails = ["the record fails without retries"] as const;
-const emitThrows = ["[`emit`](handlers.md#emit) throws a `NonRetryableError`"] as const;
+const emitThrows = ["[`emit`](handlers.md#emit-records) throws a `NonRetryableError`"] as const;
 
 const { storageBytesMax, uncommittedBytesMax, requestsMax, readersMax, callBytesMax } = nodeOptionsFrom({
   TIMBERLINE_PLAN: "paid",
@@ -63,9 +63,13 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ["records in a batch", count(BATCH_RECORDS_MAX), "too-large"],
     ["messages in a JSON body of Durable Streams", count(MESSAGES_MAX), "too-large"],
     ["the body of an append in JSON or NDJSON", mebibytes(JSON_BODY_BYTES_MAX), "too-large"],
-    ["an [ingested](ingesting.md) body, after unpacking", mebibytes(INGEST_BYTES_MAX), "too-large"],
+    [
+      "an [ingested](../guides/shipping-logs.md) body, after unpacking",
+      mebibytes(INGEST_BYTES_MAX),
+      "too-large",
+    ],
     ["records in an ingested body", count(INGEST_RECORDS_MAX), "too-large"],
-    ["the value of [a snapshot](snapshots.md)", mebibytes(APP_SNAPSHOT_BYTES_MAX), "too-large"],
+    ["the value of [a snapshot](logs.md#snapshots)", mebibytes(APP_SNAPSHOT_BYTES_MAX), "too-large"],
     ["nesting depth of a JSON value", count(JSON_DEPTH_MAX), "invalid-body"],
   ],
   "Names and settings": [
@@ -81,7 +85,7 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     [
       "records in a page (`limit`)",
       count(PAGE_RECORDS_MAX),
-      ["the answer is a [long read](reading.md#long-reads)"],
+      ["the answer is a [long read](logs.md#long-reads)"],
     ],
     ["bytes in a page (`max_bytes`)", mebibytes(ofRead("max_bytes")), "invalid-request"],
     ["duration of a long poll (`wait`)", `${ofRead("wait") / 1_000} s`, "invalid-request"],
@@ -95,19 +99,19 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ["records that one run of the function emits", count(BATCH_RECORDS_MAX), emitThrows],
     ["total size of those records", mebibytes(BATCH_BYTES_MAX), emitThrows],
     ["logs that one run of the function emits to", count(EMIT_LOGS_MAX), emitThrows],
-    ["delay of [a timer](state.md#timers)", `${TIMER_MS_MAX / 86_400_000} days`, emitThrows],
-    ["[named timers](state.md#named-timers) of a handler in one log", count(TIMER_NAMES_MAX), recordFails],
+    ["delay of [a timer](handlers.md#timers)", `${TIMER_MS_MAX / 86_400_000} days`, emitThrows],
+    ["[named timers](handlers.md#named-timers) of a handler in one log", count(TIMER_NAMES_MAX), recordFails],
     ["a named timer's record", `${TIMER_RECORD_BYTES_MAX / 1_024} KiB`, recordFails],
     ["shortest interval of a repeating timer", `${INTERVAL_MS_MIN / 1_000} s`, recordFails],
-    ["a log's [state](state.md#state), as JSON", `${STATE_BYTES_MAX / 1_024} KiB`, recordFails],
+    ["a log's [state](handlers.md#state), as JSON", `${STATE_BYTES_MAX / 1_024} KiB`, recordFails],
     [
-      "a [user's call](authorization.md#calls-and-state), as sent and as stored",
+      "a [user's call](../guides/tokens.md#let-users-call-a-handler), as sent and as stored",
       `${DEFAULT_CALL_BYTES / 1_024} KiB by default`,
       "too-large",
     ],
-    ["a call's [result](state.md#calls), as JSON", `${RESULT_BYTES_MAX / 1_024} KiB`, recordFails],
+    ["a call's [result](handlers.md#calls), as JSON", `${RESULT_BYTES_MAX / 1_024} KiB`, recordFails],
     [
-      "records that it keeps in one log beyond [retention](appending.md#retention)",
+      "records that it keeps in one log beyond [retention](logs.md#retention)",
       `${count(defaultHeldBackMax.records)} or ${mebibytes(defaultHeldBackMax.bytes)}; a hundredth when storage is short`,
       "handler-behind",
     ],
@@ -133,7 +137,7 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
   ],
   "An instance of the Worker": [
     [
-      "[unfinished bodies and unread pages](../guides/tenants.md#what-tenants-share) of one tenant",
+      "[unfinished bodies and unread pages](../guides/tokens.md#what-tenants-share) of one tenant",
       mebibytes(HELD_BYTES_MAX),
       "too-many-requests",
     ],
@@ -156,13 +160,13 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     [
       "unread bytes in a tenant's sockets, if its tokens have a prefix",
       mebibytes(unreadBytesMax.records),
-      ["[live readers wait](sessions.md#unread-messages)"],
+      ["[live readers wait](protocols.md#flow-control)"],
     ],
     ["the same, including later responses", mebibytes(unreadBytesMax.all), disconnected],
     [
       "unread bytes in the sessions of one user of such a tenant",
       mebibytes(userUnreadBytesMax.records),
-      ["[that user's live readers wait](sessions.md#unread-messages)"],
+      ["[that user's live readers wait](protocols.md#flow-control)"],
     ],
     ["the same, including that user's later responses", mebibytes(userUnreadBytesMax.all), disconnected],
   ],

@@ -155,6 +155,6 @@ function linked(text: string): string {
     isProblemName(name) ? `[${code}](errors.md#${name})` : code,
   );
   return withLinks(withProblems)
-    .replaceAll(/`#\/components\/schemas\/(Session\w+)`/g, "[`$1`](sessions.md)")
+    .replaceAll(/`#\/components\/schemas\/(Session\w+)`/g, "[`$1`](protocols.md#sessions)")
     .replaceAll(/`#\/components\/schemas\/(\w+)`/g, "`$1`");
 }

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { defineConfig } from "vitepress";
 import { fileNames } from "./file-names.ts";
 import { pagePath, readmeLinks } from "./links.ts";
-import { sidebar } from "./navigation.ts";
+import { isForDevelopers, sidebar } from "./navigation.ts";
 
 // VitePress takes a link with an unknown extension for one to a page.
 process.env.VITE_EXTRA_EXTENSIONS = "jsx,tsx";
@@ -50,7 +50,13 @@ export default defineConfig({
     // Diagrams and code need the width, so the outline is a menu above the page.
     aside: false,
     outline: "deep",
-    search: { provider: "local" },
+    search: {
+      provider: "local",
+      options: {
+        _render: (text, page, markdown) =>
+          isForDevelopers(page.relativePath) ? "" : markdown.render(text, page),
+      },
+    },
   },
   /** Pages link to these as files. */
   buildEnd({ outDir }) {

@@ -6,7 +6,7 @@ import { pagePath } from "./links.ts";
 
 const contents = new URL("../../docs/README.md", import.meta.url);
 
-/** The lists of docs/README.md, each below its heading. */
+/** The lists of docs/README.md, each below its heading. The last one is for looking up, so it is closed. */
 export function sidebar(): DefaultTheme.SidebarItem[] {
   const groups: { text: string; items: DefaultTheme.SidebarItem[] }[] = [];
   const tokens = new MarkdownIt().parse(readFileSync(contents, "utf8"), {});
@@ -18,5 +18,9 @@ export function sidebar(): DefaultTheme.SidebarItem[] {
     const path = join("/docs", String(link?.attrGet("href")));
     groups.at(-1)?.items.push({ text: text?.content ?? "", link: pagePath(path) });
   }
-  return groups;
+  return groups.map((group) => (group === groups.at(-1) ? { ...group, collapsed: true } : group));
 }
+
+/** Whether a page, given by its path in the site, is for those who work on Timberline itself. */
+export const isForDevelopers = (path: string): boolean =>
+  /^(ARCHITECTURE|CONTRIBUTING|test\/|docs\/(decisions|development|releasing))/.test(path);

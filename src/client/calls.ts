@@ -31,14 +31,15 @@ export interface CallOptions extends Signalled, Pick<AppendOptions, "create"> {
   /**
    * The user for whom your own code makes the call. The handler gets it as `caller`.
    * It can have up to 200 characters after `encodeId`.
-   * Throws `forbidden` unless the token has `read`, `append` and `admin` on all logs.
+   * Throws `forbidden` unless the token has `call`, `read`, `append` and `admin` on all logs.
+   * The ids of these calls are separate from the ids that the user sends, and from those of appends.
    * @default the subject of the token, if it has one
    */
   readonly caller?: string | undefined;
   /**
    * Starts the log again, from the initial state, if it was deleted, was erased or has expired. The old
    * log's settings and ids are gone, so pass the settings, or `true` for the defaults. A log under a new name
-   * gets them too. Creating a log needs `admin`.
+   * gets them too. Creating a log needs `admin`. The client's own retries never start a log again.
    * @default false, so such a call throws `log-not-found`
    * @example await client.handler("limiter").call("hits/anna", { json: 1 }, { recreate: { ttlS: 3600 } });
    */

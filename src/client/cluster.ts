@@ -214,13 +214,33 @@ export class Cluster {
   }
 }
 
-/** A tenant's limits, where null means unlimited. See docs/guides/tenants.md. */
+/**
+ * A tenant's limits, where null means unlimited. See docs/guides/tokens.md.
+ *
+ * Stored limits are replicated, and a full restore includes them. They never block a token with a shorter
+ * prefix, but what it writes counts. Each shard enforces them separately, so avoid concurrent updates to one
+ * prefix. A log and its forks only get the allowance of their shard.
+ *
+ * What a handler emits counts towards the stored limits of its source log. At a limit, handlers continue on a
+ * reserve: one second's appends, and a tenth of `bytes` or at least 256 KiB. A timer that is set never waits.
+ * If the records that retention keeps for a handler exceed the reserve, raise the limit until it catches up.
+ */
 export interface Limits {
-  /** Each batch counts as one append. All appends of one second may come in a burst. */
+  /**
+   * Each batch counts as one append, and so does each record that a handler emits. A timer counts when it is
+   * set, and a repeating one also at each tick. All appends of one second may come in a burst.
+   */
   readonly appendsPerSecond: number | null;
   /**
    * The maximum storage in bytes. It counts readable records, snapshots and remembered producers, plus 1 KiB
-   * for each log, consumer and snapshot.
+   * for each log, consumer and snapshot, until about a week after its deletion. Archived and forked records
+   * count. A log remembers a producer for a week, as 128 bytes plus three times the length of its id. That is
+   * 200 bytes for each client, or append with an `id`.
+   *
+   * A handler's state, results, dead letters, timers and waiting outputs count too. Dead letters and timers
+   * count even after their log is deleted, until you dismiss the letters or erase the log.
+   *
+   * Each append takes about 100 bytes more on disk, or up to 1 KB with a producer. That is not counted.
    */
   readonly bytes: number | null;
   /** The maximum number of logs. */
@@ -258,7 +278,7 @@ export interface Tenant {
   } | null;
   /**
    * Up to 100 users who exceeded their own rate or share in the last five minutes, the most refused first.
-   * Empty if the token is not for all logs.
+   * Empty if the token is not for all logs. It is kept in memory, so a deployment or a quiet time clears it.
    */
   readonly refusedSubjects: readonly {
     readonly subject: string;

@@ -25,7 +25,8 @@ export interface LogRecord<Json = unknown> {
   readonly json: Json;
   /**
    * The original text of a JSON record, which preserves numbers that are too large for `json`. This property
-   * is not enumerable, so `{ ...record }` leaves it out.
+   * is not enumerable, so `{ ...record }` leaves it out. If you append the unchanged record, it keeps this
+   * text. The text is extracted on demand, so a record keeps its whole page in memory until you copy it.
    */
   readonly jsonText?: string;
   /** The content of a text record. */

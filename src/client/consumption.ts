@@ -18,7 +18,8 @@ export interface ConsumeOptions {
   /**
    * How long other workers wait before they take over from this one if it dies. The minimum is one second.
    * The lease is renewed while there is work, however long a record takes. But a job that blocks the thread,
-   * as `execSync` does, must end within two thirds of this time.
+   * as `execSync` does, must end within two thirds of this time. If a loop ends normally, another worker
+   * takes over after about a tenth of this time.
    * @default "30s"
    */
   readonly lease?: Duration;

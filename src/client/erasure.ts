@@ -2,7 +2,13 @@ import { aName, aSignal, checkedOptions } from "./arguments.ts";
 import type { Connection } from "./connection.ts";
 import type { Signalled } from "./options.ts";
 
-/** Selects what to erase. Give exactly one of `log` and `prefix`. */
+/**
+ * Selects what to erase. Give exactly one of `log` and `prefix`.
+ *
+ * An erasure works on a full cluster and during a split. It waits while a backup holds the outputs between
+ * shards, for at most two minutes each time. It fails if the prefix keeps getting new logs. A dead letter
+ * that you retry during the erasure counts as a new output, so erase again afterwards.
+ */
 export interface EraseOptions extends Signalled {
   /** The name of one log. @default the logs of `prefix` */
   readonly log?: string | undefined;

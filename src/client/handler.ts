@@ -102,7 +102,11 @@ export interface ReplayOptions extends Signalled {
   readonly log?: string | undefined;
   /** Where to start. A sequence number is only allowed together with `log`. @default "earliest" */
   readonly from?: "earliest" | Date | number | undefined;
-  /** Whether replayed records emit their outputs again. @default false */
+  /**
+   * Whether replayed records emit their outputs again, except timers to the handler's own logs. Records that
+   * an earlier replay skipped also emit only with this option.
+   * @default false
+   */
   readonly emit?: boolean | undefined;
   /** Only count the records, and change nothing. @default false */
   readonly dryRun?: boolean | undefined;
@@ -186,6 +190,9 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
    * the newest. It never goes back, except after a restore. It waits through outages, `handler-blocked` and
    * `log-incomplete`, and throws the other errors of `state`, such as `log-not-found` when the log ends.
    * To stop, leave the loop or abort `signal`.
+   *
+   * Following renews the log's time to live, and continues after the log is closed. If the log is deleted and
+   * recreated while the reader is disconnected, or between two polls, you get the new log's state.
    * @example
    * for await (const { state } of client.handler("ledger").follow("accounts/anna")) console.log(state);
    */
@@ -307,7 +314,8 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
 
   /**
    * Retries each selected dead letter once, in the background. A success closes it, and a failure leaves it
-   * open with the new error. Throws `not-found` if `seq` has no dead letter.
+   * open with the new error. A paused handler retries once it is resumed. Throws `not-found` if `seq` has no
+   * dead letter.
    * @returns how many dead letters will be retried
    * @example const { count } = await client.handler("invoicing").retryDeadLetters();
    */
@@ -338,6 +346,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
   /**
    * Makes waiting timers due now. No clock moves, and timers that are set afterwards keep
    * waiting. If a response is lost, this throws an `OutcomeUnknownError`, because a retry could fire those.
+   * A tick of a repeating timer that fires early does not fire again at its time.
    * @returns how many timers fire early
    * @example
    * await client.handler("orders").fireTimers({ within: "1d" });
@@ -352,7 +361,8 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
   /**
    * Deletes the positions, state, timers and dead letters of a handler that is no longer in the code. Throws
    * `conflict` while the Worker declares it. With `uncovered`, it deletes those of a declared handler, but
-   * only in the logs that its option `logs` no longer covers.
+   * only in the logs that its option `logs` no longer covers. Once a deletion has begun in a shard, the
+   * handler can only come back there as a new one.
    * @example await client.handler("old-invoicing").delete();
    */
   async delete(options: Signalled & { readonly uncovered?: boolean | undefined } = {}): Promise<void> {

@@ -58,6 +58,10 @@ export interface TailOptions<From = Position>
   /**
    * Forces one transport. While it is unavailable, the reader asks for pages.
    * Use it if you know that a proxy breaks the others.
+   *
+   * Outside a Worker, a client's readers and producers share one WebSocket per shard. Without it, a web page
+   * keeps at most three event streams or long polls open, unless it uses HTTP/2. Its other readers take turns
+   * to poll.
    * @default the first of "websocket", "events" and "poll" that works; "poll" for `cached` reads, or if the
    *   log has very many readers
    */

@@ -40,6 +40,21 @@ export const parseParamName = (part: string): string | undefined => /^:([A-Za-z]
  * Defines a log, or a family of logs, for use with `client.log`, `handle`, `emit` and `useLog`. These infer
  * their types from the schema, and validate each value with it. No request is sent. Throws a `TypeError` if
  * the name is invalid.
+ *
+ * A value is stored with the schema's defaults, and without the keys that the schema strips. Transforms apply
+ * when it is read. The writer may run the schema several times to tell these apart. The exceptions:
+ *
+ * A value that a transform moves or converts is stored whole. So is a record whose output JSON can't show,
+ * such as a function. Once the runs for one record have read 8 MiB, it may lack defaults, and may keep
+ * stripped keys if the schema has transforms. A `jsonText`, or a record that you have read and pass on
+ * unchanged, keeps its bytes, apart from stripped keys.
+ *
+ * A repeated append with an `id` is still a duplicate after you change the schema. If the old schema had
+ * edited the record, you may get `batch-mismatch` with its position instead.
+ *
+ * A family's handler only runs for names that `of` can produce. In another log, such as `users/a~1/feed`,
+ * calls fail and records become dead letters. To handle any name, use a pattern with `*` and the option
+ * `schema`.
  * @param name a log's name, or a pattern such as `users/:id/feed` to define a family
  * @param schema a Standard Schema, such as Zod's, for each record's `json`
  * @example

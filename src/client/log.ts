@@ -176,6 +176,11 @@ export class Log<In = unknown, Out = In> {
    * The loop throws `log-not-found` if the log is deleted, and `trimmed` if its next records are gone. It
    * throws `history-changed` if a restore has removed records that it has yielded. It also throws if the
    * token isn't allowed to read the log.
+   *
+   * The reader keeps a log with a time to live alive. A slow reader holds up no others, and buffers less than
+   * about 2 MB. If the log is deleted and recreated while the reader is disconnected, and the new log has
+   * reached the reader's position, the reader continues there without noticing. In a Worker, only the request
+   * that started the loop can iterate it.
    * @example for await (const { seq, json } of log.tail({ from: "earliest" })) console.log(seq, json);
    */
   tail(options?: TailOptions): Records<Out>;
@@ -331,6 +336,11 @@ export class Log<In = unknown, Out = In> {
    * A record is done when your loop asks for the next one. If the loop ends before that, the record is
    * delivered again. The loop throws any problem that a retry can't fix, such as `trimmed`, or the signal's
    * reason.
+   *
+   * After ten seconds without work, and with everything committed, a worker releases its lease. It only
+   * notices a moved or deleted consumer when the next record arrives, and starts from the earliest record
+   * after a deletion. Waking up takes a few round trips, so the log must keep its records for at least a few
+   * seconds.
    * @example for await (const { json } of log.consume("billing")) console.log(json);
    */
   consume(name: string, options: ConsumeOptions = {}): Consumption<Out> {

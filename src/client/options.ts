@@ -44,6 +44,11 @@ export interface TimberlineOptions {
    * If you don't set this, the client suspects a wrong URL until Timberline has responded once. Until then, a
    * request fails immediately if another server responds, or if it can't connect (which only Node and Bun
    * report).
+   *
+   * Pauses are random, double up to four seconds, and respect `Retry-After`. While most attempts fail, the
+   * whole client sends only two retries a second. New requests don't wait for that budget. Errors that
+   * Next.js throws to steer a render are never retried, so a server component that reads a log becomes
+   * dynamic.
    * @default 60_000
    */
   readonly retryForMs?: number;

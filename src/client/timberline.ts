@@ -68,6 +68,8 @@ const IDLE_WAIT_MS = 20_000;
  * A client for one cluster. Create it once and reuse it: it tracks its writes so that its reads see them, and
  * it reuses producer ids between appends. The constructor sends no request, and throws a `TypeError` if the
  * URL or another option is invalid.
+ *
+ * A client per append wastes storage: a log keeps about 160 bytes for each client whose records it has.
  * @example
  * const client = new Timberline({ url: "https://log.example", token: process.env.TIMBERLINE_TOKEN });
  * await client.log("orders").append({ json: { id: 1 } });
@@ -154,7 +156,7 @@ export class Timberline {
   /**
    * Erases a customer. It deletes a log or all logs with a prefix, and removes the copies in dead letters,
    * timers and waiting outputs. This needs `admin` on all logs. After an `OutcomeUnknownError`, call it
-   * again. See docs/guides/erasure.md for what stays, and for how long.
+   * again. See docs/guides/backups.md#erase-a-customer for what stays, and for how long.
    * @example const { logs, forks } = await client.erase({ prefix: "customers/17/" });
    */
   erase(options: EraseOptions): Promise<Erased> {
@@ -177,7 +179,7 @@ export class Timberline {
   /**
    * Waits until the handlers have processed all records so far, including any that they emit. Paused handlers
    * and dead letters are ignored. Throws `handler-failed`, with the handler's error, if a log is failing or
-   * stopped. This needs a token for all logs.
+   * stopped, and `handler-blocked` if a handler is blocked. This needs `read` on all logs.
    *
    * It is meant for tests. While appends keep coming, it may wait until you abort `signal`.
    * @example

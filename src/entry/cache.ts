@@ -8,7 +8,9 @@ import { api } from "./isolate-api.ts";
  * The entrypoint that serves pages of logs to Cloudflare's cache, which stores them and collapses identical
  * requests. The Worker calls it after it has checked the reader's token. Like the Durable Objects, it trusts
  * every Worker of the account that binds to it. Export it under this name, and turn the cache on for it
- * alone.
+ * alone. If you call the API's `fetch` yourself, pass the execution context, so that it can find this class.
+ * With `cf`, declare it as `exports.worker({ cache: { enabled: true } })`. To simulate the cache locally, see
+ * `strictCache` in `timberline/strict`.
  *
  * A later version may redesign or remove this.
  * @experimental

@@ -41,7 +41,13 @@ export interface ServerOptions<Bindings extends object = Cloudflare.Env> {
   readonly regions?: readonly Region[];
   /**
    * Web origins whose pages may use the API, or `*` for all if there is no `authorize`. Like the variable
-   * `TIMBERLINE_CORS_ORIGINS`.
+   * `TIMBERLINE_CORS_ORIGINS`. An origin is a scheme, a lowercase host and any non-default port. It can't
+   * contain a wildcard.
+   *
+   * Such a page can send `Authorization`, `Cache-Control`, `Content-Type`, `If-Match`, `If-None-Match`,
+   * `Idempotency-Key`, `Last-Event-ID`, `Producer-*`, `Traceparent` and `Tracestate`, but no cookies. It can
+   * read `ETag`, `Retry-After`, `Allow`, `WWW-Authenticate` and `Timberline-*`. Durable Streams also accepts
+   * `Stream-*`, and exposes `Stream-*`, `Producer-*` and `Location`.
    */
   readonly origins?: readonly string[] | "*";
   /**
@@ -79,6 +85,18 @@ export function timberline<Bindings extends object = Cloudflare.Env>(
  *
  * The result is untyped. Hono's class has private fields, so `app.route` refuses the type of any other copy
  * of Hono, and this package may have a different one than your Worker.
+ *
+ * Most of Hono's middleware works in front of it. Skip these for its path, with `except` from `hono/combine`:
+ * - `compress()` garbles responses, because the runtime compresses them again.
+ * - `appendTrailingSlash()` turns each 404 into a redirect, so a client can't tell that a log is missing.
+ * - `csrf()` rejects the command line, which sends no `Origin`. Timberline checks origins itself.
+ * - `cors()` hides the headers that the client reads. Use `origins`.
+ * - `basicAuth`, `bearerAuth`, `jwt` and `jwk` need a header that a page can't set on a WebSocket. Use
+ *   `authorize`.
+ * - `timeout` and `bodyLimit` end long polls and large appends, if they are stricter than the API's limits.
+ * - `prettyJSON({ force: true })` rounds very large numbers in records.
+ * - `secureHeaders({ contentSecurityPolicy })` replaces the policy that keeps HTML in a log from running on
+ *   your site.
  * @param options the settings in code; all other settings are variables
  * @example
  * import { Hono } from "hono";

@@ -19,6 +19,8 @@ import { registerHandler } from "./runner/registry.ts";
  * function emits are stored exactly once. Its other side effects happen at least once. Call `handle` at the
  * top level of the Worker that exports Timberline's Durable Objects. Throws a `TypeError` for an invalid
  * option, a duplicate name, or a call after the Worker has started, as in a lazily imported module.
+ * A duplicate name is not detected across files under Vite, or across a top-level `await`. The later
+ * handler then wins.
  *
  * All types are inferred. Without a schema, annotate the record as `HandlerRecord<Order>`, or name the types
  * yourself: `handle<Order, Env, State, Result>`. By default, `env` has the type `Cloudflare.Env`.

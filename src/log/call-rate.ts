@@ -1,4 +1,8 @@
-/** A user's two token buckets in each shard. A call that exceeds either gets `too-many-requests`. */
+/**
+ * A user's two token buckets in each shard. A call that exceeds either gets `too-many-requests`. All tokens
+ * with the same prefix and subject share them, and a new leader starts with full buckets. Repeating a stored
+ * call is free. The calls of your Worker's own code have no rate, even if they name a `caller`.
+ */
 export interface CallRate {
   /** How many calls may come at once. The default is 100. */
   readonly burstCalls: number;

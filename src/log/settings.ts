@@ -7,7 +7,9 @@ export interface Settings {
   readonly archive: ArchiveRule;
   /**
    * Whether anyone can read the log's records without a token. Requires the `TIMBERLINE_PUBLIC_LOGS`
-   * variable. You can change this later.
+   * variable. You can change this later. Forks of a public log are private, but a restore keeps it public.
+   * Anonymous reads renew the log's time to live. Anonymous requests for any other log get a 401, whether or
+   * not it exists.
    */
   readonly public: boolean;
   /** Deletes the log after this many seconds without a read or a write. Null means never. */

@@ -17,7 +17,7 @@ export interface StartOptions {
   /**
    * Your Wrangler configuration, such as `wrangler.jsonc`. Its Worker runs with all its bindings and with
    * empty storage, to which your D1 migrations are applied. It can't be combined with `worker`, `nodes`,
-   * `port` or `data`.
+   * `port` or `data`. Assets that Vite builds are not included.
    * @default only Timberline's bindings
    */
   readonly config?: string;
@@ -27,7 +27,7 @@ export interface StartOptions {
    * @default a Worker with only the API
    */
   readonly worker?: string;
-  /** Where that Worker mounts the API, such as `/log`. `url` ends with it. @default "/" */
+  /** Where your Worker mounts the API, which it must, such as `/log`. `url` ends with it. @default "/" */
   readonly path?: string;
   /**
    * How many nodes the cluster has. One node starts fastest, but then no other node can take over. @default 3
@@ -56,10 +56,13 @@ export interface LocalTimberline extends AsyncDisposable {
   env<Bindings = Record<string, unknown>>(): Promise<Bindings>;
   /**
    * Crashes a node, by default the leader. It loses its memory and its open requests, and then restarts
-   * automatically. Resolves with the node's ID.
+   * automatically. Resolves with the node's ID. With several shards, this acts on the first shard only.
    */
   crash(node?: number): Promise<number>;
-  /** Makes a node the leader; by default any other than the current leader. Resolves with the new leader. */
+  /**
+   * Makes a node the leader; by default any other than the current leader. Resolves with the new leader.
+   * With several shards, this acts on the first shard only.
+   */
   moveLeader(node?: number): Promise<number>;
   /** Stops the cluster. It is safe to call this more than once. */
   stop(): Promise<void>;

@@ -48,7 +48,7 @@ export const slowLogText = ({ name, lag, recordMs }: SlowLog): string =>
   `The log ${name} has ${formatCount(lag, "record")} waiting. ` +
   "They are handled in order, and each takes about " +
   `${recordMs < 1_000 ? `${formatRounded(recordMs)} ms` : formatDuration(recordMs)}. ` +
-  "To go faster, spread them over more logs, as in docs/guides/work-queue.md";
+  "To go faster, spread them over more logs, as in docs/guides/recipes.md#work-queue";
 
 /** The rest of a sentence that starts with the handler, without the full stop. */
 export const heldBackText = ({ log, records, refusesAppends }: HeldBack): string =>

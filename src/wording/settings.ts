@@ -62,7 +62,7 @@ export function trimmedConsumersWarning(
   );
 }
 
-/** The claims of a signed token (docs/reference/authorization.md). */
+/** The claims of a signed token (docs/guides/tokens.md). */
 export interface TokenClaims {
   readonly actions: readonly string[];
   readonly prefix: string;

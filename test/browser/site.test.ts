@@ -18,7 +18,7 @@ test("the site has every page that its links lead to", async () => {
   expect(await brokenLinks({ path: site.directory, recurse: true })).toEqual([]);
 }, 300_000);
 
-test.for(["", "docs/reference/state.html"])(
+test.for(["", "docs/reference/handlers.html"])(
   "on a laptop, /%s shows whole blocks with their file names",
   async (path) => {
     const { page } = await browser.open(`${site.url}/${path}`);
@@ -33,7 +33,7 @@ test.for(["", "docs/reference/state.html"])(
 );
 
 test("a link in the docs opens a story, which plays to its end, and can be changed and set back", async () => {
-  const opened = await browser.open(`${site.url}/docs/explanation/leader-death.html`);
+  const opened = await browser.open(`${site.url}/docs/explanation/how-it-works.html`);
   const { page } = opened;
   await page.getByRole("link", { name: "while it has the only copy" }).click();
   const button = (name: string | RegExp) => page.getByRole("button", { name });

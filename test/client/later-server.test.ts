@@ -1,4 +1,4 @@
-/** What `docs/stability.md` says that a client must ignore. */
+/** What "What is stable" in `docs/explanation/guarantees.md` says that a client must ignore. */
 
 import { expect, test } from "vitest";
 import type { Problem } from "../../src/client/errors.ts";

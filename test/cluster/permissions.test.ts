@@ -1,4 +1,4 @@
-/** The table of `docs/reference/authorization.md`, in each interface. At night, with every set of actions. */
+/** The table of `docs/guides/tokens.md`, in each interface. At night, with every set of actions. */
 
 import { sign } from "hono/jwt";
 import { expect, test } from "vitest";

@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -8,12 +8,11 @@ import { build } from "esbuild";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
 import { type Runtime, startRuntime } from "../../src/tools/local/runtime.ts";
-import { filesOf } from "./page.ts";
 
 const root = join(import.meta.dirname, "../..");
 const directory = mkdtempSync(join(tmpdir(), "timberline-agents-"));
 
-/** Replaces the guide's model. It asks the test for each piece, and for each result of a tool. */
+/** Replaces the example's model. It asks the test for each piece, and for each result of a tool. */
 const modelAt = (url: string) => `
   import { getCurrentAgent } from "agents";
   const ask = async (key = "") => (await fetch("${url}/" + getCurrentAgent().agent.name + "?" + key)).json();
@@ -23,19 +22,19 @@ const modelAt = (url: string) => `
   }`;
 
 /**
- * The guide's Worker under the strict runtime, as in `npm start`. More routes crash an agent, and run it a
+ * The example's Worker under the strict runtime, as in `npm start`. More routes crash an agent, and run it a
  * second time.
  */
 const entry = `
   import { getAgentByName, routeAgentRequest } from "agents";
   import { client } from "timberline";
-  import { Assistant as Guide } from "./assistant.ts";
+  import { Assistant as Example } from "./assistant.ts";
   import { Hono } from "hono";
   import * as worker from "./worker.ts";
   import { strictObject, strictWorker } from "${root}/src/tools/strict/strict.ts";
   export const TimberlineNode = strictObject(worker.TimberlineNode);
   export const TimberlineRunner = strictObject(worker.TimberlineRunner);
-  export class Assistant extends Guide {
+  export class Assistant extends Example {
     crash() { this.ctx.abort("a crash was asked for"); }
     // If the producer's end fails too, its error wraps the first one.
     runAgain() { return this.run(null).catch((error) => String(error.suppressed ?? error)); }
@@ -67,7 +66,8 @@ let runtime: Runtime;
 
 beforeAll(async () => {
   await once(model.listen(0, "127.0.0.1"), "listening");
-  const files = new Map(filesOf("agents.md"))
+  cpSync(join(root, "examples/projects/agent"), directory, { recursive: true });
+  const files = new Map<string, string>()
     .set("model.ts", modelAt(`http://127.0.0.1:${(model.address() as AddressInfo).port}`))
     .set("entry.js", entry);
   for (const [name, text] of files) writeFileSync(join(directory, name), text);

@@ -1,27 +1,28 @@
-import { globSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { globSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import getPort from "get-port";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { linkPackages } from "./packages.ts";
 import { blocksOf } from "./page.ts";
-import { paths } from "./paths.ts";
+import { type Part, paths, wholePage } from "./paths.ts";
 import { play } from "./play.ts";
 import { Session } from "./session.ts";
 import { typeErrors } from "./types.ts";
 
 const root = join(import.meta.dirname, "../..");
 
-const singlePages = globSync(["README.md", "examples/README.md", "docs/**/*.md"], { cwd: root })
-  .filter((name) => !paths.some(({ files }) => files.includes(name)))
-  .map((name) => ({ name, files: [name] }));
+const singlePages = globSync(["README.md", "examples/{,projects/agent/}README.md", "docs/**/*.md"], {
+  cwd: root,
+})
+  .filter((name) => !paths.some(({ parts }) => parts.some(({ file }) => file === name)))
+  .map((name) => ({ name, parts: [wholePage(name)] }));
 
-const blocksIn = (page: string) =>
-  blocksOf(readFileSync(join(root, page), "utf8")).map((block) => ({ ...block, page }));
+const blocksIn = ({ file, text }: Part) => blocksOf(text).map((block) => ({ ...block, page: file }));
 
 /** The pages of a path build one project, so they run as one page. */
 const pages = [...paths, ...singlePages]
-  .map(({ name, files }) => ({ name, blocks: files.flatMap(blocksIn) }))
+  .map(({ name, parts }) => ({ name, blocks: parts.flatMap(blocksIn) }))
   .filter(({ blocks }) => blocks.length > 0);
 
 /**

@@ -1,6 +1,5 @@
 import { execFile } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -9,16 +8,14 @@ import { DurableStream, stream } from "@durable-streams/client";
 import { DurableStreamTestServer } from "@durable-streams/server";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { useCluster } from "../cluster/local-cluster.ts";
-import { filesOf } from "./page.ts";
 
 const cluster = useCluster({ nodes: 1, vars: { TIMBERLINE_SHARDS: "2" } });
 const old = new DurableStreamTestServer({ port: 0 });
-const program = join(cluster.directory, "copy.mts");
+const program = join(import.meta.dirname, "../../examples/from-durable-streams.ts");
 const loader = join(import.meta.dirname, "../examples/from-source.ts");
 const json = { contentType: "application/json" };
 
 beforeAll(async () => {
-  writeFileSync(program, filesOf("migrating.md").get("copy.ts") ?? "");
   await old.start();
 });
 afterAll(() => old.stop());
@@ -28,7 +25,7 @@ const newUrl = (name: string) => `${cluster.url}/v1/stream/${name}`;
 const read = (name: string, offset = "-1") => stream({ url: newUrl(name), offset });
 const headersOf = async (url: string) => Object.fromEntries((await fetch(url, { method: "HEAD" })).headers);
 
-/** Runs the guide's program. With `appendsMax` it dies when that many of its appends are stored. */
+/** Runs the example. With `appendsMax` it dies when that many of its appends are stored. */
 function copy(names: readonly string[], { from = `${old.url}/v1/stream/service`, appendsMax = 0 } = {}) {
   const dying = `const real = fetch; let left = ${appendsMax};
     globalThis.fetch = (url, init) => real(url, init).finally(() => init?.method === "POST" && --left === 0 && process.exit(9));`;

@@ -10,7 +10,7 @@ const directory = mkdtempSync(join(tmpdir(), "timberline-projection-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 linkPackages(directory);
 
-const recipe = filesOf("maintaining-state.md").get("revenue.ts") ?? "";
+const recipe = filesOf("../reference/changing-state.md").get("revenue.ts") ?? "";
 
 /** Deploys some code with its time of the switch, sells one item, and returns all totals so far. */
 async function sellWith(name: string, code: string, switchAt: number): Promise<readonly unknown[]> {

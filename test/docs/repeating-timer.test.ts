@@ -11,7 +11,7 @@ const directory = mkdtempSync(join(tmpdir(), "timberline-timers-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 linkPackages(directory);
 
-const recipe = filesOf("../reference/state.md").get("renewals.ts") ?? "";
+const recipe = filesOf("../reference/handlers.md").get("renewals.ts") ?? "";
 const worker = join(directory, "worker.ts");
 
 // The recipe and a handler of its charges. Each fails while the log `broken/<its name>` exists.

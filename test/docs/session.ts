@@ -79,6 +79,7 @@ export class Session {
     const startsCluster = script.search(starts) >= 0;
     // Both would use the same port.
     if (startsCluster) await this.close();
+    else if (this.#endless.length === 0) await this.#startCluster();
     const run = this.#bash(script);
     this.#endless.push(run);
     await withWatchdog(run, run.until("stdout", shown ?? (startsCluster ? /Ready/ : /^/)));

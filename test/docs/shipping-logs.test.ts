@@ -1,7 +1,7 @@
-/** The senders of the guide, as it shows them, under the faults that it says they survive. */
+/** The senders of the guide and its examples, under the faults that it says they survive. */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { appendFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -18,7 +18,8 @@ import { useCluster } from "../cluster/local-cluster.ts";
 import { Run } from "../tools/cli/program.ts";
 import { filesOf } from "./page.ts";
 
-const files = filesOf("shipping-logs.md");
+const example = (path: string) => readFileSync(join(import.meta.dirname, "../../examples", path), "utf8");
+const files = new Map(filesOf("shipping-logs.md")).set("syslog-ng.conf", example("syslog-ng.conf"));
 const vars = { TIMBERLINE_ADMIN_TOKEN: "a".repeat(32), TIMBERLINE_JWT_SECRET: "s".repeat(32) };
 const cluster = useCluster({ vars });
 const cwd = cluster.directory;
@@ -86,6 +87,7 @@ test("syslog-ng ships 30,000 lines through an outage, and none is missing", asyn
   const lastMessage = async () => (await log.page({ from: { last: 1 } })).records[0]?.json?.message;
   await expect.poll(lastMessage, polling).toBe(lines.at(-1));
   expect(failures).toEqual([]);
+  expect((await log.page()).records[0]?.json).toHaveProperty("host");
   const stored = new Set(await Array.fromAsync(log.read(), ({ json }) => json?.message));
   expect(stored.size).toBe(lines.length);
   expect([...stored]).toEqual(lines);
@@ -115,7 +117,7 @@ test("the Tail Worker stores what another Worker prints", async () => {
     },
     {
       name: "log-shipper",
-      script: transformSync(files.get("tail.ts") ?? "", { loader: "ts" }).code,
+      script: transformSync(example("tail/worker.ts"), { loader: "ts" }).code,
       serviceBindings: { LOG: { name: "timberline", entrypoint: "TimberlineService" } },
     },
     {

@@ -15,7 +15,12 @@ import { filesOf } from "./page.ts";
 const directory = mkdtempSync(join(tmpdir(), "timberline-webhooks-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 linkPackages(directory);
-for (const [name, code] of filesOf("webhooks.md")) writeFileSync(join(directory, name), code);
+for (const [name, code] of filesOf("recipes.md")) writeFileSync(join(directory, name), code);
+// The page's own Worker runs the other recipes.
+writeFileSync(
+  join(directory, "worker.ts"),
+  'import "./webhook.ts"; export { default, TimberlineNode, TimberlineRunner } from "timberline";',
+);
 
 const newSecret = () => `whsec_${randomBytes(32).toString("base64")}`;
 

@@ -1,5 +1,6 @@
 import { execFile } from "node:child_process";
 import { readdirSync } from "node:fs";
+import { resolve } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { buildEnv } from "./site.ts";
@@ -9,8 +10,11 @@ const projects = readdirSync("examples/projects", { withFileTypes: true }).filte
   entry.isDirectory(),
 );
 
+/** The Agents SDK is one of the extra packages, where Wrangler does not look. */
+const alias = `--alias=agents:${resolve("test/node_modules/agents/dist/index.js")}`;
+
 test.each(projects.map(({ name }) => name))("the project %s can be deployed", async (name) => {
-  const { stdout } = await run("npx", ["wrangler", "deploy", "--dry-run"], {
+  const { stdout } = await run("npx", ["wrangler", "deploy", "--dry-run", alias], {
     cwd: `examples/projects/${name}`,
     env: buildEnv,
   });

@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { type Log, Timberline } from "../../src/client/index.ts";
 import { type LocalTimberline, startTimberline } from "../../src/tools/testing.ts";
-import { filesOf } from "../docs/page.ts";
 import { Example } from "./example.ts";
 
 let timberline: LocalTimberline;
@@ -43,10 +42,42 @@ test("import: two runs at once store each line once", async () => {
   expect(await importTogether("files/twice", () => start("import.ts", file))).toEqual(fewLines);
 });
 
-test("the guide's import from Kafka: two runs at once store each message once", async () => {
-  const program = save("import.mts", filesOf("migrating.md").get("import.ts"));
+test("from-kafka: two runs at once store each message once", async () => {
   const dump = fewLines.map((payload, offset) => JSON.stringify({ offset, ts: 1, payload })).join("\n");
-  expect(await importTogether("kafka", () => start(program, "kafka").feed(dump))).toEqual(fewLines);
+  expect(await importTogether("kafka", () => start("from-kafka.ts", "kafka").feed(dump))).toEqual(fewLines);
+});
+
+test.each([
+  {
+    name: "kcat",
+    dump: [
+      { topic: "orders", partition: 0, offset: 7, ts: 1_000, key: "anna", payload: "lamp" },
+      { topic: "orders", partition: 0, offset: 9, ts: 1_500, key: null, payload: "chair" },
+    ],
+    headers: [
+      { offset: "7", time: "1000", key: "anna" },
+      { offset: "9", time: "1500" },
+    ],
+  },
+  {
+    name: "s2",
+    dump: [
+      { seq_num: 0, timestamp: 1_000, headers: [["customer", "anna"]], body: "lamp" },
+      { seq_num: 1, timestamp: 1_500, body: "chair" },
+    ],
+    headers: [
+      { offset: "0", time: "1000", customer: "anna" },
+      { offset: "1", time: "1500" },
+    ],
+  },
+])("from-kafka: the output of $name keeps its offsets, and a rerun adds nothing", async (input) => {
+  const lines = input.dump.map((record) => JSON.stringify(record)).join("\n");
+  const run = () => start("from-kafka.ts", input.name).feed(lines).end();
+  expect([await run(), await run()]).toEqual([0, 0]);
+  expect(await Array.fromAsync(logOf(input.name).read())).toMatchObject([
+    { seq: 0, data: "lamp", headers: input.headers[0] },
+    { seq: 1, data: "chair", headers: input.headers[1] },
+  ]);
 });
 
 test("import: the leader crashes, then the program is killed, and the next run makes the log equal to the file", async () => {

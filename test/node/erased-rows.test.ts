@@ -1,4 +1,4 @@
-/** When deleted bytes leave the rows of the nodes: see docs/guides/erasure.md. */
+/** When deleted bytes leave the rows of the nodes: see docs/guides/backups.md#erase-a-customer. */
 import { describe, expect, it } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
 import { hasHadSnapshot, ids, run, shardWith, storeAt } from "./compacting.ts";

@@ -11,7 +11,7 @@ import { Run } from "../tools/cli/program.ts";
 import { Cloudflare } from "../tools/cli/rehearse/cloudflare.ts";
 import { Project } from "./project.ts";
 
-/** docs/reference/cf.md names these versions. */
+/** docs/guides/library.md names these versions. */
 const versions = { cf: "1.0.0-beta.28", vitePlugin: "2.0.0-beta.v.12", pnpm: "12.31.0" };
 const npx = ["--yes", "--prefer-offline"];
 const cli = join(import.meta.dirname, "../../dist/tools/cli/cli.js");

@@ -15,7 +15,7 @@ export const fast = [
   "test/client/{follow,state-store}.test.ts",
   "test/cluster/{cluster,native}.test.ts",
   "test/tools/local/{variables,worker-config}.test.ts",
-  "test/docs/links.test.ts",
+  "test/docs/{links,shape}.test.ts",
 ];
 
 /**

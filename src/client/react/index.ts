@@ -42,6 +42,8 @@ export function useLog<Json, State>(
  * Returns the newest records of a log, and re-renders when more arrive. It waits for a log that does not
  * exist yet, and reconnects automatically. After `client.reset()` it drops its records and starts again.
  * It does the same if a restore has removed some of them.
+ * A burst of records causes one render, at most every 16 ms. Changing the log, the client or `limit` starts
+ * over, and never renders the previous log's data. On the server, it sends no request.
  * Throws a `TypeError` unless `limit` is a positive integer.
  *
  * This API may change before 1.0.
@@ -80,6 +82,8 @@ export interface LiveHandler<In = unknown, State = unknown, Result = unknown> ex
   /**
    * Like `Handler.call`, for this log. Calls are applied in their order, because each waits for the previous
    * one. If its `timeout` ends meanwhile, it throws `unreachable`, and is not sent.
+   * A call whose outcome is unknown is repeated before the next one, for up to a day, even if you aborted it.
+   * The new state can arrive just before or after the result.
    * It stays the same function until the hook's arguments change.
    */
   readonly call: (record: RecordInput<In>, options?: CallOptions) => Promise<Result>;

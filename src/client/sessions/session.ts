@@ -1,5 +1,5 @@
-// One open session (docs/reference/sessions.md), shared by any number of producers and live readers. The node
-// closes a session that exceeds its limits, so all their requests go through one queue.
+// One open session (docs/reference/protocols.md), shared by any number of producers and live readers.
+// The node closes a session that exceeds its limits, so all their requests go through one queue.
 
 import { parseWithRecords, type WireRecord } from "../codec.ts";
 import { type Problem, parseProblem } from "../errors.ts";

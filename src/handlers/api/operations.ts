@@ -34,7 +34,7 @@ export const replayWithState = (handler: string): ProblemError =>
     `${handler} has state, which can't be computed again from its logs. A replay can only skip the record ` +
       "at which one log fails: name that log, and begin just after the record. In an imported log, it can " +
       "start the state once, at a sequence number that the log has. To change states, migrate " +
-      "or set them, or deploy a second handler. See docs/guides/maintaining-state.md.",
+      "or set them, or deploy a second handler. See docs/reference/changing-state.md.",
   );
 
 /**

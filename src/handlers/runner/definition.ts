@@ -43,7 +43,7 @@ export interface HandlerOptions<
   /**
    * The logs to handle. Pass a log's name, a pattern such as `orders/*`, or a log or family from `defineLog`,
    * whose schema then applies. In a pattern, `*` matches one part between slashes and `**` matches any number
-   * of parts.
+   * of parts. In a fork, the handler gets only the fork's own records, not the inherited ones.
    */
   readonly logs: string | LogDefinition<In, Json> | LogFamily<Param, In, Json>;
   /**
@@ -57,7 +57,8 @@ export interface HandlerOptions<
   readonly schema?: StandardSchemaV1<In, Json>;
   /**
    * Gives each log a state, which starts as a copy of this JSON object. If you add a top-level field here,
-   * each old state gets it once. For any other change, use `version` and `migrations`.
+   * each old state gets it once. A changed initial value does not affect a log that has handled a record.
+   * For any other change, use `version` and `migrations`.
    * @default no state
    */
   readonly state?: State;
@@ -73,7 +74,8 @@ export interface HandlerOptions<
    * old steps, because an idle log may still need them. The last step must name each new field of `state`.
    *
    * The result is stored with the log's next record. Until then each read runs the steps too, so they must be
-   * synchronous and depend only on their argument. If one throws or is missing, the log waits.
+   * synchronous and depend only on their argument. If one throws or is missing, the log waits. The first
+   * step gets the state exactly as it was stored, so a field that you added since may be missing.
    * @example
    * const migrations = { 1: (old: { euros: number }) => ({ cents: 100 * old.euros }) };
    * handle("totals", { logs: "payments/*", state: { cents: 0 }, version: 1, migrations }, () => {});
@@ -106,7 +108,7 @@ export interface HandlerOptions<
   readonly maxRetries?: number;
   /**
    * The delay before the first retry. It doubles with each retry, with jitter, up to about 60 times this
-   * value.
+   * value. During a long outage it keeps growing, to a tenth of the outage so far, up to about an hour.
    * @default "1s"
    */
   readonly retryDelay?: Duration;
@@ -131,12 +133,12 @@ export interface HandlerRecord<Json = unknown> extends LogRecord<Json> {
   /**
    * An idempotency key of 32 hexadecimal digits. It is the same each time this handler receives this record,
    * and clients can't predict it. If `handle` emits the same record again after a restore, it has the same
-   * id too.
+   * id too. A tick's id follows from its log, its timer's name and `scheduledAt`.
    */
   readonly id: string;
   /**
    * The name of the handler that emitted this record, at once or by a timer. It is null for a record that was
-   * appended or came with a call. No client can set it.
+   * appended or came with a call. No client can set it. Backups keep it, but reads and exports leave it out.
    * @example if (json === "expire" && emittedBy === "checkout") state.status = "cancelled";
    */
   readonly emittedBy: string | null;
@@ -161,7 +163,9 @@ export interface HandlerContext<
    * Appends a record to any log, exactly once and in order, if the function succeeds. The log is created if
    * its name is new. A log from `defineLog` only accepts values that fit its schema. Throws
    * `NonRetryableError` for an invalid record, or if one run of the function exceeds 1,000 records, 1 MiB or
-   * 100 logs.
+   * 100 logs, or if the function has already returned. A record that you pass on keeps its exact bytes,
+   * unless you or the schema have changed its value. On a busy shard, the commit may wait up to 250 ms to
+   * share a write with the next append. A call never waits for that.
    *
    * With `options` it sets a timer: the record is appended once, and never early. For a timer that you can
    * move or cancel, use `setTimer`. Invalid options fail the record without retries.
@@ -180,8 +184,9 @@ export interface HandlerContext<
    * committed with the state, so the handler needs the option `state`.
    *
    * Throws `NonRetryableError` if an argument is invalid, or if the log already has 32 other named timers.
+   * A timer that fires once frees its name when its record is handled, or its dead letter is dismissed.
    * @param name up to 64 letters, digits and `._:~-`
-   * @param record up to 4 KiB. It must fit the handler's schema
+   * @param record up to 4 KiB. It must fit the handler's schema, which must be synchronous
    * @example
    * setTimer("close", { json: { type: "close" } }, { delay: "30s" });
    * setTimer("report", { json: { type: "report" } }, { cron: "0 9 * * MON" });
@@ -200,7 +205,10 @@ export interface HandlerContext<
   readonly log: string;
   /** The parameters in that name, if `logs` is a family: `{ id: "ada" }` for `users/:id/feed`. */
   readonly params: Readonly<Record<Param, string>>;
-  /** The number of this attempt. It starts at 1, and increases each time the record fails. */
+  /**
+   * The number of this attempt. It starts at 1, and increases each time the record fails. A run that is
+   * repeated after a crash may have the same number.
+   */
   readonly attempts: number;
   /**
    * Aborted when the run times out, or when its shard's leader changes. Pass it to `fetch`, or the request

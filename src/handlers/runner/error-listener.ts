@@ -18,6 +18,11 @@ let current: Parameters<typeof onHandlerError>[0] | undefined;
  * Sets the function that hears of each failed attempt of any handler: a thrown value, a timeout, an invalid
  * record or a failed migration. Call it at the top level of your Worker. A later call replaces the function.
  *
+ * The listener shares the runner's connections and subrequests with your handlers, so give its requests a
+ * timeout. It must not call a handler. It gets the error as it was thrown, so a message that quotes a record
+ * reaches your tracker. A report is lost if the runner is reset first, for example because it runs out of
+ * memory, so monitor dead letters too.
+ *
  * This API may change before 1.0.
  * @param listener runs in a `TimberlineRunner`, and may be async. No record waits for its promise, and what
  * it throws is only logged

@@ -9,15 +9,23 @@ export interface Exposure<Call = unknown, Field extends string = string> {
    * The JSON values that a token with the action `call` may send. The log stores this schema's output. Each
    * `expose.call` of the log must accept that unchanged, and the handler's own schema must accept it too.
    * Any other call gets `invalid-value`, and is not stored. The caller sees the whole result.
+   *
+   * So this schema may fill in defaults, strip keys or trim a string. To rename a key or convert a unit, use
+   * the handler's own schema. A call with headers, or with an integer that JavaScript would round, also gets
+   * `invalid-value`. Every handler of the log gets the call, even one without `expose`.
    */
   readonly call?: StandardSchemaV1<Call, unknown>;
   /**
    * The largest call of a user, in bytes, up to 1,000,000. It limits both the request's body and the stored
-   * value. A larger call gets `too-large`.
+   * value. A larger call gets `too-large`, even if it repeats a call that was stored under a higher limit.
    * @default 16384
    */
   readonly maxCallBytes?: number;
-  /** The top-level fields that a token with the action `state` may read and follow. */
+  /**
+   * The top-level fields that a token with the action `state` may read and follow. A follower gets no message
+   * if only other fields change, except for a log's first change, and for a deployment that changes the
+   * state's shape or this list.
+   */
   readonly state?: readonly Field[];
 }
 

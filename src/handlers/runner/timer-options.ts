@@ -27,7 +27,11 @@ export type TimerSchedule =
   | {
       /**
        * An interval from a second to a year: milliseconds, or a string such as `"30d"`. It counts from the
-       * `timestamp` of the record that sets the timer, and does not drift.
+       * `timestamp` of the record that sets the timer, and does not drift. If that record is a retried dead
+       * letter, the ticks before the retry are left out.
+       *
+       * If the clock leaps ahead and comes back, a series goes on with the ticks that it had skipped, so
+       * `scheduledAt` goes back too. A series that began during the leap waits, and is reported as overdue.
        */
       readonly every: Duration;
       readonly cron?: never;
@@ -35,6 +39,7 @@ export type TimerSchedule =
   | {
       /**
        * A cron pattern in UTC: minute, hour, day of the month, month, and weekday by name (`SUN` to `SAT`).
+       * `L` is the last day of a month. It starts, and handles a leap of the clock, as `every` does.
        * @example "0 9 * * MON-FRI"
        */
       readonly cron: string;

@@ -10,7 +10,8 @@ export interface Permissions {
   /**
    * `append` and `read` together also fence logs and change consumers. `close` closes logs for good. `call`
    * and `state` give what a handler's option `expose` lists. `admin` creates, closes, trims and deletes logs,
-   * and manages the cluster. It includes `close`, but no other action.
+   * and manages the cluster. It includes `close`, but no other action. A fork needs `read` on its source.
+   * With `call`, `read` and `append` on all logs, a caller can call any handler with any record.
    */
   readonly actions: readonly ("read" | "append" | "close" | "call" | "state" | "admin")[];
   /** The permissions apply to logs whose names begin with this prefix. Use `""` for all logs. */
@@ -18,7 +19,8 @@ export interface Permissions {
   /**
    * The user's id, of up to 200 characters after `encodeId`. A handler gets it as a call's `caller`. Use null
    * only for a caller whom you trust, because one without a subject can use up the share of all users with
-   * its prefix.
+   * its prefix. If a user has two prefixes, give the subject for both. Users without a subject share their
+   * call ids. A longer id gets `forbidden`.
    */
   readonly subject: string | null;
   /**
@@ -26,7 +28,7 @@ export interface Permissions {
    * default, or with null, they never expire.
    */
   readonly expiresAt?: number | null;
-  /** Limits that all logs with this prefix share, such as `{ bytes: 1e9 }`: see docs/guides/tenants.md. */
+  /** Limits that all logs with this prefix share, such as `{ bytes: 1e9 }`: see docs/guides/tokens.md. */
   readonly limits?: Partial<TenantLimits>;
   /**
    * How fast the `subject` may call handlers. It does not apply without a subject, or with `append`. Fields

@@ -53,7 +53,7 @@ export const logProblems = {
       "was rolled back to a lower `version` than this log needs. Or the log was imported, and its state " +
       "has not started. Nothing was written. " +
       "`detail` or `timberline handlers get` says what to do. See " +
-      "docs/guides/maintaining-state.md.",
+      "docs/reference/changing-state.md.",
   },
   "handler-behind": {
     status: 409,
@@ -61,7 +61,9 @@ export const logProblems = {
     description:
       "Retention waits for `handler`, and the log has grown too far beyond it. Nothing was written. " +
       "Appends work again once the handler has caught up, or the log is trimmed. On `/ingest`, the " +
-      "status is 503.",
+      "status is 503. " +
+      "This error ends a producer, and renews no time to live. Outputs and timers for this log wait, and " +
+      "so do the logs that they come from. After a long wait, resume their handler to retry them at once.",
   },
   "unhandled-records": {
     status: 409,
@@ -357,9 +359,11 @@ export const problemTable = {
     description:
       "Send `Authorization: Bearer TOKEN` with the admin token or an unexpired JWT that has the " +
       "claims `actions` and `prefix`. The JWT must be signed with your secret (HS256) or by your " +
-      "identity provider (RS256, ES256, EdDSA): see docs/reference/authorization.md. `detail` says " +
+      "identity provider (RS256, ES256, EdDSA): see docs/guides/tokens.md. `detail` says " +
       "what is wrong. In a browser, `EventSource` and `WebSocket` send the token in the query or in " +
-      "a sub-protocol: see docs/guides/browsers.md. Nothing happened.",
+      "a sub-protocol: see docs/guides/browsers.md. An unknown `kid` makes the Worker fetch the " +
+      "provider's keys again, at most every 30 s. The provider must respond within 3 s, with at most " +
+      "256 KiB. Nothing happened.",
   },
   forbidden: {
     status: 403,
@@ -433,7 +437,7 @@ export const problemTable = {
       "`detail` says which variable, binding, export or migration is wrong, and how to fix it. Or it " +
       "says that the deployed build can't read the storage, and must be rolled back. Don't " +
       "retry. A deployed cluster refuses every request until it has `TIMBERLINE_ADMIN_TOKEN`, " +
-      "`TIMBERLINE_JWT_SECRET` or `TIMBERLINE_JWKS_URL`: see docs/reference/authorization.md. " +
+      "`TIMBERLINE_JWT_SECRET` or `TIMBERLINE_JWKS_URL`: see docs/guides/tokens.md. " +
       "Nothing happened.",
   },
   unavailable: {
@@ -479,7 +483,8 @@ export const problemTable = {
     description:
       "This tenant has reached the limit on bytes or logs that its token or an administrator has " +
       "set. Nothing was written. Trim or delete some logs, or ask for a higher limit. Reads still " +
-      "work, and existing consumers can save their positions. See docs/guides/tenants.md.",
+      "work, and existing consumers can save their positions. Retrying a batch that is already stored " +
+      "returns its original result. See docs/guides/tokens.md.",
   },
   "account-limit": {
     status: 503,
@@ -501,6 +506,10 @@ export const problemTable = {
       "Or the tenant has reached one of its quotas on a " +
       "node or in the Worker: requests, uncommitted bytes, waiting reads, sockets, live readers, memory, " +
       "time, or appends per second. Or the user has reached their rate of calls. `detail` says which. " +
+      "Among anonymous readers, one IP address (or IPv6 /64) gets a quarter of their time and half of " +
+      "their memory. When a tenant is out of Worker memory, its event streams end and its long reads are " +
+      "aborted, as is any response that nobody has read for 30 s. A session far over its quota is closed " +
+      "with code 1013. " +
       "Nothing was written. Try again after the time in `Retry-After`.",
     retryAfterS: 1,
   },

@@ -41,7 +41,9 @@ export const readQuery = z
         description:
           `${consistencyQuery.consistency.description} A \`cached\` read is at most two seconds old, ` +
           "and identical reads share one request to a node. The default is `linearizable`. A public " +
-          "log without a token allows only `cached`, which is then the default. The cache is experimental.",
+          "log without a token allows only `cached`, which is then the default. The cache is experimental. " +
+          "A cached event stream ends after at most 28 pages, and has no `trimmed` or `deleted` event: " +
+          "the next request gets the error. A log with a `ttl_s` below 20 is never cached.",
       }),
     ...accessTokenQuery,
     from: fromParameter.default({ at: "earliest" }).meta({ default: "earliest" }),
@@ -78,7 +80,11 @@ export const readQuery = z
         description:
           "Reads a log that does not exist yet as an empty one, so that a live reader or a long poll " +
           "waits for its first record. A deleted log is still not found. It has no effect for an " +
-          "anonymous reader.",
+          "anonymous reader. " +
+          "The reader starts at record 0, even with `tail`. A position above 0 gets `beyond-tail`, or " +
+          "`log-not-found` if it has an epoch. If the new log starts at a later position, the reader gets " +
+          "`trimmed`. A log that is being restored reads as empty until it is complete, unless you give a " +
+          "position above 0.",
         default: "false",
       }),
     lastEventId: z

@@ -10,7 +10,7 @@ const root = join(here, "../../..");
  * Makes `server.mjs` and `page.js` in `directory` from the files of the guide. Only its model is replaced.
  */
 export async function buildGuides(directory: string, clusterUrl: string): Promise<void> {
-  for (const [file, text] of filesOf("token-streams.md"))
+  for (const [file, text] of filesOf("ai.md"))
     writeFileSync(join(directory, file), text.replace("http://127.0.0.1:8787", clusterUrl));
   writeFileSync(join(directory, "model.ts"), `export * from "${here}/model.ts";`);
   const bundle = (name: string, contents: string, options: BuildOptions) =>

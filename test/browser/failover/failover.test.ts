@@ -1,5 +1,5 @@
 /**
- * Other people's clients, in mid-flight during each fault. `docs/reference/other-clients.md` has the table.
+ * Other people's clients, in mid-flight during each fault. `docs/reference/protocols.md` has the table.
  */
 
 import { setTimeout } from "node:timers/promises";

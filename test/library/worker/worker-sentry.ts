@@ -1,4 +1,4 @@
-/** Sets Sentry up as docs/reference/your-application.md does. */
+/** Sets Sentry up as docs/guides/library.md does. */
 import * as Sentry from "@sentry/cloudflare";
 import * as z from "zod";
 import { handle, onHandlerError, TimberlineRunner as Runner, timberline } from "../../../src/index.ts";

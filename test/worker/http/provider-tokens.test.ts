@@ -86,7 +86,7 @@ describe("a provider's token", () => {
   });
 
   test("has its claims from the Auth0 Action that the docs show", async () => {
-    const blocks = blocksOf(readFileSync("docs/reference/authorization.md", "utf8"));
+    const blocks = blocksOf(readFileSync("docs/guides/tokens.md", "utf8"));
     const action = { exports: {} as { onExecutePostLogin?: (event: object, api: object) => Promise<void> } };
     runInNewContext(blocks.find(({ file }) => file === "action.js")?.text ?? "", action);
     const claims: Record<string, unknown> = {};

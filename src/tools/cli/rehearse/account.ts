@@ -49,10 +49,7 @@ const sinceYesterday = (): string => `datetime_geq: "${new Date(Date.now() - 86_
 const total = (groups: Sums, field: string): number =>
   groups.reduce((all, { sum }) => all + (sum[field] ?? 0), 0);
 
-/**
- * A read-only client for the parts of Cloudflare's API that Wrangler has no command for. See
- * docs/guides/rehearsal.md for the sources.
- */
+/** A read-only client for the parts of Cloudflare's API that Wrangler has no command for. */
 export class CloudflareApi {
   readonly #id: string;
   readonly #headers: Readonly<Record<string, string>>;

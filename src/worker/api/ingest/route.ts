@@ -48,7 +48,19 @@ export const ingestRecords = route({
     "refused, the problem names its `line`, and nothing is stored. Then it is appended in batches, which " +
     "is not atomic. If a batch fails, the problem describes that batch, and `stored` says how many " +
     "records were at least stored before it. A new name gets a log without a type, if the token also " +
-    "allows `admin`. The token may be the password of Basic auth. This route may change before 1.0.",
+    "allows `admin`. The token may be the password of Basic auth, with any user name. The route never " +
+    "asks for it, so send it unasked. This route may change before 1.0.\n\n" +
+    "A batch has up to 1,000 records and 1 MiB, and counts as one append of its tenant. `timeout_ms` " +
+    "applies to each batch, and records of other writers can come between batches. For atomic batches, " +
+    "headers, producers and conditions, append to `/records`.\n\n" +
+    "A type that ends in `+json` counts as JSON, and curl's default form type as text. " +
+    "`application/octet-stream` and `application/gzip` count as text if the unpacked body is UTF-8. Any " +
+    "other type, and UTF-16, gets a 415. Gzip is unpacked even without `Content-Encoding`. A line ends " +
+    "with LF or CRLF, and a byte order mark is skipped. A body without records succeeds, and does not " +
+    "touch the log.\n\n" +
+    "JSON is stored as you sent it. A value with half of a surrogate pair is stored as text, or with " +
+    "U+FFFD in a log of JSON. A log of the type `application/json` rejects text and bytes with a 409. A " +
+    "log of another type takes any lines, but no `application/json` body.",
   allows: (c) => authorize(c, "append", c.req.param("log") ?? "", credentialOfSender(c)),
   security: [{ bearer: ["append"] }],
   problems: [

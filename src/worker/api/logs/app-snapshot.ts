@@ -57,7 +57,9 @@ export const putSnapshot = route({
   description:
     "A log keeps one snapshot: the state of an application at a position in the log. Only a snapshot " +
     "at a later position replaces it, so the request can be sent again. The records from `before` on " +
-    "must not be trimmed.",
+    "must not be trimmed. " +
+    "The snapshot counts towards a tenant's bytes. At that limit, or in a full cluster, a new snapshot " +
+    "can't be larger than the old one. A recreated log needs a record before it can have a snapshot.",
   allows: "admin",
   problems: [
     ...writeProblems,

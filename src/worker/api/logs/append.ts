@@ -82,7 +82,8 @@ export const appendRecords = route({
   description:
     "The first append to a new name creates the log, if the token also allows `admin`. If all its " +
     "records are JSON values, the log gets the type `application/json`. An append that expects " +
-    "earlier records creates no log, and no append brings a deleted log back.",
+    "earlier records creates no log, and no append brings a deleted log back. " +
+    "A record is rejected if it repeats a header name, or has a string with an unpaired surrogate.",
   allows: "append",
   problems: [
     ...writeProblems,

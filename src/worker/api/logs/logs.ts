@@ -56,7 +56,9 @@ export const createLog = route({
     "Idempotent. An existing log keeps its records and settings, except `retention`, `archive` and " +
     "`public`, which are updated if you send them. A deleted log continues from its old tail, so " +
     "sequence numbers are never reused, unless you recreate it as a fork. With `fork`, an existing " +
-    "log must be this same fork, and still open (`log-exists`).",
+    "log must be this same fork, and still open (`log-exists`). " +
+    "Sending `retention`, `archive` or `public` is a write even if nothing changes, and renews `ttl_s`, " +
+    "so avoid it before every append.",
   allows: "admin",
   problems: [
     "log-exists",

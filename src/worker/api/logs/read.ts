@@ -53,7 +53,11 @@ export const readRecords = route({
   summary: "Read records",
   description:
     "A page never changes if it begins at a sequence number, and a limit or `until` ends it before " +
-    "the tail. Such a page has an `ETag`. A public log needs no token, except for a long read.",
+    "the tail. Such a page has an `ETag`. A public log needs no token, except for a long read. " +
+    "An event stream of a log with `ttl_s` ends after at most eight renewals, and the reader reconnects. " +
+    "With `Last-Event-ID`, you get an empty stream instead of a 503 or 429, so that `EventSource` keeps " +
+    "trying. NDJSON and events turn line breaks between JSON tokens into spaces. Events also escape " +
+    "U+0085, U+2028 and U+2029.",
   // A request that follows the log may carry its token as browsers do: in the query.
   allows: (c) => authorizeReader(c, c.req.param("log") ?? "", credentialOfReader(c, prefersEvents(c))),
   security: [{ bearer: ["read"] }],

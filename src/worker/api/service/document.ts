@@ -6,7 +6,7 @@ import type { ApiApp, OpenApiPart } from "../../http/api-app.ts";
 import type { AppEnv } from "../../http/request-context.ts";
 import { VERSION } from "./version.ts";
 
-// The levels of docs/stability.md.
+// The levels of "What is stable" in docs/explanation/guarantees.md.
 const STABLE = "These routes are stable.";
 const MAY_CHANGE = "These routes may change before 1.0.";
 

@@ -221,7 +221,8 @@ describe("in a project of cf", () => {
   });
 
   test("the configuration in the docs is complete", () => {
-    const text = blocksOf(readFileSync("docs/reference/cf.md", "utf8"))[0]?.text ?? "";
+    const blocks = blocksOf(readFileSync("docs/guides/library.md", "utf8"));
+    const text = blocks.find(({ file }) => file === FILE)?.text ?? "";
     const project = new Project({ [FILE]: text, "src/index.ts": "export default {};" });
     expect([project.fix(), textOf(project)]).toEqual([[], text]);
   });

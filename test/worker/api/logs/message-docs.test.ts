@@ -8,17 +8,17 @@ beforeAll(async () => {
   document = (await new Harness().send("GET", "/openapi.json")).json;
 });
 
-/** The kinds of messages in one section of the page on sessions. */
+/** The kinds of messages in one section of the page on protocols. */
 function kindsBelow(heading: string): readonly string[] {
-  const [, page = ""] = readFileSync("docs/reference/sessions.md", "utf8").split(`## ${heading}\n`);
-  const [section = ""] = page.split("\n## ");
+  const [, page = ""] = readFileSync("docs/reference/protocols.md", "utf8").split(`### ${heading}\n`);
+  const [section = ""] = page.split("\n#");
   const rows = section.split("\n").filter((line) => line.startsWith("| `{"));
   return rows.flatMap((row) => /"kind":([^,}]+)/.exec(row)?.[1]?.match(/[\w-]+/g) ?? []);
 }
 
 test.each([
-  ["SessionClientMessage", "What a client says"],
-  ["SessionServerMessage", "What a node says"],
+  ["SessionClientMessage", "Client messages"],
+  ["SessionServerMessage", "Server messages"],
 ])('%s has every kind of message of the section "%s"', (name, heading) => {
   const { oneOf, discriminator } = document.components.schemas[name];
   const { propertyName, mapping } = discriminator;
