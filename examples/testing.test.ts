@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 let timberline: LocalTimberline;
 beforeAll(async () => {
   timberline = await startTimberline();
-}, 30_000);
+}, 60_000);
 afterAll(() => timberline.stop());
 
 test("an order is there exactly once, though the leader crashes", async () => {

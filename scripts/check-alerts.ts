@@ -45,7 +45,7 @@ const vars = {
   TIMBERLINE_ELECTION_TIMEOUT_MS: "3000",
   TIMBERLINE_HEARTBEAT_MS: "200",
 };
-const entryPoint = "test/monitoring/worker/worker.ts";
+const entryPoint = "test/support/workers/monitoring/worker.ts";
 const cluster = await startCluster({
   data,
   nodes: nodes.length,

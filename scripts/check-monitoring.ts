@@ -18,7 +18,7 @@ const promtool = (args: readonly string[], input = ""): void => {
 };
 
 {
-  await using cluster = await startTimberline({ worker: "test/monitoring/worker/worker.ts" });
+  await using cluster = await startTimberline({ worker: "test/support/workers/monitoring/worker.ts" });
   await new Victim(cluster.url).neglect();
   const metrics = new URL("/metrics?consumers=orders", cluster.url);
   for (let text = ""; !text.includes("timberline_consumer_"); ) {

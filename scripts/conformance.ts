@@ -10,10 +10,10 @@ import { fileURLToPath } from "node:url";
 import { SHARDS_MAX } from "../src/log/slot.ts";
 import { withCluster } from "../src/tools/local/cluster.ts";
 import { currentLeader, moveLeadership, Platform, tryFetch } from "../src/tools/local/requests.ts";
-import { shardsNow, widestOf } from "../test/chaos/world/shards.ts";
+import { shardsNow, widestOf } from "../test/support/cluster/shards.ts";
 import { parseCommandLine, runProgram, shardsOption, UsageError, urlOption } from "./options.ts";
 
-const SUITE = "test/conformance/conformance.test.ts";
+const SUITE = "test/e2e/conformance/conformance.slow.test.ts";
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const VITEST = join(ROOT, "node_modules/vitest/vitest.mjs");
 const nodeCount = 3;
@@ -66,7 +66,7 @@ await runProgram(USAGE, async () => {
 
 /** Throws if a test fails. */
 async function runSuite(url: string): Promise<void> {
-  const child = spawn(process.execPath, [VITEST, "run", "--project", "conformance", SUITE], {
+  const child = spawn(process.execPath, [VITEST, "run", SUITE], {
     cwd: ROOT,
     stdio: ["ignore", "inherit", "inherit"],
     env: { ...process.env, CONFORMANCE_URL: url },

@@ -1,4 +1,4 @@
-/** Checks the types of all code, once for each runtime. `test/package/` checks the shop and the template. */
+/** Checks the types of all code, once for each runtime. The package's tests check the shop and template. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -10,7 +10,7 @@ import { packageBin } from "./package-bin.ts";
 // The Worker imports the built dashboard.
 buildDashboard();
 
-const waiting = [...globSync("tsconfig.*.json"), "test/workerd", "examples/projects"].values();
+const waiting = [...globSync("tsconfig.*.json"), "test/e2e/workerd", "examples/projects"].values();
 
 /**
  * Each check gets one thread. Several threads repeat each other's work, and take twice the processor time.

@@ -4,9 +4,10 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
-    inputs:
-      nightly:
-        type: boolean
+    outputs:
+      checksum:
+        description: The SHA-256 of the tested tarball, as `sha256sum` prints it
+        value: ${{ jobs.ci.outputs.checksum }}
 permissions:
   contents: read
 concurrency:
@@ -15,7 +16,9 @@ concurrency:
 jobs:
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ inputs.nightly && 180 || 60 }}
+    timeout-minutes: 60
+    outputs:
+      checksum: ${{ steps.hash.outputs.checksum }}
     # .ci/run installs packages of Debian, as root.
     container:
       # The oldest Node that the client supports: its tests use the machine's own. The tools bring Node 24.
@@ -31,8 +34,8 @@ jobs:
       # The checkout belongs to the runner's user, so Git would refuse it to root.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
-        env:
-          NIGHTLY: ${{ inputs.nightly && '1' || '0' }}
+      - id: hash
+        run: cd tested && echo "checksum=$(sha256sum ./*.tgz)" | tee -a "$GITHUB_OUTPUT"
       # release.yml publishes this file.
       - if: github.ref_type == 'tag'
         uses: actions/upload-artifact@v4

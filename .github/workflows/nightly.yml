@@ -1,71 +1,28 @@
-# Searches seeds that have never run, and checks that the simulations still find the known faults.
-# Also runs all tests with their searches at full length: see test/suite/nightly.ts.
-# Each finding is printed with the command that replays it.
+# Runs each step of `npm run nightly` on a machine of its own, and ends with a table of them.
+# scripts/nightly.ts has the steps. docs/development/nightly.md explains them.
 name: nightly
 on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+  workflow_call:
+    inputs:
+      seed:
+        type: string
+        required: true
+      tarball:
+        description: The artifact with the tarball that the tests install
+        type: string
+        required: true
 permissions:
   contents: read
 jobs:
-  tests:
-    uses: ./.github/workflows/ci.yml
-    with:
-      nightly: true
-  search:
-    name: ${{ matrix.name }}
+  # "Re-run failed jobs" does not repeat this job, so the steps keep their seed.
+  list:
     runs-on: ubuntu-latest
-    timeout-minutes: 240
-    strategy:
-      fail-fast: false
-      matrix:
-        include:
-          - name: core
-            command: npm run sim -- --from "$FROM" --seeds 10000
-          - name: mixed
-            command: npm run sim -- --mixed --from "$FROM" --seeds 5000
-          - name: splits
-            command: npm run sim -- --splits --from "$FROM" --seeds 10000
-          - name: log
-            command: npm run sim -- --cluster --from "$FROM" --seeds 10000
-          - name: handlers
-            command: npm run sim -- --handlers --from "$FROM" --seeds 10000
-          - name: states
-            command: npm run sim -- --states --from "$FROM" --seeds 10000
-          - name: consumers
-            command: npm run sim -- --consumers --from "$FROM" --seeds 10000
-          - name: snapshots
-            command: npm run sim -- --snapshots --from "$FROM" --seeds 10000
-          - name: sick regions
-            command: npm run sim:sickness
-          - name: bank
-            command: npm run chaos -- --bank --seed "$FROM" --minutes 30
-          - name: processes
-            minio: true
-            command: >-
-              npm run chaos -- --processes --seed "$FROM" --minutes 30 &&
-              npm run chaos -- --processes --mutants --seeds 1-3
-          - name: bad day
-            command: npm run chaos -- --bad-day
-          - name: soak
-            command: npm run chaos -- --soak
-          - name: known faults
-            command: npm run sim:mutants
-          # A real cluster's bill depends on timing, so these need a machine to themselves.
-          - name: cost model
-            command: >-
-              npm run cost -- --check 60 --appends-per-s 10 --from wnam --logs 10 --readers 1 &&
-              npm run cost -- --check 60 --appends-per-s 4 --logs 40 --handlers 1 --emit --wait-ms 200 &&
-              npm run cost -- --check 60 --appends-per-s 0.4 --regions wnam --handlers 1 --emit &&
-              npm run cost -- --check 60 --appends-per-s 4 --from wnam --handlers 1 --retention-days 1 &&
-              npm run cost -- --check 60 --appends-per-s 4 --from wnam --logs 40 --handlers 1
-              --calls --state --timers
-          # Any advisory counts for what users install, and a serious one for our tools.
-          - name: dependencies
-            command: npm audit --omit=dev && npm audit --audit-level=high && npm audit signatures
-          - name: coverage
-            command: npm run coverage
+    timeout-minutes: 15
+    outputs:
+      steps: ${{ steps.list.outputs.steps }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -74,14 +31,55 @@ jobs:
         with:
           node-version: 24
       - run: npm ci
+      - id: list
+        run: |
+          steps=$(npm run --silent nightly -- --list ${SEED:+--seed "$SEED"})
+          echo "steps=$steps" | tee -a "$GITHUB_OUTPUT"
+        env:
+          SEED: ${{ inputs.seed }}
+  step:
+    name: step ${{ matrix.name }}
+    needs: list
+    runs-on: ubuntu-latest
+    timeout-minutes: 240
+    strategy:
+      fail-fast: false
+      matrix:
+        include: ${{ fromJSON(needs.list.outputs.steps) }}
+    # The tests need the same container as in ci.yml, which gives the reasons. The other steps need none.
+    container:
+      image: ${{ matrix.isTest && 'node:20-bookworm' || '' }}
+      options: --init --privileged
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - if: matrix.isTest
+        run: |
+          npm install --global npm@11
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          .ci/install-tools
+      - if: ${{ !matrix.isTest }}
+        uses: actions/setup-node@v4
+        with:
+          node-version: 24
       - name: Install MinIO
-        if: matrix.minio
+        if: matrix.name == 'processes'
         run: |
           "$CONDA/bin/conda" create -y -p "$RUNNER_TEMP/minio" --override-channels -c conda-forge minio-server
           echo "$RUNNER_TEMP/minio/bin" >> "$GITHUB_PATH"
-      - name: Choose seeds that no earlier run has had
-        run: echo "FROM=$((100000 + GITHUB_RUN_NUMBER * 10000))" >> "$GITHUB_ENV"
-      - run: ${{ matrix.command }}
+      - run: npm ci
+      - if: matrix.isTest && inputs.tarball
+        uses: actions/download-artifact@v4
+        with:
+          name: ${{ inputs.tarball }}
+          path: tested
+      - if: matrix.isTest && inputs.tarball
+        run: echo "PACKAGE_TARBALL=$(realpath tested/*.tgz)" >> "$GITHUB_ENV"
+      - run: npm run nightly -- --only "$STEP" --seed "$SEED"
+        env:
+          STEP: ${{ matrix.name }}
+          SEED: ${{ matrix.seed }}
       - if: matrix.name == 'coverage'
         uses: actions/upload-artifact@v4
         with:
@@ -93,3 +91,25 @@ jobs:
           name: soak
           path: .timberline/chaos
           include-hidden-files: true
+  # This job asks GitHub for the results, because a step that has timed out can't report its own.
+  table:
+    needs: [list, step]
+    if: always()
+    runs-on: ubuntu-latest
+    timeout-minutes: 5
+    permissions:
+      actions: read
+    steps:
+      - shell: bash
+        run: |
+          gh run view "$GITHUB_RUN_ID" --repo "$GITHUB_REPOSITORY" --json jobs |
+          jq -r --argjson steps "$STEPS" '
+            "| step | result | minutes | to repeat it |", "|---|---|--:|---|",
+            ($steps[] as {$name, $seed} | .jobs[] | select(.name | endswith("step " + $name))
+              | (((.completedAt | fromdate) - (.startedAt | fromdate)) / 60 | round) as $minutes
+              | "npm run nightly -- --only \($name) --seed \($seed)" as $command
+              | "| \($name) | \(.conclusion) | \($minutes) | `\($command)` |")
+          ' | tee -a "$GITHUB_STEP_SUMMARY"
+        env:
+          GH_TOKEN: ${{ github.token }}
+          STEPS: ${{ needs.list.outputs.steps || '[]' }}

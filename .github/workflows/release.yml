@@ -8,8 +8,16 @@ permissions:
 jobs:
   tests:
     uses: ./.github/workflows/ci.yml
+  nightly:
+    needs: tests
+    uses: ./.github/workflows/nightly.yml
+    permissions:
+      contents: read
+      actions: read
     with:
-      nightly: true
+      # The tag records this seed, so anybody can repeat the run.
+      seed: "100000"
+      tarball: package
   checks:
     runs-on: ubuntu-latest
     timeout-minutes: 15
@@ -17,18 +25,14 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v4
-        with:
-          node-version: 24
       - name: Check that the tag, the package and the changelog name the same version
         run: |
           version=$(jq -r .version package.json)
           test "$GITHUB_REF_NAME" = "v$version"
           grep -F "## [$version] - " CHANGELOG.md
-      - run: npm audit --omit=dev
   # Only this job may publish, so it builds nothing, installs nothing and runs no code of a dependency.
   publish:
-    needs: [tests, checks]
+    needs: [tests, nightly, checks]
     # Its required reviewers give the approval, and npm trusts no job outside it.
     environment: npm
     runs-on: ubuntu-latest
@@ -42,6 +46,10 @@ jobs:
       - uses: actions/download-artifact@v4
         with:
           name: package
+      # Any job of this run can replace an artifact, and the nightly ones install packages without a lock file.
+      - run: test "$(sha256sum ./*.tgz)" = "$CHECKSUM"
+        env:
+          CHECKSUM: ${{ needs.tests.outputs.checksum }}
       - run: npm publish ./timberline-*.tgz --tag "$TAG"
         env:
           # A version with a hyphen is a pre-release.

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { currentLeader, fetchUntilOk } from "../../src/tools/local/requests.ts";
-import { ProcessCluster, processWorker } from "../../test/chaos/processes/process-cluster.ts";
+import { ProcessCluster, processWorker } from "../../test/e2e/chaos/processes/process-cluster.ts";
 
 const KILLS = 5;
 

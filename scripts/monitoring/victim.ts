@@ -1,4 +1,4 @@
-import type { Fault } from "../../test/monitoring/worker/fault.ts";
+import type { Fault } from "../../test/support/workers/monitoring/fault.ts";
 
 /** A cluster to which all that is bad happens. */
 export class Victim {

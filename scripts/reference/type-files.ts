@@ -1,5 +1,5 @@
 // Writes schemas of the OpenAPI document as the client returns them: read-only, and in camel case.
-// test/worker/api/client-types.test.ts has the compiler compare the result with the schemas' own types.
+// test/unit/worker/api/client-types.test.ts has the compiler compare the result with the schemas' own types.
 
 import { execFileSync } from "node:child_process";
 import { isDeepStrictEqual } from "node:util";

@@ -20,7 +20,7 @@ export default defineConfig({
   // Without it, browsers ask for an icon that is not there.
   head: [["link", { rel: "icon", href: "data:," }]],
   srcDir: "..",
-  srcExclude: ["templates/**", "dist/**", "test/surface/**"],
+  srcExclude: ["templates/**", "dist/**", "test/e2e/surface/**"],
   rewrites: pagePath,
   outDir: "dist",
   cacheDir: "../node_modules/.vitepress",
@@ -60,7 +60,12 @@ export default defineConfig({
   },
   /** Pages link to these as files. */
   buildEnd({ outDir }) {
-    for (const path of ["examples", "monitoring", "test/raft/transcripts", "test/node/leader-death.test.ts"])
+    for (const path of [
+      "examples",
+      "monitoring",
+      "test/unit/raft/transcripts",
+      "test/unit/node/leader-death.test.ts",
+    ])
       cpSync(path, join(outDir, path), {
         recursive: true,
         // An example's own index.html must not replace the page of its README.

@@ -3,7 +3,7 @@ import type { Message } from "../../src/raft/messages.ts";
 import type { Raft } from "../../src/raft/raft.ts";
 import type { RaftTrace } from "../../src/raft/trace.ts";
 import type { NodeId, Options } from "../../src/raft/types.ts";
-import { Disk } from "../../test/raft/harness/disk.ts";
+import { Disk } from "../../test/support/raft/disk.ts";
 import { serveAppend, Waiting } from "./appends.ts";
 import { type Agenda, type AppendRequest, CLIENT, type Mail } from "./network.ts";
 

@@ -5,7 +5,7 @@ import { simulate } from "./simulate.ts";
 
 const events = 3_000;
 
-// Enough to notice a coarse mistake. `simulation.test.ts` has the seeds that reach everything.
+// Enough to notice a coarse mistake. `simulation.slow.test.ts` has the seeds that reach everything.
 test.each([...seedsFrom(1, 15)])("seed %i finds nothing", (seed) => {
   expect(simulate(seed, events).finding, replayCommand(seed, events)).toBeNull();
 });

@@ -5,7 +5,7 @@ import type { NodeEnv } from "../../src/node/node-object.ts";
 import { createApi } from "../../src/routing/context.ts";
 import { isolateWorld } from "../../src/routing/isolate.ts";
 import { createApp } from "../../src/worker/api/app.ts";
-import { noLayer, noLayerApi, unexpected } from "../node/no-layer.ts";
+import { noLayer, noLayerApi, unexpected } from "../support/node/no-layer.ts";
 import { type Build, Cluster } from "./cluster/cluster.ts";
 import { drainMs, FinalPhase } from "./cluster/final-phase.ts";
 import { startFaults } from "./cluster/nemesis.ts";

@@ -10,7 +10,7 @@ export interface Figure {
   readonly work?: BilledWork;
 }
 
-/** The bills of `test/workerd/bills/goals.ts`, the quickest first. */
+/** The bills of `test/e2e/workerd/bills/goals.ts`, the quickest first. */
 export const billNames = [
   "log",
   "lone",

@@ -1,6 +1,6 @@
 /** One object for `npm run bench -- --storage`. Each POST calls a method of its trial. */
 import { DurableObject } from "cloudflare:workers";
-import { goals } from "../../../test/workerd/bills/goals.ts";
+import { goals } from "../../../test/e2e/workerd/bills/goals.ts";
 import type { BillName } from "../storage/figure.ts";
 import { StoreTrial } from "../storage/store-trial.ts";
 

@@ -2,7 +2,7 @@
 // large pages and never reads them could otherwise crash it for everyone.
 //
 // Whatever a request holds counts against its sender: first its body and pages, in a `WorkingSet`, and then
-// its response, in `UnreadBytes`. `test/accounting` checks this for every route.
+// its response, in `UnreadBytes`. `test/e2e/accounting` checks this for every route.
 
 import type { Context } from "hono";
 import { ProblemError } from "../../protocol/http/problem.ts";

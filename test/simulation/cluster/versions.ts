@@ -7,7 +7,8 @@ const keysOf = (log: string, batch: Uint8Array): readonly string[] =>
 
 /**
  * Knows which version of the code has written each record. A runner may only get one if it knows of that
- * version, and has restarted since its deployment. `test/handlers/deployments/` checks what it does then.
+ * version, and has restarted since its deployment. `test/unit/handlers/deployments/` checks what it does
+ * then.
  */
 export class VersionAudit {
   /** Whether the conditions of that promise have held so far. */

@@ -1,6 +1,6 @@
-import { mutants as chaosMutants, processMutants } from "../../chaos/mutants/mutant-list.ts";
 import type { Simulation } from "../replay-command.ts";
 import { bankMutants } from "./bank-mutants.ts";
+import { mutants as chaosMutants, processMutants } from "./chaos-mutants.ts";
 import { clusterMutants } from "./cluster-mutants.ts";
 import { consumerMutants } from "./consumer-mutants.ts";
 import { handlerMutants } from "./handler-mutants.ts";

@@ -10,7 +10,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: salvaged,
     original: "yield { from, until }",
     fault: "yield* []",
-    tests: "test/handlers/backup/salvaged-states.test.ts",
+    tests: "test/e2e/cli/salvaged-states.slow.test.ts",
     named: "a damaged state",
   },
   {
@@ -18,7 +18,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: salvaged,
     original: " && !machine.continues(entry)",
     fault: "",
-    tests: "test/backup/transactions.test.ts",
+    tests: "test/unit/backup/transactions.test.ts",
     named: "a salvage",
   },
   {
@@ -26,7 +26,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: "src/node/backup.ts",
     original: "      this.#skipTo(toIndex(entry.index - 1));\n",
     fault: "",
-    tests: "test/backup/salvage.test.ts",
+    tests: "test/unit/backup/salvage.slow.test.ts",
     named: "a damaged row of the log",
   },
   {
@@ -34,7 +34,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: salvaged,
     original: "incomingSnapshot === null ? nullIfDamaged",
     fault: "true ? nullIfDamaged",
-    tests: "test/backup/salvage.test.ts",
+    tests: "test/unit/backup/salvage.slow.test.ts",
     named: "receiving a snapshot",
   },
   {
@@ -42,7 +42,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: source,
     original: "isCurrent || isOver",
     fault: "isCurrent",
-    tests: "test/backup/load.test.ts",
+    tests: "test/unit/backup/load.slow.test.ts",
     named: "take turns",
   },
   {
@@ -50,7 +50,7 @@ export const backupMutants: readonly TestedMutant[] = [
     file: source,
     original: ".find(continues)",
     fault: ".find(() => false)",
-    tests: "test/backup/load.test.ts",
+    tests: "test/unit/backup/load.slow.test.ts",
     named: "without the pin",
   },
 ];

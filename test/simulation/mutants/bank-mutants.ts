@@ -174,7 +174,7 @@ export const expiryMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/metadata/app-state.ts",
     original: "sharedCycles.isWriting",
     fault: "true",
-    tests: "test/handlers/leader/state.test.ts",
+    tests: "test/unit/handlers/leader/state.slow.test.ts",
     named: "writes anyway",
   },
   {
@@ -182,7 +182,7 @@ export const expiryMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/metadata/app-state.ts",
     original: ": EXPIRY_DELAY_MS",
     fault: ": Infinity",
-    tests: "test/handlers/leader/state.test.ts",
+    tests: "test/unit/handlers/leader/state.slow.test.ts",
     named: "overdue",
   },
   {
@@ -190,7 +190,7 @@ export const expiryMutants: readonly TestedMutant[] = [
     file: "src/log/state-machine/metadata-batch.ts",
     original: "changes.length",
     fault: "0",
-    tests: "test/log/state-machine/metadata-batch.test.ts",
+    tests: "test/unit/log/state-machine/metadata-batch.test.ts",
     named: "a batch leaves",
   },
 ];

@@ -2,7 +2,7 @@ import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Known faults of blobs and of deferred ranges (decision 59). */
 export const blobMutants: readonly TestedMutant[] = [
-  ...foundBy("test/store/blobs.test.ts", [
+  ...foundBy("test/unit/store/blobs.test.ts", [
     {
       name: "blobs: a page deletes a blob that the log needs",
       file: "src/store/ordered-map.ts",
@@ -60,7 +60,7 @@ export const blobMutants: readonly TestedMutant[] = [
       named: "is damage",
     },
   ]),
-  ...foundBy("test/store/deferred-ranges.test.ts", [
+  ...foundBy("test/unit/store/deferred-ranges.slow.test.ts", [
     {
       name: "sweep: a checkpoint defers nothing",
       file: "src/store/engine.ts",

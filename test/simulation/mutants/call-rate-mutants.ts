@@ -2,7 +2,7 @@ import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Faults in a user's rate of calls (decision 76). */
 export const callRateMutants: readonly TestedMutant[] = [
-  ...foundBy("test/handlers/api/call-rates.test.ts", [
+  ...foundBy("test/unit/handlers/api/call-rates.test.ts", [
     {
       name: "call rate: no call is charged",
       file: "src/node/serving/serve-command.ts",
@@ -37,7 +37,7 @@ export const callRateMutants: readonly TestedMutant[] = [
     file: "src/node/requests/call-rates.ts",
     original: "this.#largestDebts(USERS_MAX / 2)",
     fault: "",
-    tests: "test/node/call-rates.test.ts",
+    tests: "test/unit/node/call-rates.test.ts",
     named: "a crowd",
   },
 ];

@@ -2,7 +2,7 @@ import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Faults in what users may send and see (decision 66). */
 export const callerMutants: readonly TestedMutant[] = [
-  ...foundBy("test/handlers/api/exposure.test.ts", [
+  ...foundBy("test/unit/handlers/api/exposure.test.ts", [
     {
       name: "caller: a token that may read all logs can send any command",
       file: "src/handlers/api/caller.ts",
@@ -46,7 +46,7 @@ export const callerMutants: readonly TestedMutant[] = [
       named: "under a key",
     },
   ]),
-  ...foundBy("test/handlers/api/caller.test.ts", [
+  ...foundBy("test/unit/handlers/api/caller.test.ts", [
     {
       name: "caller: a user shares the ids that the Worker uses in her name",
       file: "src/handlers/api/caller.ts",
@@ -74,7 +74,7 @@ export const callerMutants: readonly TestedMutant[] = [
     file: "src/handlers/api/user-call.ts",
     original: "value.length > maxCallBytes",
     fault: "sent.length > maxCallBytes",
-    tests: "test/handlers/api/user-call.test.ts",
+    tests: "test/unit/handlers/api/user-call.test.ts",
     named: "as stored",
   },
   {
@@ -82,7 +82,7 @@ export const callerMutants: readonly TestedMutant[] = [
     file: "src/protocol/transport/settling.ts",
     original: '!("handler" in facts)',
     fault: "facts !== null",
-    tests: "test/handlers/api/user-call.test.ts",
+    tests: "test/unit/handlers/api/user-call.test.ts",
     named: "lower limit",
   },
   {
@@ -90,7 +90,7 @@ export const callerMutants: readonly TestedMutant[] = [
     file: "src/client/schema.ts",
     original: "meter?.(size);",
     fault: "meter?.(0);",
-    tests: "test/handlers/runner/search-cost.test.ts",
+    tests: "test/unit/handlers/runner/search-cost.test.ts",
     named: "counts",
   },
 ];

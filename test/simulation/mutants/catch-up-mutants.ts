@@ -4,11 +4,11 @@ const sender = "src/raft/snapshot-sender.ts";
 const pins = "src/store/pins.ts";
 const throttle = "src/node/requests/write-throttle.ts";
 
-const bursts = "test/raft/bursts.test.ts";
+const bursts = "test/unit/raft/bursts.test.ts";
 
 /** Known faults in the bursts, pins and limits of decision 54. */
 export const catchUpMutants: readonly TestedMutant[] = [
-  ...foundBy("test/node/catching-up.test.ts", [
+  ...foundBy("test/unit/node/catching-up.slow.test.ts", [
     {
       name: "catch-up: one chunk is in flight",
       file: sender,
@@ -50,10 +50,10 @@ export const catchUpMutants: readonly TestedMutant[] = [
     file: "src/raft/snapshot-receiver.ts",
     original: "chunk.start !== incoming.next",
     fault: "chunk.start < incoming.next",
-    tests: "test/explore/snapshots.test.ts",
+    tests: "test/simulation/explore/snapshots.slow.test.ts",
     named: "the map changes",
   },
-  ...foundBy("test/store/snapshot.test.ts", [
+  ...foundBy("test/unit/store/snapshot.test.ts", [
     {
       name: "catch-up: a burst of chunks stays large after a loss",
       file: sender,
@@ -111,10 +111,10 @@ export const catchUpMutants: readonly TestedMutant[] = [
     file: "src/raft/answers.ts",
     original: " && !isCompactedSince",
     fault: "",
-    tests: "test/raft/snapshot.test.ts",
+    tests: "test/unit/raft/snapshot.test.ts",
     named: "during each probe",
   },
-  ...foundBy("test/node/writes-during-copies.test.ts", [
+  ...foundBy("test/unit/node/writes-during-copies.slow.test.ts", [
     {
       name: "catch-up: writers fill the room at full speed",
       file: throttle,

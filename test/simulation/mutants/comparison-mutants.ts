@@ -2,7 +2,7 @@ import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Known faults in the comparison of replicas (decision 57). */
 export const comparisonMutants: readonly TestedMutant[] = [
-  ...foundBy("test/node/comparison/comparison.test.ts", [
+  ...foundBy("test/unit/node/comparison/comparison.slow.test.ts", [
     {
       name: "comparison: a hash leaves out the values",
       file: "src/node/comparison/range-hash.ts",
@@ -88,7 +88,7 @@ export const comparisonMutants: readonly TestedMutant[] = [
       named: "repeated only once",
     },
   ]),
-  ...foundBy("test/node/comparison/rules.test.ts", [
+  ...foundBy("test/unit/node/comparison/rules.test.ts", [
     {
       name: "comparison: a node hashes before it has reached the index",
       file: "src/store/engine.ts",
@@ -116,10 +116,10 @@ export const comparisonMutants: readonly TestedMutant[] = [
     file: "src/node/archive/reclaimer.ts",
     original: "this.#deps.divergence.hasDiverged",
     fault: "false",
-    tests: "test/node/archive.test.ts",
+    tests: "test/unit/node/archive.slow.test.ts",
     named: "has diverged",
   },
-  ...foundBy("test/node/comparison/copies.test.ts", [
+  ...foundBy("test/unit/node/comparison/copies.slow.test.ts", [
     {
       name: "comparison: a copy counts towards a majority",
       file: "src/node/comparison/divergence.ts",

@@ -2,7 +2,7 @@ import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Known faults in how a leader stores cursors and finds work. */
 export const cursorMutants: readonly TestedMutant[] = [
-  ...foundBy("test/handlers/leader/unprocessed.test.ts", [
+  ...foundBy("test/unit/handlers/leader/unprocessed.test.ts", [
     {
       name: "cursors: a cursor takes a log with uncommitted records off the list",
       file: "src/handlers/leader/cursors/cursors.ts",
@@ -30,7 +30,7 @@ export const cursorMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/cursors/cursors.ts",
     original: "else this.hasMissed = true;",
     fault: "",
-    tests: "test/handlers/leader/many-logs.test.ts",
+    tests: "test/unit/handlers/leader/many-logs.slow.test.ts",
     named: "more failing logs",
   },
   {
@@ -38,7 +38,7 @@ export const cursorMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/cursors/discovery.ts",
     original: 'this.#pattern, after: ""',
     fault: "this.#pattern, after: null",
-    tests: "test/handlers/leader/sources.test.ts",
+    tests: "test/unit/handlers/leader/sources.slow.test.ts",
     named: "gains it again",
   },
   {
@@ -46,7 +46,7 @@ export const cursorMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/turns/turn-context.ts",
     original: " || cursors.expectsCall(item.log)",
     fault: "",
-    tests: "test/handlers/leader/shared-cycles.test.ts",
+    tests: "test/unit/handlers/leader/shared-cycles.slow.test.ts",
     named: "a call",
   },
   {
@@ -54,7 +54,7 @@ export const cursorMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/turns/turn-context.ts",
     original: "hasWork(effects.cursor, item.tail) || ",
     fault: "",
-    tests: "test/handlers/leader/shared-cycles.test.ts",
+    tests: "test/unit/handlers/leader/shared-cycles.slow.test.ts",
     named: "last job",
   },
 ];

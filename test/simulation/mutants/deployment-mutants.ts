@@ -5,7 +5,7 @@ export const swappedFields: TestedMutant = {
   file: "src/store/row-header.ts",
   original: "  bytes: toNatural,\n  dataChecksum: toNatural,\n",
   fault: "  dataChecksum: toNatural,\n  bytes: toNatural,\n",
-  tests: "test/node/golden/golden.test.ts",
+  tests: "test/unit/node/golden/golden.test.ts",
   named: "reads the golden database",
 };
 
@@ -17,7 +17,7 @@ export const deploymentMutants: readonly TestedMutant[] = [
     file: "src/node/node.ts",
     original: "marked?.damage !== undefined && storage.recheck()",
     fault: "false",
-    tests: "test/node/database/rollback.test.ts",
+    tests: "test/unit/node/database/rollback.slow.test.ts",
     named: "swapped two fields",
   },
   {
@@ -25,7 +25,7 @@ export const deploymentMutants: readonly TestedMutant[] = [
     file: "src/node/database/node-tables.ts",
     original: " || !passesRecheck(sql, suspect)",
     fault: "",
-    tests: "test/node/database/rollback.test.ts",
+    tests: "test/unit/node/database/rollback.slow.test.ts",
     named: "still fails",
   },
   {
@@ -33,7 +33,7 @@ export const deploymentMutants: readonly TestedMutant[] = [
     file: "src/store/log-rows.ts",
     original: "} is stale`);",
     fault: "} is stale`, suspectLogRow(slot));",
-    tests: "test/node/database/rollback.test.ts",
+    tests: "test/unit/node/database/rollback.slow.test.ts",
     named: "stale last row",
   },
   {
@@ -41,7 +41,7 @@ export const deploymentMutants: readonly TestedMutant[] = [
     file: "src/node/database/node-row.ts",
     original: " WHERE damage IS NULL",
     fault: "",
-    tests: "test/node/database/rollback.test.ts",
+    tests: "test/unit/node/database/rollback.slow.test.ts",
     named: "final mark",
   },
   {
@@ -49,7 +49,7 @@ export const deploymentMutants: readonly TestedMutant[] = [
     file: "src/node/node.ts",
     original: " || error instanceof CodecError",
     fault: "",
-    tests: "test/node/database/rollback.test.ts",
+    tests: "test/unit/node/database/rollback.slow.test.ts",
     named: "refuses to start",
   },
   {
@@ -57,7 +57,7 @@ export const deploymentMutants: readonly TestedMutant[] = [
     file: "src/routing/node-rpcs.ts",
     original: "2 * this.#unusable.length >= this.present.members.length",
     fault: "true",
-    tests: "test/routing/unusable-nodes.test.ts",
+    tests: "test/unit/routing/unusable-nodes.test.ts",
     named: "go around",
   },
   {
@@ -65,7 +65,7 @@ export const deploymentMutants: readonly TestedMutant[] = [
     file: "src/node/splits/bootstrapping.ts",
     original: "format === configuration.format",
     fault: "true",
-    tests: "test/node/upgrade.test.ts",
+    tests: "test/unit/node/upgrade.isolated.slow.test.ts",
     named: "a new shard has",
   },
   {
@@ -73,7 +73,7 @@ export const deploymentMutants: readonly TestedMutant[] = [
     file: "src/node/propose.ts",
     original: "data.length > ENCODED_ENTRY_BYTES_MAX",
     fault: "false",
-    tests: "test/node/entry-size.test.ts",
+    tests: "test/unit/node/entry-size.slow.test.ts",
     named: "is refused",
   },
   {
@@ -81,7 +81,7 @@ export const deploymentMutants: readonly TestedMutant[] = [
     file: "src/node/propose.ts",
     original: "...derived.slice(half), ",
     fault: "",
-    tests: "test/node/entry-size.test.ts",
+    tests: "test/unit/node/entry-size.slow.test.ts",
     named: "largest outbox",
   },
   {
@@ -89,7 +89,7 @@ export const deploymentMutants: readonly TestedMutant[] = [
     file: "src/store/errors.ts",
     original: 'error.message.startsWith("database disk image is malformed")',
     fault: "false",
-    tests: "test/cluster/corrupt-file.test.ts",
+    tests: "test/e2e/cluster/corrupt-file.slow.test.ts",
     named: "zeroed block in pages",
   },
 ];

@@ -8,7 +8,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/node/tasks/compaction.ts",
     original: "store.pins.expiresAt",
     fault: "Infinity",
-    tests: "test/node/compaction.test.ts",
+    tests: "test/unit/node/compaction.slow.test.ts",
     named: "loses its pin",
   },
   // Rule 6.
@@ -17,7 +17,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/store/page-table.ts",
     original: 'this.#readUncached("<", end)',
     fault: 'this.#cached.nextLowerPair(end)?.[1] ?? this.#readUncached("<", end)',
-    tests: "test/node/scrubber.test.ts",
+    tests: "test/unit/node/scrubber.slow.test.ts",
     named: "node 2, page",
   },
   {
@@ -25,7 +25,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/store/page-table.ts",
     original: "until < end",
     fault: "false",
-    tests: "test/node/scrubber.test.ts",
+    tests: "test/unit/node/scrubber.slow.test.ts",
     named: "node 2, page",
   },
   {
@@ -33,7 +33,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/node/tasks/scrubber.ts",
     original: "Math.floor(host.now())",
     fault: "0",
-    tests: "test/node/scrubber.test.ts",
+    tests: "test/unit/node/scrubber.slow.test.ts",
     named: "short-lived",
   },
   // Rule 8.
@@ -42,7 +42,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/store/deletions.ts",
     original: "change.key === VACUUM_REQUEST.key",
     fault: "false",
-    tests: "test/node/erased-rows.test.ts",
+    tests: "test/unit/node/erased-rows.slow.test.ts",
     named: "and costs no snapshot",
   },
   {
@@ -50,7 +50,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/node/tasks/compaction.ts",
     original: "return this.#deps.storage.store.isVacuuming && this.#waitsUntil === null;",
     fault: "return false;",
-    tests: "test/node/erased-rows.test.ts",
+    tests: "test/unit/node/erased-rows.slow.test.ts",
     named: "before it sleeps",
   },
   {
@@ -58,7 +58,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/node/tasks/compaction.ts",
     original: "(this.#waitsUntil ?? 0)",
     fault: "(this.#waitsUntil ?? Infinity)",
-    tests: "test/node/erased-rows.test.ts",
+    tests: "test/unit/node/erased-rows.slow.test.ts",
     named: "are evicted",
   },
   {
@@ -66,7 +66,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/node/tasks/compaction.ts",
     original: 'return "everybody";',
     fault: 'return "members-up";',
-    tests: "test/node/erased-rows.test.ts",
+    tests: "test/unit/node/erased-rows.slow.test.ts",
     named: "if the leader fails",
   },
   {
@@ -74,7 +74,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/node/tasks/compaction.ts",
     original: "host.now() >= (this.#deadline ?? Infinity)",
     fault: "false",
-    tests: "test/node/erased-rows.test.ts",
+    tests: "test/unit/node/erased-rows.slow.test.ts",
     named: "member that was down",
   },
   {
@@ -82,7 +82,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/node/tasks/compaction.ts",
     original: "isDue || freesSpace",
     fault: "freesSpace",
-    tests: "test/node/erased-rows.test.ts",
+    tests: "test/unit/node/erased-rows.slow.test.ts",
     named: "after a day",
   },
   {
@@ -90,7 +90,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/node/splits/splitter.ts",
     original: "derived: [VACUUM_REQUEST]",
     fault: "derived: []",
-    tests: "test/node/erased-rows.test.ts",
+    tests: "test/unit/node/erased-rows.slow.test.ts",
     named: "a split has moved",
   },
   // Rule 9.
@@ -99,7 +99,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/node/tasks/compaction.ts",
     original: "spareBytes >= 0 &&",
     fault: "false &&",
-    tests: "test/node/removal.test.ts",
+    tests: "test/unit/node/removal.slow.test.ts",
     named: "free their space",
   },
   {
@@ -107,7 +107,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/node/database/ballast.ts",
     original: "2 * roomBytes",
     fault: "0",
-    tests: "test/node/last-resort.test.ts",
+    tests: "test/unit/node/last-resort.test.ts",
     named: "has kept room",
   },
   // Rule 10.
@@ -116,7 +116,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/node/tasks/compaction.ts",
     original: "LARGE_BYTES_PER_ROW = 4_096",
     fault: "LARGE_BYTES_PER_ROW = 0",
-    tests: "test/node/erased-rows.test.ts",
+    tests: "test/unit/node/erased-rows.slow.test.ts",
     named: "many of them",
   },
   {
@@ -124,7 +124,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/node/tasks/compaction.ts",
     original: "store.prepareSleep();",
     fault: ";",
-    tests: "test/node/compaction.test.ts",
+    tests: "test/unit/node/compaction.slow.test.ts",
     named: "a wake replays little",
   },
   {
@@ -132,7 +132,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/node/loop/peers.ts",
     original: "this.#withinBacklog(sent)",
     fault: "sent",
-    tests: "test/node/compaction.test.ts",
+    tests: "test/unit/node/compaction.slow.test.ts",
     named: "a follower takes",
   },
   {
@@ -140,7 +140,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/node/transactions.ts",
     original: "this.#store.isBacklogged",
     fault: "false",
-    tests: "test/node/compaction.test.ts",
+    tests: "test/unit/node/compaction.slow.test.ts",
     named: "lets requests wait",
   },
   {
@@ -148,7 +148,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/node/database/ballast.ts",
     original: " && this.#mayShrink(dataBytes, isAsleep)",
     fault: "",
-    tests: "test/node/database/ballast.test.ts",
+    tests: "test/unit/node/database/ballast.test.ts",
     named: "ballast once",
   },
   {
@@ -156,7 +156,7 @@ export const diskMutants: readonly TestedMutant[] = [
     file: "src/log/state-machine/space-holder.ts",
     original: "records >= Math.max(keys, layer)",
     fault: "true",
-    tests: "test/node/space-holder.test.ts",
+    tests: "test/unit/node/space-holder.slow.test.ts",
     named: "full of ids",
   },
 ];

@@ -2,9 +2,9 @@ import type { Mutant, TestedMutant } from "./mutant.ts";
 
 const turns = "src/handlers/leader/turns";
 
-/** Faults that some tests of a file in test/handlers/fairness must find. */
+/** Faults that some tests of a file in test/unit/handlers/fairness must find. */
 const foundByNamed = (file: string, named: string, mutants: readonly Mutant[]): TestedMutant[] =>
-  mutants.map((mutant) => ({ ...mutant, tests: `test/handlers/fairness/${file}.test.ts`, named }));
+  mutants.map((mutant) => ({ ...mutant, tests: `test/unit/handlers/fairness/${file}.test.ts`, named }));
 
 export const fairnessMutants: readonly TestedMutant[] = [
   ...foundByNamed("shares", "finds memory", [
@@ -27,7 +27,7 @@ export const fairnessMutants: readonly TestedMutant[] = [
       fault: "false",
     },
   ]),
-  ...foundByNamed("generated", "a tenant hangs", [
+  ...foundByNamed("generated.slow", "a tenant hangs", [
     {
       name: "fairness: jobs that are expected to compute fill a small pool",
       file: `${turns}/pool.ts`,
@@ -41,7 +41,7 @@ export const fairnessMutants: readonly TestedMutant[] = [
       fault: "return;",
     },
   ]),
-  ...foundByNamed("generated", "has timed out", [
+  ...foundByNamed("generated.slow", "has timed out", [
     {
       name: "fairness: a quick failure waits among those that hang",
       file: `${turns}/turn-context.ts`,
@@ -49,7 +49,7 @@ export const fairnessMutants: readonly TestedMutant[] = [
       fault: "const HUNG_MS = 0;",
     },
   ]),
-  ...foundByNamed("generated", "a full tenant", [
+  ...foundByNamed("generated.slow", "a full tenant", [
     {
       name: "fairness: accepted work has no reserve",
       file: "src/node/requests/quotas.ts",
@@ -57,7 +57,7 @@ export const fairnessMutants: readonly TestedMutant[] = [
       fault: "",
     },
   ]),
-  ...foundByNamed("generated", "limit on appends", [
+  ...foundByNamed("generated.slow", "limit on appends", [
     {
       name: "fairness: a batch of outputs counts as one append",
       file: `${turns}/turn-context.ts`,
@@ -71,7 +71,7 @@ export const fairnessMutants: readonly TestedMutant[] = [
       fault: "",
     },
   ]),
-  ...foundByNamed("generated", "too late", [
+  ...foundByNamed("generated.slow", "too late", [
     {
       name: "fairness: timers in the past fire in the order in which they were set",
       file: `${turns}/commit.ts`,
@@ -79,7 +79,7 @@ export const fairnessMutants: readonly TestedMutant[] = [
       fault: "0",
     },
   ]),
-  ...foundByNamed("generated", "the leader moves", [
+  ...foundByNamed("generated.slow", "the leader moves", [
     {
       name: "fairness: runs outlive their term",
       file: "src/handlers/leader/term.ts",
@@ -87,7 +87,7 @@ export const fairnessMutants: readonly TestedMutant[] = [
       fault: "",
     },
   ]),
-  ...foundByNamed("rare-cases", "with new logs", [
+  ...foundByNamed("rare-cases.slow", "with new logs", [
     {
       name: "fairness: a tenant that has hung is forgotten with its log",
       file: `${turns}/turn-context.ts`,
@@ -95,7 +95,7 @@ export const fairnessMutants: readonly TestedMutant[] = [
       fault: "false",
     },
   ]),
-  ...foundByNamed("rare-cases", "after a sleep", [
+  ...foundByNamed("rare-cases.slow", "after a sleep", [
     {
       name: "fairness: a quick failure counts as a hang once its cursor has left memory",
       file: "src/handlers/leader/cursors/cursors.ts",
@@ -103,7 +103,7 @@ export const fairnessMutants: readonly TestedMutant[] = [
       fault: "false",
     },
   ]),
-  ...foundByNamed("rare-cases", "the next check", [
+  ...foundByNamed("rare-cases.slow", "the next check", [
     {
       name: "fairness: a new record waits for bytes that are free",
       file: `${turns}/early-retry.ts`,
@@ -111,7 +111,7 @@ export const fairnessMutants: readonly TestedMutant[] = [
       fault: "",
     },
   ]),
-  ...foundByNamed("rare-cases", "an eviction", [
+  ...foundByNamed("rare-cases.slow", "an eviction", [
     {
       name: "fairness: an eviction forgives a tenant's debt",
       file: "src/node/requests/quotas.ts",
@@ -119,7 +119,7 @@ export const fairnessMutants: readonly TestedMutant[] = [
       fault: "[]",
     },
   ]),
-  ...foundByNamed("rare-cases", "take turns", [
+  ...foundByNamed("rare-cases.slow", "take turns", [
     {
       name: "fairness: a log that has waited its turn must wait again",
       file: `${turns}/tenant-limits.ts`,

@@ -49,7 +49,7 @@ export const testedCleanupMutants: readonly TestedMutant[] = [
     file: "src/log/state-machine/cleanup.ts",
     original: "isBatchForgotten(batch, byLog)",
     fault: "isBatchForgotten(batch, byClock)",
-    tests: "test/log/state-machine/producers.test.ts",
+    tests: "test/unit/log/state-machine/producers.test.ts",
     named: "a clock that is ahead",
   },
   {
@@ -57,7 +57,7 @@ export const testedCleanupMutants: readonly TestedMutant[] = [
     file: "src/node/tasks/cleaner.ts",
     original: "mustSave || ",
     fault: "",
-    tests: "test/node/forgetting.test.ts",
+    tests: "test/unit/node/forgetting.slow.test.ts",
     named: "each term is too short",
   },
   {
@@ -65,7 +65,7 @@ export const testedCleanupMutants: readonly TestedMutant[] = [
     file: "src/node/requests/quotas.ts",
     original: "compareUtf8(name, count.upTo) <= 0",
     fault: "true",
-    tests: "test/node/tenants.test.ts",
+    tests: "test/unit/node/tenants.slow.test.ts",
     named: "count many logs in parts",
   },
   {
@@ -73,7 +73,7 @@ export const testedCleanupMutants: readonly TestedMutant[] = [
     file: "src/log/state-machine/derived.ts",
     original: "old !== null && old.due !== null",
     fault: "false",
-    tests: "test/log/state-machine/metadata-batch.test.ts",
+    tests: "test/unit/log/state-machine/metadata-batch.test.ts",
     named: "just once",
   },
 ];

@@ -2,7 +2,7 @@ import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Known faults in removing the records that neither a log nor its forks need (decision 8). */
 export const gapMutants: readonly TestedMutant[] = [
-  ...foundBy("test/node/trimmed-records.test.ts", [
+  ...foundBy("test/unit/node/trimmed-records.slow.test.ts", [
     {
       name: "gaps: only a prefix is freed",
       file: "src/log/state-machine/derived.ts",
@@ -39,7 +39,7 @@ export const gapMutants: readonly TestedMutant[] = [
       named: "chain of forks",
     },
   ]),
-  ...foundBy("test/backup/gaps.test.ts", [
+  ...foundBy("test/unit/backup/gaps.slow.test.ts", [
     {
       name: "gaps: the batch in which a fork branches off is freed",
       file: "src/log/state-machine/derived.ts",

@@ -6,7 +6,7 @@ const gzip = "src/worker/http/gzip.ts";
 
 /** Faults in the route `ingest` (decision 78). */
 export const ingestMutants: readonly TestedMutant[] = [
-  ...foundBy("test/worker/api/ingest/retries.test.ts", [
+  ...foundBy("test/unit/worker/api/ingest/retries.test.ts", [
     {
       name: "ingest: a key's later batches have the request's start time",
       file: ingestion,
@@ -50,7 +50,7 @@ export const ingestMutants: readonly TestedMutant[] = [
       named: "at that rate",
     },
   ]),
-  ...foundBy("test/simulation/other-clients.test.ts", [
+  ...foundBy("test/simulation/other-clients.slow.test.ts", [
     {
       name: "entry times: a new leader believes its predecessor's clock",
       file: "src/node/serving/serve-command.ts",
@@ -59,7 +59,7 @@ export const ingestMutants: readonly TestedMutant[] = [
       named: "a POST.*fast clock.*hangs",
     },
   ]),
-  ...foundBy("test/node/entry-times.test.ts", [
+  ...foundBy("test/unit/node/entry-times.test.ts", [
     {
       name: "entry times: an entry has the time of the one that it replaced",
       file: "src/node/requests/entry-times.ts",
@@ -68,7 +68,7 @@ export const ingestMutants: readonly TestedMutant[] = [
       named: "never counts as held",
     },
   ]),
-  ...foundBy("test/worker/api/ingest/bodies.test.ts", [
+  ...foundBy("test/unit/worker/api/ingest/bodies.slow.test.ts", [
     {
       name: "ingest: a typed log is only checked against the first batch",
       file: ingestion,

@@ -2,7 +2,7 @@ import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Faults in the code that works from the table of keys (decision 61). */
 export const keyMutants: readonly TestedMutant[] = [
-  ...foundBy("test/handlers/leader/key-table.test.ts", [
+  ...foundBy("test/unit/handlers/leader/key-table.test.ts", [
     {
       name: "keys: those that outlive their log are free",
       file: "src/handlers/map/map-keys.ts",
@@ -30,7 +30,7 @@ export const keyMutants: readonly TestedMutant[] = [
     file: "src/worker/api/backup/restore.ts",
     original: "layer.checkStep(step.value)",
     fault: "continue",
-    tests: "test/handlers/backup/steps.test.ts",
+    tests: "test/unit/handlers/backup/steps.test.ts",
     named: "could not work with",
   },
   {
@@ -38,7 +38,7 @@ export const keyMutants: readonly TestedMutant[] = [
     file: "src/handlers/rules/fences.ts",
     original: "sender.index < index",
     fault: "false",
-    tests: "test/handlers/leader/erasure.test.ts",
+    tests: "test/unit/handlers/leader/erasure.slow.test.ts",
     named: "creates no erased log",
   },
 ];

@@ -9,7 +9,7 @@ export const layerMutants: readonly TestedMutant[] = [
     file: envelope,
     original: ", refusal: body.refusal",
     fault: "",
-    tests: "test/handlers/wire/envelope.test.ts",
+    tests: "test/unit/handlers/wire/envelope.test.ts",
     named: "follows an alias",
   },
   {
@@ -17,7 +17,7 @@ export const layerMutants: readonly TestedMutant[] = [
     file: envelope,
     original: "isRepeatable: false",
     fault: "isRepeatable: true",
-    tests: "test/handlers/api/states.test.ts",
+    tests: "test/unit/handlers/api/states.slow.test.ts",
     named: "if its answer is lost",
   },
   {
@@ -25,7 +25,7 @@ export const layerMutants: readonly TestedMutant[] = [
     file: "src/node/layer/driver.ts",
     original: "before?.layer.end();",
     fault: "",
-    tests: "test/handlers/leader/idle.test.ts",
+    tests: "test/unit/handlers/leader/idle.test.ts",
     named: "is replaced meanwhile",
   },
   {
@@ -33,7 +33,7 @@ export const layerMutants: readonly TestedMutant[] = [
     file: "src/node/erasures.ts",
     original: "this.#term !== raft.state.currentTerm",
     fault: "false",
-    tests: "test/node/erasure-steps.test.ts",
+    tests: "test/unit/node/erasure-steps.slow.test.ts",
     named: "an earlier term",
   },
 ];

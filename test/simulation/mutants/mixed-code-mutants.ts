@@ -1,6 +1,9 @@
 import { foundBy, type TestedMutant } from "./mutant.ts";
 
-const generated = { tests: "test/handlers/deployments/deployments.test.ts", named: "each balance is right" };
+const generated = {
+  tests: "test/unit/handlers/deployments/deployments.slow.test.ts",
+  named: "each balance is right",
+};
 
 /** Faults in the rules of decision 63. */
 export const mixedCodeMutants: readonly TestedMutant[] = [
@@ -72,10 +75,10 @@ export const mixedCodeMutants: readonly TestedMutant[] = [
     file: "src/handlers/runner/rollout.ts",
     original: "isRecent(atStart) && ",
     fault: "false && ",
-    tests: "test/handlers/leader/versions.test.ts",
+    tests: "test/unit/handlers/leader/versions.test.ts",
     named: "too early",
   },
-  ...foundBy("test/handlers/leader/mixed-code.test.ts", [
+  ...foundBy("test/unit/handlers/leader/mixed-code.slow.test.ts", [
     {
       name: "mixed code: an output has no version",
       file: "src/handlers/rules/outputs.ts",

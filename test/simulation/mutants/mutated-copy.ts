@@ -12,14 +12,8 @@ const simulated = [
   "scripts/bench/reference/workload.ts",
   "dist/dashboard",
   "src",
-  "test/bank",
   "test/simulation",
-  "test/explore",
-  "test/raft/harness",
-  "test/store/changes.ts",
-  "test/node/no-handlers.ts",
-  "test/node/no-layer.ts",
-  "test/node/database",
+  "test/support",
 ];
 
 /** A copy of parts of the project, into which faults are put. */

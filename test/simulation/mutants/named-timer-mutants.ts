@@ -6,7 +6,7 @@ export const namedTimerMutants: readonly TestedMutant[] = [
     file: "src/handlers/rules/named-timers.ts",
     original: " && a.generation === b.generation",
     fault: "",
-    tests: "test/handlers/runner/named-timers.test.ts",
+    tests: "test/unit/handlers/runner/named-timers.test.ts",
     named: "within a job",
   },
   {
@@ -14,10 +14,10 @@ export const namedTimerMutants: readonly TestedMutant[] = [
     file: "src/handlers/runner/job.ts",
     original: "    scope.isOver = true;",
     fault: "    scope.isOver = true;\n    this.#timers = scope.named.timers;",
-    tests: "test/handlers/runner/named-timers.test.ts",
+    tests: "test/unit/handlers/runner/named-timers.test.ts",
     named: "within a job",
   },
-  ...foundBy("test/handlers/leader/named-timers.test.ts", [
+  ...foundBy("test/unit/handlers/leader/named-timers.slow.test.ts", [
     {
       name: "named timers: a replaced one stays stored",
       file: "src/handlers/leader/metadata/timer-names.ts",
@@ -80,7 +80,7 @@ export const namedTimerMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/turns/turn.ts",
     original: ", ticksAfter: turn.deps.host.now()",
     fault: "",
-    tests: "test/handlers/leader/series.test.ts",
+    tests: "test/unit/handlers/leader/series.test.ts",
     named: "old dead letter",
   },
   {
@@ -88,7 +88,7 @@ export const namedTimerMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/outputs/overdue-timers.ts",
     original: " ?? this.#leftAhead(handler)",
     fault: "",
-    tests: "test/handlers/leader/series.test.ts",
+    tests: "test/unit/handlers/leader/series.test.ts",
     named: "the status shows",
   },
   {
@@ -96,10 +96,10 @@ export const namedTimerMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/turns/commit.ts",
     original: "countRemovedTimers(names) * ENTRY_WEIGHT",
     fault: "0",
-    tests: "test/handlers/leader/commit.test.ts",
+    tests: "test/unit/handlers/leader/commit.slow.test.ts",
     named: "cancelled timers",
   },
-  ...foundBy("test/handlers/leader/clock-leaps.test.ts", [
+  ...foundBy("test/unit/handlers/leader/clock-leaps.test.ts", [
     {
       name: "clock leaps: a series that has gone back repeats its early tick",
       file: "src/handlers/rules/series.ts",

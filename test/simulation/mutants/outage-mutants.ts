@@ -2,7 +2,7 @@ import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Known faults of a log that is kept through a long outage: see decision 53. */
 export const outageMutants: readonly TestedMutant[] = [
-  ...foundBy("test/store/long-log.test.ts", [
+  ...foundBy("test/unit/store/long-log.slow.test.ts", [
     {
       name: "long log: all headers stay in memory",
       file: "src/store/log-rows.ts",
@@ -46,7 +46,7 @@ export const outageMutants: readonly TestedMutant[] = [
       named: "a salvage",
     },
   ]),
-  ...foundBy("test/node/outage.test.ts", [
+  ...foundBy("test/unit/node/outage.slow.test.ts", [
     {
       name: "long log: a later vacuum's pages wait too",
       file: "src/store/engine.ts",
@@ -109,7 +109,7 @@ export const outageMutants: readonly TestedMutant[] = [
     file: "src/store/raft-state.ts",
     original: "extrasCodec.write(extras)",
     fault: "extrasCodec.write({ ...extras, slowestIndex: 0 })",
-    tests: "test/node/erased-rows.test.ts",
+    tests: "test/unit/node/erased-rows.slow.test.ts",
     named: "after a day",
   },
   {
@@ -117,7 +117,7 @@ export const outageMutants: readonly TestedMutant[] = [
     file: "src/store/ordered-map.ts",
     original: "counter.load(rowsWritten);",
     fault: "",
-    tests: "test/store/row-counter.test.ts",
+    tests: "test/unit/store/row-counter.slow.test.ts",
     named: "all rows",
   },
 ];

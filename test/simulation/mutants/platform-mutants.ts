@@ -2,7 +2,7 @@ import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Known faults in the rules of decision 72. None of them breaks safety. */
 export const platformMutants: readonly TestedMutant[] = [
-  ...foundBy("test/routing/failures.test.ts", [
+  ...foundBy("test/unit/routing/failures.slow.test.ts", [
     {
       name: "platform: Cloudflare's overload shrinks no limit",
       file: "src/protocol/transport/failures.ts",
@@ -25,7 +25,7 @@ export const platformMutants: readonly TestedMutant[] = [
       named: "find the successor",
     },
   ]),
-  ...foundBy("test/node/peer-rpcs.test.ts", [
+  ...foundBy("test/unit/node/peer-rpcs.slow.test.ts", [
     {
       name: "platform: calls to a silent peer pile up",
       file: "src/node/peer-rpcs.ts",
@@ -60,7 +60,7 @@ export const platformMutants: readonly TestedMutant[] = [
     file: "src/routing/prestart.ts",
     original: "state.usedAt.set(shard.name, now);",
     fault: "",
-    tests: "test/routing/prestart.test.ts",
+    tests: "test/unit/routing/prestart.test.ts",
     named: "once for each pause",
   },
 ];

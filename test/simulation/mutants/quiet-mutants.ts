@@ -7,7 +7,7 @@ export const quietMutants: readonly TestedMutant[] = [
     file: "src/raft/sleep.ts",
     original: ' || type === "PreVote"',
     fault: "",
-    tests: "test/explore/explore.test.ts",
+    tests: "test/simulation/explore/explore.slow.test.ts",
     named: "absent member campaigns",
   },
   {
@@ -15,10 +15,10 @@ export const quietMutants: readonly TestedMutant[] = [
     file: "src/raft/election.ts",
     original: " || message.term > state.currentTerm + 1",
     fault: "",
-    tests: "test/explore/explore.test.ts",
+    tests: "test/simulation/explore/explore.slow.test.ts",
     named: "absent member campaigns",
   },
-  ...foundBy("test/node/absent-member.test.ts", [
+  ...foundBy("test/unit/node/absent-member.slow.test.ts", [
     {
       name: "quiet shard: a slow peer cancels each attempt to sleep",
       file: "src/raft/sleep.ts",
@@ -48,7 +48,7 @@ export const quietMutants: readonly TestedMutant[] = [
       named: "dead leader",
     },
   ]),
-  ...foundBy("test/worker/api/failing-writes.test.ts", [
+  ...foundBy("test/unit/worker/api/failing-writes.slow.test.ts", [
     {
       name: "quiet shard: the status overlooks a member without a leader",
       file: "src/worker/api/cluster/cluster-status.ts",
@@ -76,7 +76,7 @@ export const quietMutants: readonly TestedMutant[] = [
     file: "src/node/leader-contact.ts",
     original: "!this.#isBehind;",
     fault: "true;",
-    tests: "test/simulation/cut-off-readers.test.ts",
+    tests: "test/simulation/cut-off-readers.slow.test.ts",
     named: "answers to the leader",
   },
 ];

@@ -2,7 +2,7 @@ import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Faults in the ids of outputs, in the epochs of logs, and in long transfers (decisions 58 and 79). */
 export const restoreMutants: readonly TestedMutant[] = [
-  ...foundBy("test/handlers/runner/ids.test.ts", [
+  ...foundBy("test/unit/handlers/runner/ids.test.ts", [
     {
       name: "output ids: identical outputs share one",
       file: "src/handlers/runner/ids.ts",
@@ -30,7 +30,7 @@ export const restoreMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/turns/turn.ts",
     original: "{ replayedAt: replay.at }",
     fault: "{}",
-    tests: "test/handlers/leader/output-ids.test.ts",
+    tests: "test/unit/handlers/leader/output-ids.test.ts",
     named: "each replay",
   },
   {
@@ -38,10 +38,10 @@ export const restoreMutants: readonly TestedMutant[] = [
     file: "src/handlers/rules/letters.ts",
     original: "{ emits, replayedAt };",
     fault: "{ emits };",
-    tests: "test/handlers/leader/output-ids.test.ts",
+    tests: "test/unit/handlers/leader/output-ids.test.ts",
     named: "each replay",
   },
-  ...foundBy("test/backup/epochs.test.ts", [
+  ...foundBy("test/unit/backup/epochs.slow.test.ts", [
     {
       name: "epochs: a restore continues the old one",
       file: "src/backup/replay.ts",
@@ -76,7 +76,7 @@ export const restoreMutants: readonly TestedMutant[] = [
     file: "src/protocol/http/stream-offset.ts",
     original: "byte > 0 ? seq + 1 : seq",
     fault: "seq",
-    tests: "test/worker/api/logs/restored-readers.test.ts",
+    tests: "test/unit/worker/api/logs/restored-readers.test.ts",
     named: "within a record",
   },
   {
@@ -84,7 +84,7 @@ export const restoreMutants: readonly TestedMutant[] = [
     file: "src/routing/refusal.ts",
     original: "isMissingLogPage(page)",
     fault: "false",
-    tests: "test/worker/api/logs/restored-readers.test.ts",
+    tests: "test/unit/worker/api/logs/restored-readers.test.ts",
     named: "a missing log",
   },
   {
@@ -92,10 +92,10 @@ export const restoreMutants: readonly TestedMutant[] = [
     file: "src/client/sessions/subscriptions.ts",
     original: " && one.epoch === epoch",
     fault: "",
-    tests: "test/client/tail.test.ts",
+    tests: "test/unit/client/tail.test.ts",
     named: "another epoch",
   },
-  ...foundBy("test/node/coalesced-restore.test.ts", [
+  ...foundBy("test/unit/node/coalesced-restore.test.ts", [
     {
       name: "restore: an entry spans two zones",
       file: "src/log/state-machine/coalesce-restore.ts",
@@ -123,7 +123,7 @@ export const restoreMutants: readonly TestedMutant[] = [
     file: "src/client/read-pages.ts",
     original: "ahead?.start.next === start.next",
     fault: "ahead",
-    tests: "test/client/read-pages.test.ts",
+    tests: "test/unit/client/read-pages.slow.test.ts",
     named: "once and in order",
   },
   {
@@ -131,7 +131,7 @@ export const restoreMutants: readonly TestedMutant[] = [
     file: "src/log/state-machine/effects.ts",
     original: " || mayEndRestore(entry)",
     fault: "",
-    tests: "test/node/sessions/missing-logs.test.ts",
+    tests: "test/unit/node/sessions/missing-logs.test.ts",
     named: "end of a restore",
   },
   {
@@ -139,7 +139,7 @@ export const restoreMutants: readonly TestedMutant[] = [
     file: "src/log/decide-restore.ts",
     original: "parseRestoreId(restored.from).source === source",
     fault: "restored.from === from",
-    tests: "test/worker/api/backup/restore-again.test.ts",
+    tests: "test/unit/worker/api/backup/restore-again.slow.test.ts",
     named: "one log",
   },
   {
@@ -147,7 +147,7 @@ export const restoreMutants: readonly TestedMutant[] = [
     file: "src/log/state-machine/cleanup.ts",
     original: "toSeq(nextRestoreAt(state.restored))",
     fault: "end",
-    tests: "test/worker/api/backup/restore-again.test.ts",
+    tests: "test/unit/worker/api/backup/restore-again.slow.test.ts",
     named: "one log",
   },
 ];

@@ -7,7 +7,7 @@ export const shareMutants: readonly TestedMutant[] = [
     file: "src/isolate/permit-pool.ts",
     original: "ofUser === 0 ? 0 : ofUser + amount",
     fault: "0",
-    tests: "test/isolate/permit-pool.test.ts",
+    tests: "test/unit/isolate/permit-pool.test.ts",
     named: "a user leaves as much",
   },
   {
@@ -15,10 +15,10 @@ export const shareMutants: readonly TestedMutant[] = [
     file: "src/isolate/permit-pool.ts",
     original: "held > ofTenantMax / 8",
     fault: "held > 0",
-    tests: "test/isolate/permit-pool.test.ts",
+    tests: "test/unit/isolate/permit-pool.test.ts",
     named: "who holds little",
   },
-  ...foundBy("test/isolate/rate-limiter.test.ts", [
+  ...foundBy("test/unit/isolate/rate-limiter.test.ts", [
     {
       name: "user shares: everybody waits for one user's debt",
       file: "src/isolate/time-balance.ts",
@@ -53,7 +53,7 @@ export const shareMutants: readonly TestedMutant[] = [
     file: "src/node/reading/fan-out.ts",
     original: "limiter.isBusyUser({ tenant, subject })",
     fault: "false",
-    tests: "test/node/tenants.test.ts",
+    tests: "test/unit/node/tenants.slow.test.ts",
     named: "in front of it",
   },
   {
@@ -61,7 +61,7 @@ export const shareMutants: readonly TestedMutant[] = [
     file: "src/worker/http/held-bytes.ts",
     original: "ofUser.length <= 1",
     fault: "true",
-    tests: "test/worker/http/held-bytes.test.ts",
+    tests: "test/unit/worker/http/held-bytes.slow.test.ts",
     named: "a user leaves half",
   },
 ];

@@ -2,7 +2,7 @@ import { foundBy, type TestedMutant } from "./mutant.ts";
 
 /** Known faults that make an incident slower or dearer. None of them breaks safety. */
 export const sicknessMutants: readonly TestedMutant[] = [
-  ...foundBy("test/node/sickness/monitor.test.ts", [
+  ...foundBy("test/unit/node/sickness/monitor.slow.test.ts", [
     {
       name: "sickness: leadership follows the writers to a sick node",
       file: "src/node/tasks/placement.ts",
@@ -30,7 +30,7 @@ export const sicknessMutants: readonly TestedMutant[] = [
     file: "src/node/sickness/diagnosis.ts",
     original: "Math.max(slowMs, 2 * usualMs)",
     fault: "slowMs",
-    tests: "test/node/sickness/diagnosis.test.ts",
+    tests: "test/unit/node/sickness/diagnosis.test.ts",
     named: "only if a majority is well",
   },
   {
@@ -38,7 +38,7 @@ export const sicknessMutants: readonly TestedMutant[] = [
     file: "src/node/alarm-scheduler.ts",
     original: "leader === null && dueAt > this.#campaignsUntil",
     fault: "false",
-    tests: "test/node/leaderless.test.ts",
+    tests: "test/unit/node/leaderless.slow.test.ts",
     named: "backs off",
   },
 ];

@@ -155,10 +155,10 @@ export const testedSnapshotMutants: readonly TestedMutant[] = [
     file: "src/node/reading/changes.ts",
     original: "return effects && [",
     fault: "return effects === null ? [] : [",
-    tests: "test/node/compaction.test.ts",
+    tests: "test/unit/node/compaction.slow.test.ts",
     named: "not even one that waited",
   },
-  ...foundBy("test/store/snapshot.test.ts", [
+  ...foundBy("test/unit/store/snapshot.test.ts", [
     {
       name: "snapshot, rule 1: a receiver votes as an empty node",
       file: "src/raft/election.ts",
@@ -270,7 +270,7 @@ export const testedSnapshotMutants: readonly TestedMutant[] = [
     file: receiver,
     original: "chunk.start !== incoming.next",
     fault: "chunk.start > incoming.next",
-    tests: "test/explore/snapshots.test.ts",
+    tests: "test/simulation/explore/snapshots.slow.test.ts",
     named: "doubled",
   },
   {
@@ -278,7 +278,7 @@ export const testedSnapshotMutants: readonly TestedMutant[] = [
     file: receiver,
     original: "Math.max(incoming.consistentIndex, chunk.asOf)",
     fault: "chunk.asOf",
-    tests: "test/explore/snapshots.test.ts",
+    tests: "test/simulation/explore/snapshots.slow.test.ts",
     named: "new leader",
   },
 ];

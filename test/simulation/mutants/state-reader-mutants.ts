@@ -3,11 +3,11 @@ import { foundBy, type TestedMutant } from "./mutant.ts";
 const views = "src/handlers/rules/views.ts";
 const committed = "src/handlers/leader/committed-states.ts";
 const followed = "src/node/reading/followed-states.ts";
-const readerTests = "test/handlers/leader/followed-states.test.ts";
+const readerTests = "test/unit/handlers/leader/followed-states.test.ts";
 
 /** Faults in what a node sends to the readers of a state (decision 65). */
 export const stateReaderMutants: readonly TestedMutant[] = [
-  ...foundBy("test/handlers/leader/hidden-fields.test.ts", [
+  ...foundBy("test/unit/handlers/leader/hidden-fields.slow.test.ts", [
     {
       name: "sent states: a node trusts its own list of fields",
       file: committed,
@@ -86,7 +86,7 @@ export const stateReaderMutants: readonly TestedMutant[] = [
     file: "src/node/sessions/sockets.ts",
     original: "this.fanOut.hasReaders && this.#deps.node.isCutOff",
     fault: "false",
-    tests: "test/simulation/cut-off-readers.test.ts",
+    tests: "test/simulation/cut-off-readers.slow.test.ts",
     named: "a state via",
   },
   {
@@ -94,7 +94,7 @@ export const stateReaderMutants: readonly TestedMutant[] = [
     file: "src/node/sessions/unread.ts",
     original: "this.#count(user, size + MESSAGE_BYTES);",
     fault: "",
-    tests: "test/node/sessions/unread.test.ts",
+    tests: "test/unit/node/sessions/unread.test.ts",
     named: "holds up no other user",
   },
   {
@@ -102,7 +102,7 @@ export const stateReaderMutants: readonly TestedMutant[] = [
     file: "src/worker/http/request-context.ts",
     original: "views && { views }",
     fault: "world.views && { views: world.views() }",
-    tests: "test/worker/api/logs/timed.test.ts",
+    tests: "test/unit/worker/api/logs/timed.test.ts",
     named: "carry no views",
   },
 ];

@@ -7,7 +7,7 @@ export const stopMutants: readonly TestedMutant[] = [
     file: "src/protocol/http/prepare.ts",
     original: 'if ("shape" in schema) prepare(schema.shape);',
     fault: "",
-    tests: "test/stops/requests.test.ts",
+    tests: "test/e2e/stops/requests.slow.test.ts",
     named: "stopped at every new point",
   },
   {
@@ -15,7 +15,7 @@ export const stopMutants: readonly TestedMutant[] = [
     file: "src/base/rebuildable.ts",
     original: "this.#cache = null;",
     fault: "",
-    tests: "test/stops/worker/structures.test.ts",
+    tests: "test/e2e/stops/worker/structures.slow.test.ts",
     named: "a stopped node",
   },
   {
@@ -23,7 +23,7 @@ export const stopMutants: readonly TestedMutant[] = [
     file: "src/client/in-worker.ts",
     original: "isWeak ?",
     fault: "false ?",
-    tests: "test/stops/client.test.ts",
+    tests: "test/unit/client/stopped-requests.slow.test.ts",
     named: "lets go of stopped requests",
   },
 ];

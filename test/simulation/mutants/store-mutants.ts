@@ -8,7 +8,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/page-table.ts",
     original: 'if (key >= page.until) throw damageError("a page is missing");',
     fault: "",
-    tests: "test/store/damage.test.ts",
+    tests: "test/unit/store/damage.slow.test.ts",
     named: "never makes a key absent",
   },
   {
@@ -16,7 +16,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/log-rows.ts",
     original: "this.#readHeader(number);\n    if (header.number !== number)",
     fault: "this.#readHeader(number);\n    if (false)",
-    tests: "test/store/damage.test.ts",
+    tests: "test/unit/store/damage.slow.test.ts",
     named: "never brings back a replaced entry",
   },
   {
@@ -24,7 +24,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/log-rows.ts",
     original: "used === headers.length",
     fault: "false",
-    tests: "test/store/damage.test.ts",
+    tests: "test/unit/store/damage.slow.test.ts",
     named: "of wal_directory shows",
   },
   {
@@ -32,7 +32,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/write-ahead-log.ts",
     original: "rows.length === 1 && this.#rows.hasRoom && payloads.size === 0",
     fault: "true",
-    tests: "test/store/model.test.ts",
+    tests: "test/unit/store/model.slow.test.ts",
     named: "crash after every write",
   },
   {
@@ -40,7 +40,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/write-ahead-log.ts",
     original: "Math.min(until, to + 1)",
     fault: "to + 1",
-    tests: "test/store/model.test.ts",
+    tests: "test/unit/store/model.slow.test.ts",
     named: "crash after every write",
   },
   // Rule 7.
@@ -49,7 +49,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/ordered-map.ts",
     original: "{ ...this.#indexes, begun: index }",
     fault: "{ complete: index, begun: index }",
-    tests: "test/store/model.test.ts",
+    tests: "test/unit/store/model.slow.test.ts",
     named: "crash after every write",
   },
   {
@@ -57,7 +57,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/engine.ts",
     original: "beginCheckpoint(this.#appliedIndex)",
     fault: "beginCheckpoint(this.#log.lastIndex)",
-    tests: "test/store/model.test.ts",
+    tests: "test/unit/store/model.slow.test.ts",
     named: "crash after every write",
   },
   {
@@ -65,7 +65,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/engine.ts",
     original: "toIndex(complete + 1), begun)",
     fault: "toIndex(complete + 1), complete)",
-    tests: "test/store/model.test.ts",
+    tests: "test/unit/store/model.slow.test.ts",
     named: "crash after every write",
   },
   {
@@ -73,7 +73,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/engine.ts",
     original: "this.#continuesAt(end)",
     fault: "false",
-    tests: "test/store/engine.test.ts",
+    tests: "test/unit/store/engine.test.ts",
     named: "shows none of it",
   },
   {
@@ -81,7 +81,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/engine.ts",
     original: "this.lacksMemory && !this.#machine.continues(entry)",
     fault: "this.lacksMemory",
-    tests: "test/store/engine.test.ts",
+    tests: "test/unit/store/engine.test.ts",
     named: "in whole transactions",
   },
   // Rule 8.
@@ -90,7 +90,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/compaction-limit.ts",
     original: "copy ?? complete",
     fault: "complete",
-    tests: "test/store/engine.test.ts",
+    tests: "test/unit/store/engine.test.ts",
     named: "waits for a copy",
   },
   {
@@ -98,7 +98,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/ordered-map.ts",
     original: "if (merge.hasLostStart)",
     fault: "if (false)",
-    tests: "test/store/model.test.ts",
+    tests: "test/unit/store/model.slow.test.ts",
     named: "crash after every write",
   },
   {
@@ -106,7 +106,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/write-ahead-log.ts",
     original: "this.#rows.clearEnds()",
     fault: "{}",
-    tests: "test/store/engine.test.ts",
+    tests: "test/unit/store/engine.test.ts",
     named: "leaves the name in no row",
   },
   {
@@ -114,7 +114,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/write-ahead-log.ts",
     original: "if (this.#dropSpares(0)) return;",
     fault: "",
-    tests: "test/store/engine.test.ts",
+    tests: "test/unit/store/engine.test.ts",
     named: "leaves the name in no row",
   },
   {
@@ -122,7 +122,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/compaction-limit.ts",
     original: 'isUp && vacuumWaitsFor !== "nobody"',
     fault: 'vacuumWaitsFor !== "nobody"',
-    tests: "test/store/engine.test.ts",
+    tests: "test/unit/store/engine.test.ts",
     named: "but not for a member",
   },
   {
@@ -130,7 +130,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/compaction-limit.ts",
     original: 'isUp && vacuumWaitsFor !== "nobody"',
     fault: "false",
-    tests: "test/store/engine.test.ts",
+    tests: "test/unit/store/engine.test.ts",
     named: "a member that is up",
   },
   {
@@ -138,7 +138,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/compaction-limit.ts",
     original: 'isUp && vacuumWaitsFor !== "nobody"',
     fault: "isUp",
-    tests: "test/store/engine.test.ts",
+    tests: "test/unit/store/engine.test.ts",
     named: "time runs out",
   },
   {
@@ -146,7 +146,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/log-rows.ts",
     original: "this.#write({ vacuums, vacuumDueAt });",
     fault: "this.#directory = { ...this.#directory, vacuums, vacuumDueAt };",
-    tests: "test/store/engine.test.ts",
+    tests: "test/unit/store/engine.test.ts",
     named: "a restart after any step",
   },
   // Rule 9.
@@ -155,7 +155,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/engine.ts",
     original: "this.#map.unwrittenBytes",
     fault: "this.#map.recentBytes",
-    tests: "test/store/full-disk.test.ts",
+    tests: "test/unit/store/full-disk.slow.test.ts",
     named: "in a checkpoint",
   },
   {
@@ -163,7 +163,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/write-ahead-log.ts",
     original: "vacuumEnd !== null && this.#dropSpares(0)",
     fault: "false",
-    tests: "test/store/full-disk.test.ts",
+    tests: "test/unit/store/full-disk.slow.test.ts",
     named: "gives up its unused rows",
   },
   {
@@ -171,7 +171,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/ordered-map.ts",
     original: "merge.oldBytes + merge.releasedBytes < room",
     fault: "true",
-    tests: "test/store/engine.test.ts",
+    tests: "test/unit/store/engine.test.ts",
     named: "takes small steps",
   },
   {
@@ -179,7 +179,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/engine.ts",
     original: "this.#wantedIndex = begun;",
     fault: "this.#wantedIndex = complete;",
-    tests: "test/store/engine.test.ts",
+    tests: "test/unit/store/engine.test.ts",
     named: "after a restart",
   },
   // Rule 10.
@@ -188,7 +188,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/engine.ts",
     original: "this.lacksMemory && !this.#machine.continues(entry)",
     fault: "false",
-    tests: "test/store/engine.test.ts",
+    tests: "test/unit/store/engine.test.ts",
     named: "more than fits into memory",
   },
   {
@@ -196,7 +196,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/write-ahead-log.ts",
     original: "bytes + last.bytes",
     fault: "bytes",
-    tests: "test/store/engine.test.ts",
+    tests: "test/unit/store/engine.test.ts",
     named: "the last write alone",
   },
   {
@@ -204,7 +204,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/engine.ts",
     original: "reachesSizeLimit(this.replaySize, this.#options.replayAsleepMax)",
     fault: "true",
-    tests: "test/workerd/store.test.ts",
+    tests: "test/e2e/workerd/store.slow.test.ts",
     named: "a wake replays little",
   },
   {
@@ -212,7 +212,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/engine.ts",
     original: "reachesSizeLimit(this.replaySize, this.#options.replayAsleepMax)",
     fault: "false",
-    tests: "test/workerd/store.test.ts",
+    tests: "test/e2e/workerd/store.slow.test.ts",
     named: "a wake replays little",
   },
   {
@@ -220,7 +220,7 @@ export const storeMutants: readonly TestedMutant[] = [
     file: "src/store/memory.ts",
     original: "changes.has(store)",
     fault: "true",
-    tests: "test/store/engine.test.ts",
+    tests: "test/unit/store/engine.test.ts",
     named: "too many changes together",
   },
 ];

@@ -51,7 +51,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/metadata/app-state.ts",
     original: 'if ("error" in result) failed',
     fault: "if (false) failed",
-    tests: "test/handlers/leader/state.test.ts",
+    tests: "test/unit/handlers/leader/state.slow.test.ts",
     named: "skips a call that failed",
   },
   {
@@ -59,7 +59,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/raft/follower-commit.ts",
     original: "  leader.delegatedIndex = durableIndex;\n",
     fault: "",
-    tests: "test/raft/follower-commit.test.ts",
+    tests: "test/unit/raft/follower-commit.test.ts",
     named: "reads cover",
   },
   {
@@ -67,7 +67,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/serving/serve.ts",
     original: "toIndex(lastIndex + 1)",
     fault: "lastIndex",
-    tests: "test/node/writing-reads.test.ts",
+    tests: "test/unit/node/writing-reads.test.ts",
     named: "old instance",
   },
   {
@@ -75,7 +75,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/raft/follower-commit.ts",
     original: "return isStable && ",
     fault: "return ",
-    tests: "test/raft/follower-commit.test.ts",
+    tests: "test/unit/raft/follower-commit.test.ts",
     named: "joint",
   },
   {
@@ -83,7 +83,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/raft/follower-commit.ts",
     original: "  if (position.lastTerm !== state.currentTerm) return state.commitIndex;\n",
     fault: "",
-    tests: "test/raft/follower-commit.test.ts",
+    tests: "test/unit/raft/follower-commit.test.ts",
     named: "older term",
   },
   {
@@ -91,7 +91,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/raft/election.ts",
     original: "message.from === state.leader && ",
     fault: "",
-    tests: "test/node/failure-detector.test.ts",
+    tests: "test/unit/node/failure-detector.test.ts",
     named: "deposes nobody",
   },
   {
@@ -99,7 +99,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/serving/serve.ts",
     original: "deps.recent.accepts(window)",
     fault: "true",
-    tests: "test/simulation/workloads/splits/regions.test.ts",
+    tests: "test/simulation/workloads/splits/regions.slow.test.ts",
     named: "a hedged append",
   },
   {
@@ -107,7 +107,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/serving/serve.ts",
     original: "if (after !== undefined) {",
     fault: "if (after === null) {",
-    tests: "test/node/recent-requests.test.ts",
+    tests: "test/unit/node/recent-requests.test.ts",
     named: "session",
   },
   {
@@ -115,7 +115,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/splits/splitter.ts",
     original: "of this.#toAsk(split)",
     fault: "of this.#targets",
-    tests: "test/routing/lost-nodes.test.ts",
+    tests: "test/unit/routing/lost-nodes.slow.test.ts",
     named: "only an added node knows",
   },
   {
@@ -123,7 +123,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/node.ts",
     original: "nonce !== this.#nonce",
     fault: "nonce === undefined",
-    tests: "test/node/replacement.test.ts",
+    tests: "test/unit/node/replacement.slow.test.ts",
     named: "a late call",
   },
   {
@@ -131,7 +131,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/raft/election.ts",
     original: 'if (state.role.name === "leader" && state.sleepState === null) return;',
     fault: 'if (state.role.name === "leader") return;',
-    tests: "test/raft/sleep.test.ts",
+    tests: "test/unit/raft/sleep.test.ts",
     named: "removed in its sleep",
   },
   {
@@ -139,7 +139,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/raft/boot.ts",
     original: "isRemoved: hardState.isRemoved === true,",
     fault: "isRemoved: false,",
-    tests: "test/raft/membership.test.ts",
+    tests: "test/unit/raft/membership.test.ts",
     named: "its removal for good",
   },
   {
@@ -147,7 +147,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/archive/reclaimer.ts",
     original: "matchIndex >= index",
     fault: "matchIndex >= 0",
-    tests: "test/node/archive.test.ts",
+    tests: "test/unit/node/archive.slow.test.ts",
     named: "while a member was absent",
   },
   {
@@ -155,7 +155,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/store/raft-store.ts",
     original: "Math.min(this.#engine.appliedIndex, this.pins.held)",
     fault: "this.#engine.appliedIndex",
-    tests: "test/node/split-copy.test.ts",
+    tests: "test/unit/node/split-copy.slow.test.ts",
     named: "ones that got a snapshot",
   },
   {
@@ -163,7 +163,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/splits/bootstrapping.ts",
     original: "oldTerm + 2",
     fault: "oldTerm",
-    tests: "test/node/split-copy.test.ts",
+    tests: "test/unit/node/split-copy.slow.test.ts",
     named: "catches up from its own shard",
   },
   {
@@ -171,7 +171,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/splits/bootstrapping.ts",
     original: "return !store.lacksMemory;",
     fault: "return true;",
-    tests: "test/node/split-copy.test.ts",
+    tests: "test/unit/node/split-copy.slow.test.ts",
     named: "fit into memory",
   },
   {
@@ -179,7 +179,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/splits/bootstrapping.ts",
     original: "storage.store.requestVacuum();",
     fault: "",
-    tests: "test/node/split-copy.test.ts",
+    tests: "test/unit/node/split-copy.slow.test.ts",
     named: "leaves no bytes",
   },
   {
@@ -187,7 +187,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/reading/pulls.ts",
     original: "steps.split <= appliedIndex ?",
     fault: "false ?",
-    tests: "test/node/split-faults.test.ts",
+    tests: "test/unit/node/split-faults.slow.test.ts",
     named: "not initialized again",
   },
   {
@@ -195,7 +195,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/splits/growth.ts",
     original: "chargedBytes(usage)",
     fault: "usage.records",
-    tests: "test/node/splits.test.ts",
+    tests: "test/unit/node/splits.slow.test.ts",
     named: "the states of its logs",
   },
   {
@@ -203,7 +203,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/splits/bootstrapping.ts",
     original: 'one.kind === "configuration"',
     fault: "false",
-    tests: "test/node/split-faults.test.ts",
+    tests: "test/unit/node/split-faults.slow.test.ts",
     named: "keeps its own members",
   },
   {
@@ -211,7 +211,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/splits/bootstrapping.ts",
     original: "storage.write({ ...noWrite, hardState })",
     fault: "storage.write(noWrite)",
-    tests: "test/node/split-ends.test.ts",
+    tests: "test/unit/node/split-ends.slow.test.ts",
     named: "are abandoned for good",
   },
   {
@@ -219,7 +219,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/node.ts",
     original: "stored && isRedirector(stored.identity) ? bootStateAsRemoved(stored) : stored",
     fault: "stored",
-    tests: "test/routing/lost-nodes.test.ts",
+    tests: "test/unit/routing/lost-nodes.slow.test.ts",
     named: "makes no majority",
   },
   {
@@ -227,7 +227,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/tasks/sweeper.ts",
     original: "if (currentTerm === this.#term) return;",
     fault: "if (currentTerm >= this.#term) return;",
-    tests: "test/node/due-keys.test.ts",
+    tests: "test/unit/node/due-keys.slow.test.ts",
     named: "whose trim was dropped",
   },
   {
@@ -242,7 +242,7 @@ export const testedMutants: readonly TestedMutant[] = [
         fault: "!alarm.isKeptAwake",
       },
     ],
-    tests: "test/node/sweeper.test.ts",
+    tests: "test/unit/node/sweeper.slow.test.ts",
     named: "that a read wakes",
   },
   {
@@ -250,7 +250,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/raft/sleep.ts",
     original: "message.base.index > sleep.index",
     fault: "false",
-    tests: "test/raft/sleep.test.ts",
+    tests: "test/unit/raft/sleep.test.ts",
     named: "wakes for a snapshot",
   },
   {
@@ -258,7 +258,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/serving/serve-query.ts",
     original: "index > readableIndex",
     fault: "index > deps.raft.state.commitIndex",
-    tests: "test/node/database/buffered-store.test.ts",
+    tests: "test/unit/node/database/buffered-store.test.ts",
     named: "a read waits",
   },
   {
@@ -266,7 +266,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/serving/request-server.ts",
     original: "if (storage.store.lacksMemory) enter(() => {});\n    else ",
     fault: "",
-    tests: "test/node/sleep.test.ts",
+    tests: "test/unit/node/sleep.test.ts",
     named: "a neighbor has taken",
   },
   {
@@ -274,7 +274,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/archive/archiver.ts",
     original: "if (isAsleep) raft.wake",
     fault: "raft.wake",
-    tests: "test/node/archive.test.ts",
+    tests: "test/unit/node/archive.slow.test.ts",
     named: "keeps refusing",
   },
   {
@@ -282,7 +282,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/raft/follower-commit.ts",
     original: "state.configurationIndex > state.leaderDurableIndex",
     fault: "false",
-    tests: "test/raft/follower-commit.test.ts",
+    tests: "test/unit/raft/follower-commit.test.ts",
     named: "a later change",
   },
   {
@@ -290,7 +290,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/serving/serve-query.ts",
     original: 'given.reason === "superseded"',
     fault: "false",
-    tests: "test/node/writing-reads.test.ts",
+    tests: "test/unit/node/writing-reads.test.ts",
     named: "fails as a read",
   },
   {
@@ -305,7 +305,7 @@ export const testedMutants: readonly TestedMutant[] = [
         fault: "",
       },
     ],
-    tests: "test/node/failure-detector.test.ts",
+    tests: "test/unit/node/failure-detector.test.ts",
     named: "one lost ping",
   },
   {
@@ -313,7 +313,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/failure-detector.ts",
     original: " && from === this.#pinged",
     fault: "",
-    tests: "test/node/failure-detector.test.ts",
+    tests: "test/unit/node/failure-detector.test.ts",
     named: "not a member",
   },
   {
@@ -322,7 +322,7 @@ export const testedMutants: readonly TestedMutant[] = [
     original: "PING_ROUND_TRIPS * this.#roundTripMs",
     fault: "0",
     also: [{ file: "src/node/failure-detector.ts", original: "this.#answeredLate(ping)", fault: "void 0" }],
-    tests: "test/node/failure-detector.test.ts",
+    tests: "test/unit/node/failure-detector.test.ts",
     named: "one false alarm",
   },
   {
@@ -330,7 +330,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/tasks/decommissioner.ts",
     original: " || configurationIndex > commitIndex",
     fault: "",
-    tests: "test/node/decommission.test.ts",
+    tests: "test/unit/node/decommission.slow.test.ts",
     named: "removal is not committed",
   },
   {
@@ -338,7 +338,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/turns/commit.ts",
     original: "return store.save(cursors, () => {",
     fault: "return ((write: () => void) => (write(), store.save(cursors)))(() => {",
-    tests: "test/handlers/leader/commit.test.ts",
+    tests: "test/unit/handlers/leader/commit.slow.test.ts",
     named: "stored once",
   },
   {
@@ -346,7 +346,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/transactions.ts",
     original: "continues ? markContinues(data) : data",
     fault: "data",
-    tests: "test/handlers/leader/commit.test.ts",
+    tests: "test/unit/handlers/leader/commit.slow.test.ts",
     named: "stored once",
   },
   {
@@ -354,7 +354,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/outputs/due-timers.ts",
     original: "if (this.#passed.has(tenant) || ",
     fault: "if (",
-    tests: "test/handlers/leader/fairness.test.ts",
+    tests: "test/unit/handlers/leader/fairness.slow.test.ts",
     named: "timers",
   },
   {
@@ -362,7 +362,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/outputs/timers.ts",
     original: "this.#blocked.size > 0 ? TIMER_SCAN_START",
     fault: "false ? TIMER_SCAN_START",
-    tests: "test/handlers/leader/timers.test.ts",
+    tests: "test/unit/handlers/leader/timers.slow.test.ts",
     named: "storage was full, if all nodes are evicted",
   },
   {
@@ -370,7 +370,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/outputs/overdue-timers.ts",
     original: "[...first, this",
     fault: "[this",
-    tests: "test/handlers/leader/timers.test.ts",
+    tests: "test/unit/handlers/leader/timers.slow.test.ts",
     named: "storage was full, if the leader stays",
   },
   {
@@ -378,7 +378,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/handlers/leader/turns/turn.ts",
     original: "yield* turn.pay(job.state?.json.length ?? 0);",
     fault: "",
-    tests: "test/handlers/leader/fairness.test.ts",
+    tests: "test/unit/handlers/leader/fairness.slow.test.ts",
     named: "multiply its quota",
   },
   {
@@ -386,7 +386,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/raft/receive.ts",
     original: "return index > configurationIndex || (isLeaving && index === configurationIndex);",
     fault: "return false;",
-    tests: "test/raft/membership.test.ts",
+    tests: "test/unit/raft/membership.test.ts",
     named: "is heard to the end",
   },
   {
@@ -394,7 +394,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/log/state.ts",
     original: "if (expiresAt !== null && now >= expiresAt) return true;",
     fault: "if (expiresAt !== null && now >= expiresAt - 20) return true;",
-    tests: "test/log/sweep.test.ts",
+    tests: "test/unit/log/sweep.test.ts",
     named: "exactly from",
   },
   {
@@ -402,7 +402,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/log/archive.ts",
     original: "from < nextToArchive(incarnation, view);",
     fault: "from !== nextToArchive(incarnation, view);",
-    tests: "test/log/archive.test.ts",
+    tests: "test/unit/log/archive.test.ts",
     named: "may get its entry",
   },
   {
@@ -410,7 +410,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/protocol/transport/settling.ts",
     original: '"sequence-mismatch": hasTailPassed',
     fault: '"sequence-mismatch": true',
-    tests: "test/client/connection.test.ts",
+    tests: "test/unit/client/connection.test.ts",
     named: "reports a conflict after a lost answer",
   },
   {
@@ -418,7 +418,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/tools/cli/setup/cf/source.ts",
     original: "this.mentionsOf(name) > 2",
     fault: "false",
-    tests: "test/tools/cli/setup/cf.test.ts",
+    tests: "test/e2e/cli/setup/cf.slow.test.ts",
     named: "if it has the shape",
   },
   {
@@ -426,7 +426,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/routing/setup.ts",
     original: "ownId !== null",
     fault: "false",
-    tests: "test/routing/setup.test.ts",
+    tests: "test/unit/routing/setup.test.ts",
     named: "never calls those of another",
   },
   {
@@ -434,7 +434,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/worker/reading/read-parameters.ts",
     original: "looksLikeSeconds(Number(text))",
     fault: "false",
-    tests: "test/worker/api/times-in-seconds.test.ts",
+    tests: "test/unit/worker/api/times-in-seconds.test.ts",
     named: "a page refuses",
   },
   {
@@ -442,7 +442,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/worker/api/cluster/leadership.ts",
     original: 'halts ? "halt" : kind',
     fault: "kind",
-    tests: "test/worker/api/routes.test.ts",
+    tests: "test/unit/worker/api/routes.test.ts",
     named: "always lets another node take over",
   },
   ...testedCleanupMutants,

@@ -7,10 +7,10 @@ export const waitingMutants: readonly TestedMutant[] = [
     file: "src/handlers/rules/position.ts",
     original: "stateStart === null && control.hasState && isImported(incarnation.state)",
     fault: "false",
-    tests: "test/handlers/leader/imports.test.ts",
+    tests: "test/unit/handlers/leader/imports.test.ts",
     named: "waits in an import",
   },
-  ...foundBy("test/handlers/leader/backpressure.test.ts", [
+  ...foundBy("test/unit/handlers/leader/backpressure.slow.test.ts", [
     {
       name: "waiting: a log that waits takes all outputs",
       file: "src/handlers/leader/cursors/retention.ts",

@@ -5,8 +5,8 @@ import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
 import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
-import { type Change, damageRows, type Which } from "../../node/database/stored.ts";
-import type { MemoryBucket } from "../../node/memory-bucket.ts";
+import { type Change, damageRows, type Which } from "../../support/node/database/stored.ts";
+import type { MemoryBucket } from "../../support/node/memory-bucket.ts";
 import { epochMs } from "../world/wall-clock.ts";
 import { ScriptedMachine } from "./machine.ts";
 import { type Filter, ScriptedNetwork } from "./network.ts";

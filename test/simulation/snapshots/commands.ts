@@ -5,7 +5,7 @@ import { pack, toBytes, toList, toText, unpack } from "../../../src/base/packed.
 import type { Entry } from "../../../src/raft/types.ts";
 import type { StateMachine } from "../../../src/store/engine.ts";
 import type { KeyValue } from "../../../src/store/map/keys.ts";
-import { payloadIn } from "../../store/changes.ts";
+import { payloadIn } from "../../support/store/changes.ts";
 import type { SnapshotWorld } from "./plan.ts";
 
 const encoder = new TextEncoder();

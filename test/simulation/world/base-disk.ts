@@ -1,5 +1,5 @@
 import type { Write } from "../../../src/store/raft-store.ts";
-import { UnsyncedDatabase } from "../../node/database/unsynced-database.ts";
+import { UnsyncedDatabase } from "../../support/node/database/unsynced-database.ts";
 import { InstanceStorage, type StorageSetup } from "./instance-storage.ts";
 
 /** Empty databases of earlier runs. New schemas and prepared statements would take a seventh of a run. */

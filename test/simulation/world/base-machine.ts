@@ -11,7 +11,7 @@ import { Node } from "../../../src/node/node.ts";
 import type { Identity } from "../../../src/raft/configuration.ts";
 import { describeEvent, type RaftTrace } from "../../../src/raft/trace.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
-import { noLayer } from "../../node/no-layer.ts";
+import { noLayer } from "../../support/node/no-layer.ts";
 import { Finding } from "../checks/finding.ts";
 import { Alarm } from "./alarm.ts";
 import type { BaseDisk } from "./base-disk.ts";

@@ -7,7 +7,7 @@ import { type Database, queryFirstValue, type Sql } from "../../../src/store/dat
 import { StoreMemory } from "../../../src/store/memory.ts";
 import type { Write } from "../../../src/store/raft-store.ts";
 import { refusalMessages } from "../../../src/tools/strict/rules.ts";
-import { isRead } from "../../node/database/node-database.ts";
+import { isRead } from "../../support/node/database/node-database.ts";
 import type { Plan } from "./plan.ts";
 
 /** A storage exception that the simulation raised on purpose. */

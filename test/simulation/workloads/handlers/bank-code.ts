@@ -5,7 +5,7 @@ import {
   type HandlerDefinition,
   type HandlerRecord,
 } from "../../../../src/handlers/runner/definition.ts";
-import { type Account, applyCommand, bankOptions, type Command } from "../../../bank/handler.ts";
+import { type Account, applyCommand, bankOptions, type Command } from "../../bank/handler.ts";
 import { type Code, drawVariant } from "../../cluster/deployments.ts";
 import type { ClusterWorld } from "../../cluster/world.ts";
 import { Payer } from "./payer.ts";

@@ -1,9 +1,9 @@
 import { TimberlineError } from "../../../../src/client/errors.ts";
 import type { DeadLetter, Handler } from "../../../../src/client/handler.ts";
 import type { ListedState } from "../../../../src/client/states.ts";
-import type { LetterRequest } from "../../../bank/checker.ts";
-import { drawSimpleCommand } from "../../../bank/commands.ts";
-import { type Account, bankOptions, type Command } from "../../../bank/handler.ts";
+import type { LetterRequest } from "../../bank/checker.ts";
+import { drawSimpleCommand } from "../../bank/commands.ts";
+import { type Account, bankOptions, type Command } from "../../bank/handler.ts";
 import { require } from "../../checks/finding.ts";
 import type { ClusterWorld } from "../../cluster/world.ts";
 import { accountIn, BANK, type BankCode, TOO_MUCH } from "./bank-code.ts";

@@ -2,9 +2,9 @@ import { isProblem } from "../../../../src/client/errors.ts";
 import type { Timberline } from "../../../../src/client/timberline.ts";
 import { unwrapAnswer, wrapRequest } from "../../../../src/handlers/wire/envelope.ts";
 import { SLOTS, slotOf } from "../../../../src/log/slot.ts";
-import { historyBefore } from "../../../bank/checker.ts";
-import { drawCommand, drawSimpleCommand } from "../../../bank/commands.ts";
-import { bankOptions } from "../../../bank/handler.ts";
+import { historyBefore } from "../../bank/checker.ts";
+import { drawCommand, drawSimpleCommand } from "../../bank/commands.ts";
+import { bankOptions } from "../../bank/handler.ts";
 import { require } from "../../checks/finding.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
 import type { Oracle } from "../../cluster/oracle.ts";
@@ -21,7 +21,7 @@ const BEHIND_MS_MAX = 120_000;
 /** Less than `drainMs`, so that the release arrives before the final check. */
 const LONG_HOLD_MS = 30_000;
 
-/** The accounts and the customers of the bank in `test/bank/`. */
+/** The accounts and the customers of the bank in `test/simulation/bank/`. */
 export class Bank {
   readonly #world: ClusterWorld;
   readonly #features: readonly Feature[];

@@ -1,5 +1,5 @@
 import type { HandlerRecord } from "../../../../src/handlers/runner/definition.ts";
-import type { Command } from "../../../bank/handler.ts";
+import type { Command } from "../../bank/handler.ts";
 import { require } from "../../checks/finding.ts";
 import type { ClusterWorld } from "../../cluster/world.ts";
 

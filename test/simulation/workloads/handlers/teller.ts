@@ -1,7 +1,7 @@
 import { isProblem, TimberlineError } from "../../../../src/client/errors.ts";
 import type { Timberline } from "../../../../src/client/timberline.ts";
-import { type BankCall, checkBank, emptyHistory } from "../../../bank/checker.ts";
-import type { Account, Command, Receipt } from "../../../bank/handler.ts";
+import { type BankCall, checkBank, emptyHistory } from "../../bank/checker.ts";
+import type { Account, Command, Receipt } from "../../bank/handler.ts";
 import { require } from "../../checks/finding.ts";
 import type { ClusterWorld } from "../../cluster/world.ts";
 import { asProblem } from "../log/checker.ts";

@@ -1,3 +1,0 @@
-import { handle } from "../../../src/index.ts";
-
-handle("lazy", { logs: "orders" }, () => {});

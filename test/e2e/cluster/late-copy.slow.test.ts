@@ -1,0 +1,39 @@
+import { expect, test } from "vitest";
+import { Timberline } from "../../../src/client/timberline.ts";
+import { REGION_HEADER } from "../../../src/tools/distance/protocol.ts";
+import { reportedShards } from "../../../src/wording/members.ts";
+import { useCluster } from "../../support/cluster/local-cluster.ts";
+
+const cluster = useCluster({
+  vars: { TIMBERLINE_DISTANT: "on", TIMBERLINE_LEADER_REGIONS: "wnam", TIMBERLINE_FOLLOW_WRITERS: "off" },
+});
+
+const clientIn = (region: string) =>
+  new Timberline({ url: cluster.url, headers: () => ({ [REGION_HEADER]: region }) });
+
+test("a refused append stays refused when its first copy arrives late, and the next one is stored", async () => {
+  const { distance } = cluster;
+  const far = clientIn("weur");
+  const near = clientIn("wnam");
+  const log = far.log("orders");
+  await log.create();
+  await expect.poll(async () => reportedShards(await near.cluster().status())[0]?.leader).toBe(1);
+  // The Worker in weur learns who leads, so that it sends its next append through the follower beside it.
+  for (const data of ["x", "y"]) await far.log("other").append({ data });
+
+  await distance.fault("weur", "hang-out");
+  const refusal = await log.append({ data: "A" }, { expectedSeq: 1 }).catch((error: unknown) => error);
+  expect(refusal).toMatchObject({ problem: { kind: "sequence-mismatch", tail: 0 } });
+
+  // Now the condition of A holds, and the leader forgets that it has refused A.
+  await near.log("orders").append({ data: "other" });
+  await distance.restart("wnam");
+  await near.log("other").append({ data: "z" });
+  await distance.heal("weur");
+  // The status needs a round trip to weur, so what hung there has arrived by its end.
+  await near.cluster().status();
+
+  expect(await log.append({ data: "B" })).toMatchObject({ start: 1, duplicate: false });
+  const { records } = await log.page({ from: 0 });
+  expect(records.map(({ data }) => data)).toEqual(["other", "B"]);
+});

@@ -1,0 +1,3 @@
+import { handle } from "../../../../src/index.ts";
+
+handle("lazy", { logs: "orders" }, () => {});

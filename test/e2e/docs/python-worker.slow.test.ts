@@ -1,0 +1,31 @@
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
+import { promisify } from "node:util";
+import { expect, onTestFinished, test } from "vitest";
+import { filesOf } from "../../support/docs/page.ts";
+import { PATIENCE_MS } from "../../support/suite/patience.ts";
+import { withLog } from "../../support/worker/api/harness.ts";
+
+test("the guide's Python worker goes on with its next attempt after a 503", async () => {
+  const api = await withLog();
+  await api.append("a", '{"records":[{"json":0},{"json":1}]}', {}, "?close=true");
+  const writes: number[] = [];
+  const server = createServer(async (request, response) => {
+    const { method = "", url = "" } = request;
+    const headers = request.headers as Record<string, string>;
+    const answer = await api.send(method, url, { headers, body: (await text(request)) || null });
+    // The first lease, and the position after the first job, are stored. But the worker does not learn that.
+    const isLost = method === "PUT" && [1, 4].includes(writes.push(answer.status));
+    response.writeHead(isLost ? 503 : answer.status).end(answer.text);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+
+  const log = `http://127.0.0.1:${(server.address() as AddressInfo).port}/v1/logs/a`;
+  const program = filesOf("consuming.md").get("work.py") ?? "";
+  const { stdout } = await promisify(execFile)("python3", ["-c", program, log], { timeout: PATIENCE_MS });
+  expect([stdout, writes]).toEqual(["job 0\njob 1\n", Array(6).fill(200)]);
+});

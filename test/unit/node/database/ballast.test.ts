@@ -1,0 +1,59 @@
+import { expect, test, vi } from "vitest";
+import { Ballast, BallastKeeper } from "../../../../src/node/database/ballast.ts";
+import { begun, storageOn } from "../../../support/node/database/fixture.ts";
+import { NodeDatabase } from "../../../support/node/database/node-database.ts";
+import { range } from "../../../support/range.ts";
+
+const MIB = 1_048_576;
+
+function keeping() {
+  const database = new NodeDatabase();
+  begun(storageOn(database));
+  const ballast = new Ballast(database.sql, false);
+  const take = vi.spyOn(ballast, "take");
+  let keeper = new BallastKeeper(ballast, 4 * MIB);
+  return {
+    /** Each size that was written, in MiB. */
+    sizes: () => take.mock.calls.map(([bytes]) => bytes / MIB),
+    review: (dataMib: number, roomMib: number, isAsleep = false) =>
+      keeper.review(dataMib * MIB + (ballast.read() ?? 0), roomMib * MIB, 0, isAsleep),
+    restart: () => {
+      keeper = new BallastKeeper(ballast, 4 * MIB);
+    },
+  };
+}
+
+test("a small shard writes its ballast once, through checkpoints, sleeps and restarts", () => {
+  const { sizes, review, restart } = keeping();
+  for (const round of range(0, 6)) {
+    for (const roomMib of [0, 1, 2, 0]) review(0.5, roomMib);
+    review(0.5, 0, true);
+    if (round % 2 === 1) restart();
+  }
+  expect(sizes()).toEqual([1, 2, 4]);
+});
+
+test("ballast shrinks with the data, but waits for a sleep if the data keeps rising and falling", () => {
+  const { sizes, review } = keeping();
+  for (const _ of range(0, 6)) {
+    review(3, 2);
+    review(0.25, 0);
+  }
+  expect(sizes()).toEqual([4, 0.5, 4]);
+  review(0.25, 0, true);
+  expect(sizes().at(-1)).toBe(0.5);
+});
+
+test.each([0.125, 0.4, 1, 3, 20])(
+  "a node that was full with %s MiB tries again once it has freed a tenth, and not for a few bytes",
+  (dataMib) => {
+    const database = new NodeDatabase();
+    begun(storageOn(database));
+    const keeper = new BallastKeeper(new Ballast(database.sql, true), 4 * MIB);
+    const isExhaustedWith = (share: number): boolean => {
+      keeper.review(share * dataMib * MIB, 0, 0, false);
+      return keeper.isInUse;
+    };
+    expect([1, 0.99, 0.9].map(isExhaustedWith)).toEqual([true, true, false]);
+  },
+);

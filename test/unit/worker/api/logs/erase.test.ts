@@ -1,0 +1,60 @@
+import { expect, test } from "vitest";
+import { Timberline } from "../../../../../src/client/index.ts";
+import { narrowAnswer } from "../../../../../src/protocol/transport/answers.ts";
+import type { ErasurePosition, ErasureStep } from "../../../../../src/protocol/transport/erasure.ts";
+import { fourShards } from "../../../../support/worker/api/cluster/four-shards.ts";
+import { problem } from "../../../../support/worker/api/harness.ts";
+
+test.each([{}, { log: "a", prefix: "a/" }, { prefix: "" }, { prefix: "_" }, { prefix: "users/1" }])(
+  "refuses to erase %j",
+  async (body) => {
+    const api = await fourShards();
+    expect(await api.sendJson("POST", "/v1/erase", body)).toMatchObject(problem(400, "invalid-body"));
+    expect(api.nodes.asked).toEqual([]);
+  },
+);
+
+/** Four shards that answer as `stepOf` says. `passes` gets the pass of each call. */
+async function answering(stepOf: (position: ErasurePosition, shard: string) => Partial<ErasureStep>) {
+  const api = await fourShards();
+  const passes: string[] = [];
+  const ask = api.nodes.ask.bind(api.nodes);
+  api.nodes.ask = async (address, request, options) => {
+    if (request.kind !== "erase") return ask(address, request, options);
+    passes.push(request.position.pass);
+    const step = {
+      logs: 0,
+      keptOutputs: 0,
+      forks: [],
+      next: null,
+      ...stepOf(request.position, address.shard),
+    };
+    const answer = { kind: "erase", end: { slot: 0, index: 1 }, ...step } as const;
+    return { answer: narrowAnswer(request, answer), members: null, shards: 4 };
+  };
+  return { api, passes };
+}
+
+test("begins a pass only when the slowest shard is done with the one before", async () => {
+  const { api, passes } = await answering((position, shard) => {
+    if (position.pass !== "logs") return {};
+    const hasMore = shard === "main~8" && position.after.length < 20;
+    const next = hasMore ? { ...position, after: `${position.after}a` } : null;
+    return { logs: 1, keptOutputs: 2, forks: ["copy"], next };
+  });
+  const url = "http://timberline.localhost";
+  const client = new Timberline({
+    url,
+    fetch: (to, init) => api.request("POST", to.slice(url.length), init),
+  });
+  expect(await client.erase({ prefix: "a/" })).toEqual({ logs: 24, keptOutputs: 48, forks: ["copy"] });
+  expect(passes).toEqual([...Array(24).fill("logs"), ...Array(4).fill("copies"), ...Array(8).fill("check")]);
+});
+
+test("fails if each of five rounds ends with a new log", async () => {
+  const { api, passes } = await answering(({ pass }) => (pass === "check" ? { obstacle: "log" } : {}));
+  const { cursor } = (await api.sendJson("POST", "/v1/erase", { log: "a" })).json;
+  const { json } = await api.sendJson("POST", "/v1/erase", { log: "a", cursor });
+  expect(json.detail).toContain("Stop their writers");
+  expect(passes.filter((pass) => pass === "logs")).toHaveLength(5 * 4);
+});
