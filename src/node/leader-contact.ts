@@ -7,10 +7,13 @@ import type { NodeDeps } from "./host.ts";
 type Deps = Pick<NodeDeps, "raft" | "options" | "now">;
 
 /**
- * A member counts as cut off after this many election timeouts. An ordinary election ends sooner, so it makes
- * no reader change nodes.
+ * A member counts as cut off after this many of its measured election timeouts (`timeouts.ts`). An ordinary
+ * election ends sooner, so it makes no reader change nodes.
  */
 const CUT_OFF_TIMEOUTS = 2.5;
+
+/** A node has stalled if it misses its election deadline by this many configured election timeouts. */
+const STALL_TIMEOUTS = 0.25;
 
 /** All times in this class are on Raft's clock (`NodeDeps.now`). */
 export class LeaderContact {
@@ -18,6 +21,10 @@ export class LeaderContact {
   #isBehind = false;
   /** Since when this node has waited for its leader, or null while it leads or sleeps. */
   #waitingSince: number | null = null;
+  /** If the next cycle comes after this time, the node has stalled. */
+  #stalledAfter = Number.POSITIVE_INFINITY;
+  /** When its last stall ended. */
+  #resumedAt = 0;
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -32,13 +39,22 @@ export class LeaderContact {
   /** When this node counts as cut off unless it gets news, or null if it expects none. */
   get cutOffAt(): number | null {
     if (this.#waitingSince === null || !this.#expectsNews) return null;
-    return this.#waitingSince + CUT_OFF_TIMEOUTS * this.#deps.options.electionTimeoutMs;
+    const { raft, now } = this.#deps;
+    const since = now() > this.#stalledAfter ? now() : Math.max(this.#waitingSince, this.#resumedAt);
+    return since + CUT_OFF_TIMEOUTS * raft.state.electionTimeoutMs;
   }
 
   /** Whether the shard may be committing records of which this node hears nothing. */
   get isCutOff(): boolean {
     const { cutOffAt } = this;
     return cutOffAt !== null && this.#deps.now() >= cutOffAt;
+  }
+
+  /** Like `isCutOff`, but it makes no allowance for slowness or stalls, which may be this node's sickness. */
+  get isAway(): boolean {
+    const { options, now } = this.#deps;
+    if (this.#waitingSince === null || !this.#expectsNews) return false;
+    return now() >= this.#waitingSince + CUT_OFF_TIMEOUTS * options.electionTimeoutMs;
   }
 
   /** Called after Raft has handled a message. */
@@ -52,8 +68,23 @@ export class LeaderContact {
     if (isNews && message.term === raft.state.currentTerm) this.#waitingSince = now();
   }
 
+  /**
+   * Suppose that all nodes stall for six seconds. This one has measured nothing yet, and its leader had no
+   * chance to send. So its wait starts over. That happens once until it gets news, or a node whose alarms are
+   * always late would keep its readers forever.
+   */
   afterCycle(): void {
-    this.#waitingSince = this.#expectsNews ? (this.#waitingSince ?? this.#deps.now()) : null;
+    const { raft, options } = this.#deps;
+    const now = this.#deps.now();
+    if (now > this.#stalledAfter) this.#resumedAt = now;
+    this.#waitingSince = this.#expectsNews ? (this.#waitingSince ?? now) : null;
+
+    this.#stalledAfter = Number.POSITIVE_INFINITY;
+    // A node that is behind, or has waited for long, misses its deadlines on purpose (`alarm-scheduler.ts`).
+    const dueAt = Math.max(now, raft.wakeAt() ?? Number.POSITIVE_INFINITY);
+    const isAlarmDue = !this.#isBehind && dueAt < (this.cutOffAt ?? now);
+    if (isAlarmDue && this.#resumedAt <= (this.#waitingSince ?? now))
+      this.#stalledAfter = dueAt + STALL_TIMEOUTS * options.electionTimeoutMs;
   }
 
   get #expectsNews(): boolean {

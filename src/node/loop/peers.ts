@@ -34,7 +34,7 @@ export class Peers {
     const { raft, detector, contact, persistence, now } = this.#deps;
     const message = detector.ignores(sent) ? null : this.#withinBacklog(sent);
     // Once Raft has the message, it has a live leader again, and nothing shows that this node was away.
-    const isBack = message?.type === "AppendEntries" && contact.isCutOff && !raft.hasLiveLeader(now());
+    const isBack = message?.type === "AppendEntries" && contact.isAway && !raft.hasLiveLeader(now());
     if (isBack) persistence.requireWrite();
     return message;
   }

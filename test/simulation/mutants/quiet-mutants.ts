@@ -79,4 +79,27 @@ export const quietMutants: readonly TestedMutant[] = [
     tests: "test/simulation/cut-off-readers.slow.test.ts",
     named: "answers to the leader",
   },
+  ...foundBy("test/simulation/stalled-readers.slow.test.ts", [
+    {
+      name: "quiet shard: a node takes its own stall for its leader's silence",
+      file: "src/node/leader-contact.ts",
+      original: "STALL_TIMEOUTS = 0.25",
+      fault: "STALL_TIMEOUTS = Infinity",
+      named: "a stall of all nodes",
+    },
+    {
+      name: "quiet shard: a node counts as cut off after a fixed time",
+      file: "src/node/leader-contact.ts",
+      original: "raft.state.electionTimeoutMs",
+      fault: "this.#deps.options.electionTimeoutMs",
+      named: "all writes are slow",
+    },
+    {
+      name: "quiet shard: each stall makes a node wait anew for its leader",
+      file: "src/node/leader-contact.ts",
+      original: " && this.#resumedAt <= (this.#waitingSince ?? now)",
+      fault: "",
+      named: "again and again",
+    },
+  ]),
 ];
