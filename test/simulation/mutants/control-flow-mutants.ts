@@ -7,7 +7,7 @@ export const controlFlowMutants: readonly TestedMutant[] = [
     file: "src/client/connection.ts",
     original: "throw result.controlFlow;",
     fault: "history.isUncertain = false; throw result.controlFlow;",
-    tests: "test/unit/client/control-flow.slow.test.ts",
+    tests: "test/unit/client/control-flow.isolated.slow.test.ts",
     named: "an earlier attempt may have been stored",
   },
 ];

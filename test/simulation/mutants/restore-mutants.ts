@@ -123,7 +123,7 @@ export const restoreMutants: readonly TestedMutant[] = [
     file: "src/client/read-pages.ts",
     original: "ahead?.start.next === start.next",
     fault: "ahead",
-    tests: "test/unit/client/read-pages.slow.test.ts",
+    tests: "test/unit/client/read-pages.isolated.slow.test.ts",
     named: "once and in order",
   },
   {

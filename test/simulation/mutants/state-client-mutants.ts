@@ -1,6 +1,6 @@
 import type { TestedMutant } from "./mutant.ts";
 
-const inReader = { file: "src/client/state-reader.ts", tests: "test/unit/client/follow.test.ts" };
+const inReader = { file: "src/client/state-reader.ts", tests: "test/unit/client/follow.isolated.test.ts" };
 
 /** Known faults in how the client follows a state. */
 export const stateClientMutants: readonly TestedMutant[] = [
@@ -37,7 +37,7 @@ export const stateClientMutants: readonly TestedMutant[] = [
     file: "src/client/state-reader.ts",
     original: "this.#hasPassed(mailbox.last)",
     fault: "false",
-    tests: "test/unit/client/follow.test.ts",
+    tests: "test/unit/client/follow.isolated.test.ts",
     named: "changes back",
   },
   {
@@ -45,7 +45,7 @@ export const stateClientMutants: readonly TestedMutant[] = [
     file: "src/client/react/call-queue.ts",
     original: "this.#inDoubt = call;",
     fault: "this.#inDoubt = null;",
-    tests: "test/unit/client/call-queue.slow.test.ts",
+    tests: "test/unit/client/call-queue.isolated.slow.test.ts",
     named: "overtakes",
   },
 ];

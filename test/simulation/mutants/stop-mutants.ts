@@ -23,7 +23,7 @@ export const stopMutants: readonly TestedMutant[] = [
     file: "src/client/in-worker.ts",
     original: "isWeak ?",
     fault: "false ?",
-    tests: "test/unit/client/stopped-requests.slow.test.ts",
+    tests: "test/unit/client/stopped-requests.isolated.slow.test.ts",
     named: "lets go of stopped requests",
   },
 ];

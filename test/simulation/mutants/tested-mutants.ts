@@ -410,7 +410,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/protocol/transport/settling.ts",
     original: '"sequence-mismatch": hasTailPassed',
     fault: '"sequence-mismatch": true',
-    tests: "test/unit/client/connection.test.ts",
+    tests: "test/unit/client/connection.isolated.test.ts",
     named: "reports a conflict after a lost answer",
   },
   {
