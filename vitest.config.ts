@@ -21,7 +21,12 @@ const timeouts = {
 
 const setupFiles = ["test/simulation/fatal-invariants.ts", "test/support/suite/properties.ts"];
 
-/** To load and warm up the code takes longer than most tests, so a project's files share processes. */
+const ownProcess = { ...timeouts, setupFiles };
+
+/**
+ * To load and warm up the code takes longer than a short test, so those share processes. Tests of the client
+ * and the command line don't: a client that one leaves running would take the next one's stubbed responses.
+ */
 const sharing = { ...timeouts, isolate: false, setupFiles: [...setupFiles, "test/support/suite/tidy.ts"] };
 
 /** A file's path says how it runs. The first of these rules that fits names its project. */
@@ -29,6 +34,7 @@ function projectOf(file: string): string {
   if (tagsOf(file).includes("isolated")) return "isolated";
   if (tagsOf(file).includes("nightly")) return "chaos";
   if (/^test\/(unit|simulation)\//.test(file)) return "unit";
+  if (/^test\/e2e\/(cluster|apis|library|monitoring|strict)\//.test(file)) return "cluster";
   return /^test\/e2e\/(workerd|browser|package)\//.exec(file)?.[1] ?? "e2e";
 }
 
@@ -64,15 +70,16 @@ export default defineConfig(({ mode }) => {
             experimental: { viteModuleRunner: false, nodeLoader: false },
           },
         },
-        { test: { ...project("isolated"), ...timeouts, setupFiles } },
+        { test: { ...project("isolated"), ...ownProcess } },
+        { test: { ...project("cluster"), ...sharing } },
         {
           // The examples import the package by its name, which tsconfig.node.json points at the source.
           resolve: { tsconfigPaths: true },
-          test: { ...project("e2e"), ...sharing },
+          test: { ...project("e2e"), ...ownProcess },
         },
-        { resolve: { tsconfigPaths: true }, test: { ...project("chaos"), ...sharing } },
+        { resolve: { tsconfigPaths: true }, test: { ...project("chaos"), ...ownProcess } },
         // These two use the package as others install it.
-        { test: { ...project("package"), ...sharing, globalSetup: "test/support/package/archive.ts" } },
+        { test: { ...project("package"), ...ownProcess, globalSetup: "test/support/package/archive.ts" } },
         { test: { ...project("browser"), ...sharing, globalSetup: "test/support/package/archive.ts" } },
         {
           // These run inside the Workers runtime, against real Durable Objects.

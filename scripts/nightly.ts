@@ -30,7 +30,7 @@ const step = (name: string, ...commands: readonly string[]): Step => ({
 
 export const stepsOf = (seed: number): readonly Step[] => [
   tests("unit", ["unit", "isolated"]),
-  tests("e2e"),
+  tests("e2e", ["cluster", "e2e"]),
   tests("chaos"),
   tests("package"),
   tests("workerd"),

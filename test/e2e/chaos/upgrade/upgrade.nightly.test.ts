@@ -11,18 +11,12 @@ function upgradeTo(change: Mutant | null) {
   return runUpgrade(old, next, 1, 30);
 }
 
-test(
-  "a build with two swapped fields fails, and the rollback serves every record",
-  async () => {
-    const { findings } = await upgradeTo(swappedFields);
-    expect(findings).toEqual(Array(3).fill(expect.stringMatching(/refuses its own format.*would misread/)));
-  },
-);
+test("a build with two swapped fields fails, and the rollback serves every record", async () => {
+  const { findings } = await upgradeTo(swappedFields);
+  expect(findings).toEqual(Array(3).fill(expect.stringMatching(/refuses its own format.*would misread/)));
+});
 
-test(
-  "a build with the same formats serves at each step",
-  async () => {
-    const { findings, coverage } = await upgradeTo(null);
-    expect([findings, coverage.get("a node was upgraded")]).toEqual([[], 3]);
-  },
-);
+test("a build with the same formats serves at each step", async () => {
+  const { findings, coverage } = await upgradeTo(null);
+  expect([findings, coverage.get("a node was upgraded")]).toEqual([[], 3]);
+});
