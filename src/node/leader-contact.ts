@@ -40,6 +40,7 @@ export class LeaderContact {
   get cutOffAt(): number | null {
     if (this.#waitingSince === null || !this.#expectsNews) return null;
     const { raft, now } = this.#deps;
+    // Right after a stall, this may run before `afterCycle` has noticed it. The wait starts over now.
     const since = now() > this.#stalledAfter ? now() : Math.max(this.#waitingSince, this.#resumedAt);
     return since + CUT_OFF_TIMEOUTS * raft.state.electionTimeoutMs;
   }
