@@ -23,7 +23,14 @@ import {
   trimChange,
 } from "./decision.ts";
 import { importedEpochs } from "./epochs.ts";
-import { decodeNames, endOfName, forgottenEnd, forgottenNameWrites, slotOfDigest } from "./forgotten.ts";
+import {
+  decodeNames,
+  endOfName,
+  forgottenEnd,
+  forgottenNameWrites,
+  predecessorOf,
+  slotOfDigest,
+} from "./forgotten.ts";
 import { FORGOTTEN_LOG } from "./limits.ts";
 import { APP_SNAPSHOT_KEY, consumerKey, encodeAppSnapshot, encodeConsumer } from "./metadata.ts";
 import type { Refusal } from "./outcome.ts";
@@ -134,6 +141,7 @@ function begin(
   const { start, createdAt, contentType, archive = archiveByDefault } = step;
   const own = {
     ...defaultLogState(start, createdAt),
+    ...predecessorOf(name, view),
     beyond: toSeq(Math.max(step.beyond, endOfName(name, view))),
     contentType,
     archive,

@@ -39,7 +39,7 @@ import {
   type TargetLog,
 } from "./decision.ts";
 import { branchEpochsAt } from "./epochs.ts";
-import { endOfName, forgottenEnd, forgottenUpTo } from "./forgotten.ts";
+import { endOfName, forgottenEnd, forgottenUpTo, predecessorOf } from "./forgotten.ts";
 import { ALIASES_LOG, FORK_DEPTH_MAX, TENANTS_LOG } from "./limits.ts";
 import type { Refusal } from "./outcome.ts";
 import type { Settings } from "./settings.ts";
@@ -119,7 +119,7 @@ export function isOvertaken(command: Command, view: LogView, now: number, beganA
   const incarnation = view.incarnation(command.name);
   // After `begin`, the steps of a restore only apply to the log that came from their file.
   if (command.kind === "restore" && command.step.kind !== "begin") return false;
-  // Suppose that two appends race to create a log. The loser began before the log existed, but must still
+  // Suppose that two outputs race to create a log. The loser began before the log existed, but must still
   // succeed: the name was never used before, so it can't have been meant for another log.
   if (incarnation?.state.isAutoCreated && mayAutoCreate(command)) return false;
   // A time in the future comes from an earlier leader whose clock was ahead. If it counted, commands would be
@@ -130,8 +130,12 @@ export function isOvertaken(command: Command, view: LogView, now: number, beganA
   // The logs of the tenants and of the aliases have only one incarnation. So a command that began before its
   // log was created can't have been meant for an earlier one.
   if (command.kind === "metadata" && [TENANTS_LOG, ALIASES_LOG].includes(command.name)) return false;
-  const { changedAt } = incarnation.state;
-  const times = [changedAt.incarnation];
+  const { changedAt, hasPredecessor } = incarnation.state;
+  // Suppose that a client creates a log and appends to it, and a wrong clock makes the append look older.
+  // If the name is new, there was no other log to mean, and the client may never retry. A handler's output
+  // gets no such exemption, because its sender tries again.
+  const isForFirstLog = command.kind === "append" && !command.sender && !hasPredecessor;
+  const times = isForFirstLog ? [] : [changedAt.incarnation];
   if (command.kind === "fence") times.push(changedAt.fencingToken);
   if (command.kind === "create") times.push(changedAt.settings);
   if (command.kind === "consumer") times.push(consumerChangedAt(command, incarnation, view, now));
@@ -242,7 +246,7 @@ function decideCreate(
   if (command.fork !== null) return decideFork(command, command.fork, view, { now, beyond, scope });
   // A new incarnation continues the old sequence numbers, so that a reader's saved position never points to a
   // different record. Timestamps do start afresh, because an earlier clock may have been wrong.
-  return begin(command, {
+  return begin(command, view, {
     ...defaultLogState(beyond, now),
     ...command.settings,
     ...(!command.sets.includes("retention") && {
@@ -335,7 +339,14 @@ function decideFork(
   const created = { ...defaultLogState(at, now), createdAt: monotonicTimestamp(tail, now) };
   // A fork that branches off within a record begins with a part of it, where the source's offsets are valid.
   const epochs = branchEpochsAt(source.state, subOffset > 0 && at === anchor ? toSeq(at + 1) : at, now);
-  return begin(command, { ...created, ...settings, earliest: source.state.earliest, fork, beyond, epochs });
+  return begin(command, view, {
+    ...created,
+    ...settings,
+    earliest: source.state.earliest,
+    fork,
+    beyond,
+    epochs,
+  });
 }
 
 function forkRefusal(earliest: Seq, tail: Seq, first: number, last: number): Refusal | null {
@@ -343,9 +354,9 @@ function forkRefusal(earliest: Seq, tail: Seq, first: number, last: number): Ref
   return first < earliest ? { reason: "trimmed", earliest, tail } : null;
 }
 
-function begin({ name, batch, closed }: CreateCommand, fresh: LogState): Decision {
+function begin({ name, batch, closed }: CreateCommand, view: LogView, fresh: LogState): Decision {
   const { start, createdAt: timestamp } = fresh;
-  const state = { ...fresh, closed };
+  const state = { ...fresh, ...predecessorOf(name, view), closed };
   const entry: CreateEntry = {
     kind: "create",
     name,

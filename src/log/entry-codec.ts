@@ -24,7 +24,7 @@ import type { Entry } from "../raft/types.ts";
 import { requiredFormat } from "./format-of.ts";
 import { toPosition } from "./position-codec.ts";
 import { logStateCodec, producerCodec } from "./state-codec.ts";
-import type { Batch, Block, LogEntry, LoggedBatch, Segment } from "./types.ts";
+import type { Batch, Block, EntryIds, LogEntry, LoggedBatch, Segment } from "./types.ts";
 import { remembering } from "./verbatim.ts";
 
 /** The tag that identifies each kind of entry. Tags are stored, so never reuse one. */
@@ -83,7 +83,14 @@ export const mapChangeCodec: Codec<MapChange> = {
 
 const derivedCodec = listCodec(mapChangeCodec);
 
-/** The fields after an entry's tag, time and derived changes. Appends are hot, and are coded by hand. */
+const idsCodec = nullable(
+  tuple<EntryIds>({
+    parts: listCodec(tuple({ id: toText, offset: toNatural, count: toNatural })),
+    tailEpoch: nullable(toNatural),
+  }),
+);
+
+/** The fields after an entry's tag, time, derived changes and ids. Appends are hot, and are coded by hand. */
 const codecs = {
   create: tuple({
     name: toText,
@@ -101,8 +108,9 @@ const codecs = {
 
 /** The data of a Raft entry. */
 export function encodeLogEntry(entry: LogEntry): Uint8Array {
+  const { kind, timestamp, derived = [], ids = null } = entry;
   return pack(
-    [tags[entry.kind], entry.timestamp, derivedCodec.write(entry.derived ?? []), ...fieldsOf(entry)],
+    [tags[kind], timestamp, derivedCodec.write(derived), idsCodec.write(ids), ...fieldsOf(entry)],
     requiredFormat(entry),
   );
 }
@@ -140,12 +148,13 @@ export const continuesTransaction = ({ kind, data }: Entry): boolean =>
 
 /** The inverse of `encodeLogEntry`. Records are a view on `data`. Throws `CodecError`. */
 export function decodeLogEntry(data: Uint8Array): LogEntry {
-  const [tag, time, changes, ...fields] = unpack(data);
+  const [tag, time, changes, packedIds, ...fields] = unpack(data);
   const kind = kinds.get(tag);
   if (kind === undefined) throw new CodecError("an entry's kind is not known");
   const entry = fromFields(kind, toNatural(time), fields);
   const derived = derivedCodec.read(changes);
-  return derived.length === 0 ? entry : { ...entry, derived };
+  const ids = idsCodec.read(packedIds);
+  return Object.assign(entry, derived.length > 0 && { derived }, ids && { ids });
 }
 
 /** Like `decodeLogEntry`. It returns null for a no-op or a configuration, which belong to no log. */

@@ -12,7 +12,7 @@ import { CodecError, pack, toBytes, toList, toNatural, unpack } from "../base/pa
 import { FORGOTTEN_LOG, LAYER_LOG, LAYER_PREFIX, systemLogs } from "./limits.ts";
 import { toPosition } from "./position-codec.ts";
 import { slotOf } from "./slot.ts";
-import { type Seq, toSeq } from "./types.ts";
+import { type LogState, type Seq, toSeq } from "./types.ts";
 import type { LogView } from "./view.ts";
 
 /** A name whose last log has no tombstone any more. */
@@ -103,6 +103,10 @@ export function forgottenEnd(name: string, view: LogView, from?: string): Seq | 
 /** Whether a name has or had a log in this shard. */
 export const wasNameUsed = (name: string, view: LogView): boolean =>
   view.incarnation(name) !== null || forgottenEnd(name, view) !== null;
+
+/** What the state of a new log says about the earlier logs of its name. */
+export const predecessorOf = (name: string, view: LogView): Pick<LogState, "hasPredecessor"> =>
+  wasNameUsed(name, view) ? { hasPredecessor: true } : {};
 
 /** The first sequence number beyond all records that any incarnation of a name has had. */
 export function endOfName(name: string, view: LogView): Seq {

@@ -58,7 +58,7 @@ const forkCodec = tuple<Fork>({
 });
 
 /** The fields that few states have. They follow the settings, and are stored only if they are needed. */
-type RareField = "slot" | "fencedAt" | "isAutoCreated" | "epochs";
+type RareField = "slot" | "fencedAt" | "isAutoCreated" | "epochs" | "hasPredecessor";
 
 /**
  * `changedAt` is stored as null while all its times equal `createdAt`. Most logs never change their state,
@@ -99,6 +99,7 @@ export function nonDefaultSettings({
   fencedAt,
   isAutoCreated,
   epochs,
+  hasPredecessor,
   ...state
 }: LogState): Partial<Settings> {
   const settings = Object.entries(state).filter(([key]) => !(key in layout));
@@ -111,12 +112,13 @@ export function nonDefaultSettings({
 export function encodeLogState(state: LogState): Uint8Array {
   const isAsCreated = Object.values(state.changedAt).every((at) => at === state.createdAt);
   const fields = stateCodec.write(isAsCreated ? { ...state, changedAt: null } : state);
-  const { slot = null, fencedAt = null, isAutoCreated = null, epochs = null } = state;
+  const { slot = null, fencedAt = null, isAutoCreated = null, epochs = null, hasPredecessor = null } = state;
   const rare = [
     slot,
     fencedAt && fencedAtCodec.write(fencedAt),
     isAutoCreated,
     epochs && epochsCodec.write(epochs),
+    hasPredecessor,
   ];
   const lastUsed = rare.findLastIndex((field) => field !== null);
   return pack([fields, nonDefaultSettings(state), ...rare.slice(0, lastUsed + 1)]);
@@ -124,13 +126,15 @@ export function encodeLogState(state: LogState): Uint8Array {
 
 /** The inverse of `encodeLogState`. Throws `CodecError`. */
 function decodeLogState(bytes: Uint8Array): LogState {
-  const [fields, settings, slot = null, fencedAt = null, isAutoCreated = null, epochs = null] = unpack(bytes);
+  const [fields, settings, ...rare] = unpack(bytes);
+  const [slot = null, fencedAt = null, isAutoCreated = null, epochs = null, hasPredecessor = null] = rare;
   if (settings?.constructor !== Object) throw new CodecError("the settings are missing");
   const state = Object.assign(stateCodec.read(fields), defaultSettings, settings);
   if (slot !== null) Object.assign(state, { slot: toNatural(slot) });
   if (isAutoCreated !== null) Object.assign(state, { isAutoCreated: toBoolean(isAutoCreated) });
   if (fencedAt !== null) Object.assign(state, { fencedAt: fencedAtCodec.read(fencedAt) });
   if (epochs !== null) Object.assign(state, { epochs: epochsCodec.read(epochs) });
+  if (hasPredecessor !== null) Object.assign(state, { hasPredecessor: toBoolean(hasPredecessor) });
   const { createdAt: at, changedAt } = state;
   return Object.assign(state, {
     changedAt: changedAt ?? { incarnation: at, fencingToken: at, settings: at },

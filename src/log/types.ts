@@ -73,6 +73,8 @@ export interface LogState extends Settings {
   readonly fencedAt?: FencedAt;
   /** Set if an append created this incarnation, which implies that it is the first of its name. */
   readonly isAutoCreated?: true;
+  /** Set if the name has had a log before, even one that was empty or is forgotten. */
+  readonly hasPredecessor?: true;
   /** The epochs of a fork or a restored log, oldest first. Other logs have just one: see `epochs.ts`. */
   readonly epochs?: readonly Epoch[];
 }
@@ -449,6 +451,22 @@ interface EntryBase {
   readonly bytes: number;
   /** Changes that only a read can tell, so the leader adds them: see `log/state-machine/derived.ts`. */
   readonly derived?: readonly MapChange[];
+  /** Absent unless the entry has appends without a producer that the Worker may repeat. */
+  readonly ids?: EntryIds;
+}
+
+/** What a leader needs to answer the repeats of an entry's appends: see `append-ids.ts`. */
+export interface EntryIds {
+  readonly parts: readonly AppendPart[];
+  /** See `AppendOutcome`. The log may be gone by the time of a repeat, so we can't look this up. */
+  readonly tailEpoch: number | null;
+}
+
+/** An append's id, and where its records are in its entry's batch. */
+export interface AppendPart {
+  readonly id: string;
+  readonly offset: number;
+  readonly count: number;
 }
 
 /**

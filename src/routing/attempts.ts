@@ -236,7 +236,8 @@ export class Attempts {
  * one, even if other commands run between them. That rules out:
  *
  * - A delete. Somebody may have created the log again, and the second attempt would delete the new log.
- * - An append without a producer, which would be stored twice.
+ * - An append without a producer, which would be stored twice. Within one shard, `RequestToLeader` gets
+ *   around that with an id.
  * - A compare-and-set. The first attempt changes the value, so the second is refused, and the result would
  *   still be `outcome-unknown`.
  *

@@ -1,5 +1,6 @@
 import { failureRules } from "../protocol/transport/failures.ts";
 import type { Answer, Failure, NodeAddress } from "../protocol/transport/requests.ts";
+import type { Index } from "../raft/types.ts";
 import type { SilentNodes } from "./hedging.ts";
 import type { Shard } from "./shard.ts";
 
@@ -22,15 +23,13 @@ interface Hint {
    * out.
    */
   readonly isDoubtful: boolean;
-  /** The leader's deduplication window (see `RecentRequests`), and when we learned it. */
-  readonly window?: { readonly id: string; readonly at: number } | undefined;
 }
 
 /**
- * How long a deduplication window is used. An idle leader loses its memory after ten seconds, and naming a
- * window that it no longer has costs a round trip.
+ * How long a commit index is used. Suppose that an isolate was idle while others wrote a lot, and its next
+ * append goes to a region that hangs. With its old index, the next leader could not take the repeat.
  */
-const WINDOW_MS = 5_000;
+const COMMIT_INDEX_MS = 5_000;
 
 const RECHECK_MS = 1_000;
 
@@ -42,6 +41,7 @@ const noHint: Hint = { leader: null, isDoubtful: false };
  */
 export class LeaderHints {
   readonly #hints = new Map<string, Hint>();
+  readonly #commits = new Map<string, { readonly index: Index; readonly at: number }>();
   readonly #recheckedAt = new Map<string, number>();
   readonly #silent: SilentNodes;
 
@@ -63,25 +63,25 @@ export class LeaderHints {
     return { node, mayForward: this.#of(shard).isDoubtful };
   }
 
-  /** The id of the leader's deduplication window, or null if we know none that is recent enough. */
-  window(shard: Shard, now: number): string | null {
-    const { window } = this.#of(shard);
-    return window !== undefined && now - window.at < WINDOW_MS ? window.id : null;
+  /** The commit index that was last heard, or null if it is better to ask for a new one. */
+  commitIndex({ name, members }: Shard, now: number): Index | null {
+    const commit = this.#commits.get(name);
+    if (commit === undefined) return null;
+    // A lone node has no successor, and asking it first would double the time of an append.
+    return members.length === 1 || Math.abs(now - commit.at) < COMMIT_INDEX_MS ? commit.index : null;
+  }
+
+  heardCommit({ name }: Shard, index: Index, now: number): void {
+    this.#commits.set(name, { index, at: now });
   }
 
   /**
    * Records that a target has served a command. That proves it to be the leader only if it was not allowed to
    * forward the command.
    */
-  answered(shard: Shard, { node, mayForward }: Target, heard: Answer["window"], now: number): void {
-    const before = this.#of(shard);
-    const leader = heard?.leader ?? (mayForward ? null : node.id);
-    const kept = leader === before.leader ? before.window : undefined;
-    this.#hints.set(shard.name, {
-      leader,
-      isDoubtful: false,
-      window: heard ? { id: heard.id, at: now } : kept,
-    });
+  answered(shard: Shard, { node, mayForward }: Target, { commit }: Answer): void {
+    const leader = commit?.leader ?? (mayForward ? null : node.id);
+    this.#hints.set(shard.name, { leader, isDoubtful: false });
   }
 
   /** Whether to check a hint that its own node can't confirm. Returns true once per `RECHECK_MS`. */

@@ -108,7 +108,8 @@ export class NodeRpcs {
       this.#noteTime(node, request, now() - sentAt, answer);
       this.#noteTraffic(request, answer);
       if (members !== null) membership.learn(shard, members);
-      const { splitPoints, sick }: Answer = answer;
+      const { splitPoints, sick, commit }: Answer = answer;
+      if (commit) this.state.hints.heardCommit(shard, commit.index, now());
       silent.heardSick(node, sick);
       // A node omits `shards` if its cluster began with one shard, but also if the node is empty. An empty
       // node only answers with failures, so a failure without these fields tells us nothing.

@@ -6,15 +6,14 @@
 //   that node hung, the outcome would be unknown although the leader is healthy.
 // - While an attempt is in doubt, the caller is never told that nothing happened.
 //
-// An append may be sent twice, first through a follower and then directly. Both copies have the same id,
-// which the leader remembers in a "window": an in-memory table with a random id of its own. An append that
-// names a window runs only at the instance that has it, so a new or restarted leader can't run it again.
+// An append without a producer gets a random id, by which any leader of its shard recognizes a repeat
+// (decision 86). Once a copy may have run, neither that id nor its `afterIndex` ever changes.
 
 import type { Refusal } from "../log/outcome.ts";
-import type { AppendCommand, Command } from "../log/types.ts";
+import type { Command } from "../log/types.ts";
 import { nullIfProblem, ProblemError } from "../protocol/http/problem.ts";
 import { distance, distanceBetween } from "../protocol/platform/regions.ts";
-import { type AnswerOf, type DoneAnswer, mayRunAgain } from "../protocol/transport/answers.ts";
+import type { AnswerOf, DoneAnswer } from "../protocol/transport/answers.ts";
 import { UnusableStorageError } from "../protocol/transport/classes.ts";
 import type { EraseRequest } from "../protocol/transport/erasure.ts";
 import { failureRules } from "../protocol/transport/failures.ts";
@@ -31,7 +30,7 @@ import type {
   TransferRequest,
 } from "../protocol/transport/requests.ts";
 import { settlesEarlierAttempts } from "../protocol/transport/settling.ts";
-import type { NodeId } from "../raft/types.ts";
+import type { Index, NodeId } from "../raft/types.ts";
 import { Attempts, canRepeat, isFinalFailure } from "./attempts.ts";
 import { hedgeMsOf } from "./hedging.ts";
 import type { Target } from "./leader-hints.ts";
@@ -63,8 +62,9 @@ export class RequestToLeader<R extends RoutedRequest> {
   readonly #request: R;
   readonly #attempts: Attempts;
   readonly #beganAt: number;
-  /** Lets the leader deduplicate the copies of an append. It is set when a shortcut is first found. */
-  #identity: Pick<CommandRequest, "id" | "window"> | null = null;
+  /** Lets a leader recognize the copies of an append. */
+  #identity: Pick<CommandRequest, "id" | "afterIndex"> | null = null;
+  #hasTakenShortcut = false;
   /** Ends the request with the answer to an RPC that was given up. Null once the request is over. */
   #succeed: ((answer: DoneAnswer<R>) => void) | null = null;
 
@@ -88,7 +88,7 @@ export class RequestToLeader<R extends RoutedRequest> {
         this.#succeed = resolve;
         this.#untilAnswered().then(resolve, reject);
       });
-      if (!attempts.mayHaveHappened || this.#coversAllCopies(answer)) return answer;
+      if (!attempts.mayHaveHappened || isHarmless(this.#request) || isSettled(answer)) return answer;
       refusal = refusalIn(answer);
     } catch (error) {
       const saysNothingHappened = error instanceof ProblemError || error instanceof UnusableStorageError;
@@ -100,32 +100,25 @@ export class RequestToLeader<R extends RoutedRequest> {
     throw refusal === null ? attempts.problem() : new UnsettledRefusalError(attempts.problem(), refusal);
   }
 
-  /** Whether an answer is also valid for the earlier copies of the request that went unanswered. */
-  #coversAllCopies(answer: Answer): boolean {
-    // Only the instance that has this window runs any copy, and it gives all of them the same answer.
-    if (this.#identity?.window !== undefined && !mayRunAgain(answer)) return true;
-    return isHarmless(this.#request) || isSettled(answer);
-  }
-
   /** Tries one node after another until the leader has answered. */
   async #untilAnswered(): Promise<DoneAnswer<R>> {
     const rpcs = this.#rpcs;
     const attempts = this.#attempts;
-    const { hints, world } = rpcs.state;
+    const { hints } = rpcs.state;
     if (rpcs.takeStatusCheck()) await beginStatusCheck(rpcs, attempts);
     rpcs.probeSilent();
     await attempts.admit();
     let target = this.#firstTarget();
     while (this.#succeed !== null) {
-      if (!this.#isRepeatable && !this.#isKnownLeader(target)) target = await this.#findLeader();
+      if (this.#identity === null && needsId(this.#request)) target = await this.#identify(target);
+      if (!this.#isRepeatable && !this.#isKnownLeader(target)) ({ target } = await this.#findLeader());
       const follower = this.#takeShortcut(target);
       prestart(rpcs, () => follower ?? target.node, handlerOf(this.#request));
       const answer = await (follower === null ? this.#askLeader(target) : this.#askFollower(follower));
       if (this.#succeed === null) break;
       if (answer.kind === "failure") target = await this.#nextTarget(answer, target, follower !== null);
       else {
-        const { window }: Answer = answer;
-        hints.answered(rpcs.present, target, window, world.now());
+        hints.answered(rpcs.present, target, answer);
         return answer;
       }
     }
@@ -133,12 +126,21 @@ export class RequestToLeader<R extends RoutedRequest> {
     throw attempts.problem();
   }
 
+  /** Gives an append its id, before any copy can have run. Returns the target of the first copy. */
+  async #identify(presumed: Target): Promise<Target> {
+    const { hints, world } = this.#rpcs.state;
+    const known = this.#isKnownLeader(presumed) ? hints.commitIndex(this.#rpcs.present, world.now()) : null;
+    const found = known === null ? await this.#findLeader() : { target: presumed, commitIndex: known };
+    this.#identity = { id: randomId(), afterIndex: found.commitIndex };
+    return found.target;
+  }
+
   #firstTarget(): Target {
     return this.#rpcs.state.hints.first(this.#rpcs.present, () => this.#rpcs.nearestFirst());
   }
 
   get #isRepeatable(): boolean {
-    return this.#identity?.window !== undefined || mayRepeat(this.#request);
+    return this.#identity !== null || mayRepeat(this.#request);
   }
 
   #isKnownLeader({ node, mayForward }: Target): boolean {
@@ -161,12 +163,13 @@ export class RequestToLeader<R extends RoutedRequest> {
     attempts.note(reason === "timeout" ? "not-leader" : reason, limit, failure, isAtLeader);
     // If an earlier attempt may have run before the split, this throws `outcome-unknown` instead of `moved`.
     if (reason === "moved") throw attempts.problem();
-    if (reason === "unknown-window") {
-      hints.named(rpcs.present, failure.leader);
-      // The window is gone, so nobody can tell any more whether an earlier copy has run.
-      if (attempts.mayHaveHappened && !mayRepeat(request)) throw attempts.problem();
-      this.#identity = { id: crypto.randomUUID() };
-      return this.#firstTarget();
+    if (reason === "unknown-ids") {
+      // Nobody can tell any more whether an earlier copy has run.
+      if (attempts.mayHaveHappened) throw attempts.problem();
+      const { commit }: Answer = failure;
+      this.#identity = commit ? { id: randomId(), afterIndex: commit.index } : null;
+      await attempts.pause(true);
+      return target;
     }
     // The leader is there, so keep the hint. Trying the followers would only bring it the same request again.
     if (attempts.isShed) {
@@ -208,7 +211,7 @@ export class RequestToLeader<R extends RoutedRequest> {
    * Asks the members who leads. If our last RPC to that leader failed, the request goes through the member
    * that answered, which may still be able to reach it.
    */
-  async #findLeader(): Promise<Target> {
+  async #findLeader(): Promise<{ readonly target: Target; readonly commitIndex: Index }> {
     const rpcs = this.#rpcs;
     const { hints, silent } = rpcs.state;
     prestart(rpcs, () => readOrder(rpcs)[0]);
@@ -216,26 +219,23 @@ export class RequestToLeader<R extends RoutedRequest> {
     hints.named(rpcs.present, answer.leader);
     const leader = hints.leader(rpcs.present);
     const isReached = leader !== null && !silent.hasFailed(leader);
-    return isReached ? { node: leader, mayForward: false } : { node, mayForward: true };
+    const target = isReached ? { node: leader, mayForward: false } : { node, mayForward: true };
+    return { target, commitIndex: answer.commitIndex };
   }
 
   /**
    * Returns a follower through which an append is faster than at the leader, at most once per request. With
    * three voters, a follower near the client can commit after one round trip to the leader (decision 32).
-   *
-   * That follower may hang, and forward its copy long after we have sent another one. So if an append
-   * `needsWindow` and we know none, it goes straight to the leader, whose answer brings a window for next
-   * time.
    */
   #takeShortcut(target: Target): NodeAddress | null {
     const request: RoutedRequest = this.#request;
     if (request.kind !== "command" || request.command.kind !== "append") return null;
     // A result comes from the leader, so a follower would only add a hop.
     if (request.call !== undefined) return null;
-    if (this.#identity !== null || !this.#isKnownLeader(target)) return null;
+    if (this.#hasTakenShortcut || !this.#isKnownLeader(target)) return null;
     // A shortcut saves time, but takes two RPCs. A shard that is behind can't afford the second.
     if (this.#rpcs.traffic.limit.isInForce) return null;
-    const { silent, hints, world } = this.#rpcs.state;
+    const { silent } = this.#rpcs.state;
     const { members } = this.#rpcs.present;
     const location = members.length === 1 || members.length > 3 ? null : this.#rpcs.locate();
     if (location === null) return null;
@@ -249,12 +249,8 @@ export class RequestToLeader<R extends RoutedRequest> {
     // On the direct path, the append travels to the leader, which then waits for its nearest follower.
     const direct = distance(leader.region, location) + Math.min(...followers.map(toLeader));
     if (best === undefined || !(through(best) < direct)) return null;
-    this.#identity = { id: crypto.randomUUID() };
-    if (!needsWindow(request.command)) return best;
-    const window = hints.window(this.#rpcs.present, world.now());
-    // If an earlier copy was sent without the window, adding it now would not stop that copy from running.
-    if (window === null || this.#attempts.mayHaveHappened) return null;
-    this.#identity = { ...this.#identity, window };
+    this.#hasTakenShortcut = true;
+    this.#identity ??= { id: randomId() };
     return best;
   }
 
@@ -380,15 +376,14 @@ function mayRepeat(request: RoutedRequest): boolean {
   return request.kind === "transfer" || request.change.add.length + request.change.remove.length === 0;
 }
 
-/**
- * Whether a late copy of an append could do harm at a leader that has forgotten the other copy. Without a
- * producer, it would be stored twice. With a condition, it could succeed after we have reported a refusal:
- * one copy expects position 1 of an empty log and is refused, another writer appends, and then the late copy
- * arrives and matches.
- */
-function needsWindow({ producer, expectedSeq, fencingToken }: AppendCommand): boolean {
-  return producer === null || expectedSeq !== null || fencingToken !== null;
+/** Whether a request is an append that can only be repeated with an id. */
+function needsId(request: RoutedRequest): boolean {
+  if (request.kind !== "command" || request.call !== undefined) return false;
+  return request.command.kind === "append" && request.command.producer === null;
 }
+
+/** 96 random bits. An id goes into the Raft log, where a UUID would take more than twice the space. */
+const randomId = (): string => btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(12))));
 
 /**
  * Whether a refusal may be reported even while an earlier attempt is in doubt, because no caller takes it to

@@ -22,6 +22,7 @@ const faults: Record<string, (cluster: Cluster) => unknown> = {
 };
 
 type Send = (url: unknown, init?: RequestInit) => Promise<Response>;
+/** `append` returns nothing, or a promise of its problem if it has one. */
 type Sender = (send: Send) => Promise<{ append(text: string): unknown }>;
 
 /** An earlier instance of this producer has used the epoch 1. */
@@ -36,11 +37,24 @@ const producer =
     return open(options);
   };
 
+/** A sender that never retries. Each of its requests must succeed. */
+const poster =
+  (to: string, bodyOf = (text: string) => text): Sender =>
+  async (send) => ({
+    async append(text) {
+      const init = { method: "POST", headers: { "Content-Type": contentType }, body: bodyOf(text) };
+      const response = await send(to, init);
+      return response.ok ? undefined : response.text();
+    },
+  });
+
 const senders: Record<string, Sender> = {
-  "a POST for each line": async (send) => {
-    const init = { method: "POST", headers: { "Content-Type": contentType } };
-    return { append: (body) => send("http://localhost/v1/logs/a/ingest", { ...init, body }) };
-  },
+  "a POST for each line": poster("http://localhost/v1/logs/a/ingest"),
+  "a POST for each record": poster(
+    "http://localhost/v1/logs/a/records",
+    (text) => `{"records":[{"json":${text}}]}`,
+  ),
+  "a POST to a stream": poster(url),
   "an IdempotentProducer in a new epoch": producer({ epoch: 2 }),
   "an IdempotentProducer that claims its epoch": producer({ autoClaim: true }),
 };
@@ -60,11 +74,13 @@ interface Sending {
 async function expectEachOnce(world: ClusterWorld, { kind, writer, send, everyMs }: Sending): Promise<void> {
   // The oracle tells records apart by their first four bytes.
   const numbers = Array.from({ length: 60 }, (_, at) => 1_000 + at);
+  const problems: unknown[] = [];
   for (const number of numbers) {
-    writer.append(`${number}`);
+    problems.push(writer.append(`${number}`));
     await world.sleep(everyMs);
   }
   await world.sleep(30_000);
+  expect((await Promise.all(problems)).filter(Boolean), `seed ${world.plan.seed}`).toEqual([]);
   const stored = (await (await send(`${url}?offset=-1`)).json()) as number[];
   if (!kind.includes("Producer")) stored.sort((a, b) => a - b);
   expect(
@@ -105,7 +121,7 @@ test.each(cases)("%s fills a fast clock's new log when %s", async (kind, _, send
       await cluster.bootstrap();
       await world.sleep(60_000);
       cluster.machine("main", 1).clock.jump(200 + 200 * seed);
-      for (const method of seed % 2 === 0 ? ["PUT", "DELETE", "PUT"] : ["PUT"])
+      for (const method of seed % 2 === 1 ? ["PUT", "DELETE", "PUT"] : ["PUT"])
         await send(url, { method, headers: { "Content-Type": contentType } });
       const writer = await sender(send);
 

@@ -142,7 +142,7 @@ async function callsWithoutLeader(
   send: () => Promise<unknown>,
 ): Promise<readonly Figure[]> {
   await Promise.all(majority.map((region) => run.cluster.distance.fault(region, "fail")));
-  // The first append goes to the lost leader, and ends at once as `outcome-unknown`. Only later ones search.
+  // Only the first append still takes the lost node for the leader.
   await run.sendOne();
   const before = { calls: await run.nodeCalls(), appends: run.appends.length };
   await send();

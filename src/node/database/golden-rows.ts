@@ -165,6 +165,7 @@ const state: LogState = {
   slot: 12,
   fencedAt: { tail: start, earliest: toSeq(13), closed: false },
   isAutoCreated: true,
+  hasPredecessor: true,
   epochs: [{ id: 14, start }],
 };
 
@@ -176,9 +177,10 @@ function entries(): Readonly<Record<LogEntry["kind"], GoldenRow>> {
   const blocks = [{ until: start, timestamp: 1, length: 2, checksum: 3 }];
   const segment = { slot: 1, term: 2, from: toSeq(3), until: start, bytes: 4, timestamp: 5, blocks };
   const derived = [schema.names().at("~ é").put(log), schema.sweepTime(log).delete(), deleteRange(range)];
+  const ids = { parts: [{ id: "id", offset: 24, count: 25 }], tailEpoch: 26 };
   return {
     create: entry({ kind: "create", ...named, batch, producer, replaces: index }),
-    append: entry({ kind: "append", ...base, ...batch, producer, derived }),
+    append: entry({ kind: "append", ...base, ...batch, producer, derived, ids }),
     alter: entry({ kind: "alter", ...named, trims: true, batch, producer }),
     delete: entry({ kind: "delete", ...named }),
     metadata: entry({ kind: "metadata", ...base, key: "key", value: data, due: "due" }),

@@ -212,6 +212,8 @@ export class PendingRequest {
 /** An append that waits for others, to share an entry with them. */
 export interface CoalescingAppend {
   readonly command: AppendCommand;
+  /** See `CommandRequest`. */
+  readonly id: string | undefined;
   readonly caller: Caller;
 }
 

@@ -137,24 +137,24 @@ function enterInTurn(
 
 /**
  * Wraps `give` with two rules. A follower that has received a provisional answer does not get the final one
- * as well. And the answer to a command with an id includes the leader's window (see `recent-requests.ts`),
- * which lets the Worker hedge its next append.
+ * as well. And the answer to a command with an id includes the leader's commit index, which the Worker
+ * needs for its next append.
  */
 function replyTo(
-  { raft, recent }: AdmissionDeps,
+  { raft }: AdmissionDeps,
   request: Request,
   give: (answer: Answer) => void,
 ): (answer: Answer) => void {
   const hasId = request.kind === "command" && request.id !== undefined;
   if (!hasId && request.asker === undefined) return give;
-  const withWindow = (answer: Answer): Answer =>
+  const withCommit = (answer: Answer): Answer =>
     answer.kind === "provisional"
-      ? { ...answer, answer: withWindow(answer.answer) }
-      : { ...answer, window: { leader: raft.state.id, id: recent.window } };
+      ? { ...answer, answer: withCommit(answer.answer) }
+      : { ...answer, commit: { leader: raft.state.id, index: raft.state.commitIndex } };
   let hasReplied = false;
   return (answer) => {
     if (hasReplied) return;
     hasReplied = true;
-    give(hasId && raft.state.role.name === "leader" ? withWindow(answer) : answer);
+    give(hasId && raft.state.role.name === "leader" ? withCommit(answer) : answer);
   };
 }

@@ -4,13 +4,17 @@
 import type { Answer } from "../../protocol/transport/requests.ts";
 import type { ConfirmedRead } from "../../raft/ready.ts";
 import { Erasures } from "../erasures.ts";
+import { AppendIds } from "../requests/append-ids.ts";
 import { RequestQueue } from "../requests/overload.ts";
-import { RecentRequests } from "../requests/recent-requests.ts";
+import { SessionOrder } from "../requests/session-order.ts";
 import { type AdmissionDeps, admit } from "./admission.ts";
 import type { MemberRequest } from "./context.ts";
 import { serveCoalesced } from "./serve-command.ts";
 
-type Deps = Omit<AdmissionDeps, "queue" | "enqueue" | "coalescing" | "recent" | "erasures">;
+type Deps = Omit<
+  AdmissionDeps,
+  "queue" | "enqueue" | "coalescing" | "appendIds" | "sessionOrder" | "erasures"
+>;
 
 export class RequestServer {
   readonly #deps: AdmissionDeps;
@@ -24,7 +28,8 @@ export class RequestServer {
       queue: new RequestQueue(),
       enqueue: (serve) => this.#enqueue(serve),
       coalescing: [],
-      recent: new RecentRequests(),
+      appendIds: new AppendIds(deps.raft, deps.storage),
+      sessionOrder: new SessionOrder(),
       erasures: new Erasures(deps),
     };
   }
@@ -70,5 +75,7 @@ export class RequestServer {
   /** Answers the requests that are done waiting, even if this node no longer leads. */
   settle(reads: readonly ConfirmedRead[]): void {
     this.#deps.waiting.settle(reads);
+    // This frees the memory of a leader that was deposed.
+    this.#deps.appendIds.followTerm();
   }
 }

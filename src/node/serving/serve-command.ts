@@ -7,6 +7,7 @@
 
 import { checkedSubtract } from "../../base/soft-invariant.ts";
 import { costMs, type RateLimiter } from "../../isolate/rate-limiter.ts";
+import { entryWithIds } from "../../log/append-ids.ts";
 import { decide, isOvertaken } from "../../log/decide.ts";
 import { canCoalesce, coalesce, groupAppends, sliceOutcome } from "../../log/decide-append.ts";
 import { type Decision, type Proposal, refuse } from "../../log/decision.ts";
@@ -21,7 +22,7 @@ import {
   isSmallBatch,
 } from "../../log/state-machine/coalesce-restore.ts";
 import type { MapReads } from "../../log/state-machine/reads.ts";
-import type { Command, LogEntry } from "../../log/types.ts";
+import type { AppendPart, Command, LogEntry } from "../../log/types.ts";
 import { narrowAnswer } from "../../protocol/transport/answers.ts";
 import type { FailureReason } from "../../protocol/transport/failures.ts";
 import type {
@@ -34,6 +35,7 @@ import type {
 } from "../../protocol/transport/requests.ts";
 import type { NodeDeps } from "../host.ts";
 import type { LayerDriver } from "../layer/driver.ts";
+import type { AppendIds } from "../requests/append-ids.ts";
 import { type CallRates, ratedCallIn } from "../requests/call-rates.ts";
 import type { EntryTimes } from "../requests/entry-times.ts";
 import type { Quotas } from "../requests/quotas.ts";
@@ -54,6 +56,7 @@ export interface CommandDeps
   readonly logs: MapReads;
   /** The appends that are waiting to be coalesced at the end of the current cycle. */
   readonly coalescing: CoalescingAppend[];
+  readonly appendIds: AppendIds;
   readonly quotas: Quotas;
   readonly callRates: CallRates;
   readonly entryTimes: EntryTimes;
@@ -67,12 +70,14 @@ export interface CommandDeps
 interface Recipient {
   readonly caller: Caller;
   readonly of: (outcome: Outcome) => Outcome;
+  /** Set for an append with an id. */
+  readonly part?: AppendPart | undefined;
 }
 
 /**
  * Serves a command. An append that can be coalesced is queued until the end of the cycle. Any other command
  * flushes that queue first, so that a close, for example, can't overtake an earlier append. Returns the
- * refusal or failure if it is known immediately.
+ * refusal or failure if it is known immediately. For `id`, see `CommandRequest`.
  */
 export function serveCommand(
   deps: CommandDeps,
@@ -80,6 +85,7 @@ export function serveCommand(
   request: RequestHeader & Pick<CommandRequest, "near" | "beganAt" | "call">,
   quotas: readonly Quota[],
   pending: PendingRequest,
+  id?: string,
 ): Answer | null {
   const { near, beganAt, slot, schemas } = request;
   const command = schemas && mayAddRecords(given) ? { ...given, schemas } : given;
@@ -96,13 +102,14 @@ export function serveCommand(
     !autoCreates(command, deps.logs) &&
     !isOvertaken(command, deps.logs, now, began);
   if (mayShareEntry) {
-    deps.coalescing.push({ command, caller });
+    deps.coalescing.push({ command, id, caller });
     return null;
   }
   serveCoalesced(deps);
   const bytesBefore = proposedBytes(deps);
   if (command.kind === "renew" && command.sweeps) deps.sweeper.sweepNow(command.name);
-  const refusal = serveAs(deps, command, [{ caller, of: (outcome) => outcome }], began);
+  const part = partOf(command, id, 0);
+  const refusal = serveAs(deps, command, [{ caller, part, of: (outcome) => outcome }], began);
   // Suppose that a tenant trims a batch of a megabyte record by record. Each tiny request writes it again.
   if (command.kind === "trim" || "sweeps" in command)
     deps.limiter.charge(request, (proposedBytes(deps) - bytesBefore) * costMs.byteTaken);
@@ -122,6 +129,9 @@ function correctedStart(deps: CommandDeps, command: Command, beganAt: number, no
   return seemsLate && deps.entryTimes.wasHeld(log.id, beganAt) ? createdAt : beganAt;
 }
 
+const partOf = (command: Command, id: string | undefined, offset: number): AppendPart | undefined =>
+  id !== undefined && command.kind === "append" ? { id, offset, count: command.count } : undefined;
+
 const mayAddRecords = (command: Command) => command.kind === "append" || command.kind === "create";
 
 function proposedBytes({ raft }: CommandDeps): number {
@@ -137,10 +147,15 @@ export function serveCoalesced(deps: CommandDeps): void {
   if (deps.coalescing.length === 0) return;
   for (const appends of groupAppends(deps.coalescing.splice(0))) {
     let next = 0;
-    const recipients = appends.map(({ command: { count }, caller }): Recipient => {
+    const recipients = appends.map(({ command, id, caller }): Recipient => {
+      const { count } = command;
       const offset = next;
       next += count;
-      return { caller, of: (outcome) => sliceOutcome(outcome, offset, count) };
+      return {
+        caller,
+        part: partOf(command, id, offset),
+        of: (outcome) => sliceOutcome(outcome, offset, count),
+      };
     });
     serveAs(deps, coalesce(appends), recipients);
   }
@@ -210,9 +225,11 @@ function lackOfSpace(deps: CommandDeps, entry: LogEntry, quotas: readonly Quota[
 function serveProposal(
   deps: CommandDeps,
   command: Command,
-  { entry, outcome }: Proposal,
+  accepted: Proposal,
   recipients: readonly Recipient[],
 ): Failure | null {
+  const parts = recipients.flatMap(({ part }) => part ?? []);
+  const entry = entryWithIds(accepted, parts);
   const { quotas = [], rated } = recipients[0]?.caller ?? {};
   // The user's rate comes first, or their refused calls would use up the rate of the whole tenant. The repeat
   // of a stored call has no entry, so it never gets here.
@@ -228,10 +245,12 @@ function serveProposal(
   if (rated) deps.callRates.charge(rated);
   const { index, term } = proposal;
   const isAppend = entry.kind !== "create" && batchOfEntry(entry) !== null;
-  const whole = outcome(index, term);
-  for (const { caller, of } of recipients) {
+  const whole = accepted.outcome(index, term);
+  for (const { caller, of, part } of recipients) {
+    const outcome = of(whole);
+    if (part && outcome.kind === "appended") deps.appendIds.add(part.id, outcome);
     if (isAppend) deps.placement.appended(caller.near, deps.now());
-    awaitEntry(deps, index, term, toAnswer(of(whole)), caller.pending);
+    awaitEntry(deps, index, term, toAnswer(outcome), caller.pending);
   }
   return null;
 }

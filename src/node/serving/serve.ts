@@ -19,8 +19,8 @@ import type { ConfigurationChange } from "../../raft/membership.ts";
 import { type Index, type NodeId, toIndex } from "../../raft/types.ts";
 import type { Comparison } from "../comparison/comparison.ts";
 import type { Erasures } from "../erasures.ts";
-import type { RecentRequests } from "../requests/recent-requests.ts";
-import type { ExpectedAnswer, PendingRequest } from "../requests/waiting.ts";
+import type { SessionOrder } from "../requests/session-order.ts";
+import type { PendingRequest } from "../requests/waiting.ts";
 import type { Splitter } from "../splits/splitter.ts";
 import {
   awaitEntry,
@@ -38,7 +38,7 @@ import { serveChange, serveLayer } from "./serve-layer.ts";
 import { type QueryDeps, serveQuery } from "./serve-query.ts";
 
 export interface ServeDeps extends CommandDeps, QueryDeps {
-  readonly recent: RecentRequests;
+  readonly sessionOrder: SessionOrder;
   readonly splitter: Splitter;
   readonly comparison: Comparison;
   readonly erasures: Erasures;
@@ -82,11 +82,11 @@ function serveLeader(deps: ServeDeps, { suspects }: RequestHeader, pending: Pend
   }
   detector.needLeader(suspects);
   detector.afterPing(() => {
-    const { leader } = raft.state;
+    const { leader, commitIndex } = raft.state;
     pending.answer(
       leader === null || detector.isLeaderLost
         ? failureAnswer(deps, "not-leader")
-        : { kind: "leader", leader },
+        : { kind: "leader", leader, commitIndex },
     );
   });
 }
@@ -179,17 +179,28 @@ function serveWrite(
       serveCommand(deps, command, request, quotas, appending),
     );
   } else if (isFirstCopy(deps, request, pending))
-    serveCommand(deps, request.command, request, quotas, pending);
+    serveCommand(deps, request.command, request, quotas, pending, request.id);
 }
 
-/** Returns true if no other copy of a hedged command can have run. Otherwise, takes care of the answer. */
-function isFirstCopy(deps: ServeDeps, { id, window }: CommandRequest, pending: PendingRequest): boolean {
+/** Returns true if the log has no other copy of an append. Otherwise, takes care of the answer. */
+function isFirstCopy(deps: ServeDeps, { id, afterIndex }: CommandRequest, pending: PendingRequest): boolean {
   if (id === undefined) return true;
-  const awaitCommit = ({ index, term, answer }: ExpectedAnswer): void =>
-    awaitEntry(deps, index, term, answer, pending);
-  if (window === undefined || deps.recent.accepts(window))
-    return deps.recent.isFirstCopy(id, pending, awaitCommit);
-  pending.answer(failureAnswer(deps, "unknown-window"));
+  // A copy that has arrived in the same cycle has no entry yet.
+  if (deps.coalescing.some((queued) => queued.id === id)) serveCoalesced(deps);
+  const { lastIndex, commitIndex } = deps.raft.state;
+  const after = afterIndex ?? lastIndex;
+  const found = deps.appendIds.find(id, after);
+  if (found === "absent") return true;
+  if (found === "unknown") {
+    const refuse = (): void => pending.answer(failureAnswer(deps, "unknown-ids"));
+    // If the Worker has seen a longer log, this node is probably deposed, and its successor can do better.
+    if (after > lastIndex) confirmLeadership(deps, lastIndex, pending, refuse);
+    else refuse();
+  } else {
+    const answer = { kind: "outcome", outcome: found } as const;
+    if (found.index <= commitIndex) pending.answer(answer);
+    else awaitEntry(deps, found.index, found.term, answer, pending);
+  }
   return false;
 }
 
@@ -200,12 +211,12 @@ function isFirstCopy(deps: ServeDeps, { id, window }: CommandRequest, pending: P
 function isInOrder(deps: ServeDeps, { id, after }: CommandsRequest, pending: PendingRequest): boolean {
   if (after !== undefined) {
     serveCoalesced(deps);
-    if (!deps.recent.isInLog(after, deps.raft.state.currentTerm)) {
+    if (!deps.sessionOrder.isInLog(after, deps.raft.state.currentTerm)) {
       pending.answer(failureAnswer(deps, "out-of-order"));
       return false;
     }
   }
-  if (id !== undefined) deps.recent.addFromSession(id, pending);
+  if (id !== undefined) deps.sessionOrder.add(id, pending);
   return true;
 }
 

@@ -21,7 +21,6 @@ export const isEmitProducerId = (id: string): boolean =>
  */
 export const callProducerId = (id: string, owner: string): string => `${id},${owner}`;
 
-/** The producers of uploads without a key have this form too. */
 const isCallProducerId = (id: string): boolean => isProducerId(/^([^,]+),[\w+/]{0,64}$/.exec(id)?.[1]);
 
 /** Whether a log can have this producer. Only a restore or an import accepts all kinds of id. */

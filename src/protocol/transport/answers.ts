@@ -143,18 +143,3 @@ export interface FoundPage {
   readonly page: PageResult;
   readonly index: number;
 }
-
-/**
- * Whether a command with an id may run again after this answer. A leader normally remembers its answer, and
- * repeats it for every copy of the command. But after these answers nothing has happened, and a retry
- * deserves a new decision. That includes `overtaken`, which the caller retries if it had misjudged the
- * leader's clock.
- */
-export function mayRunAgain(answer: Answer): boolean {
-  if (answer.kind === "failure") return answer.reason !== "outcome-unknown";
-  return (
-    answer.kind === "outcome" &&
-    answer.outcome.kind === "refused" &&
-    answer.outcome.refusal.reason === "overtaken"
-  );
-}

@@ -179,8 +179,8 @@ const table = {
    * `dating.ts`.
    */
   undated: elsewhere,
-  /** The command names a window that this leader does not have. */
-  "unknown-window": elsewhere,
+  /** The leader does not know all ids after the append's `afterIndex`, so it has not run this copy. */
+  "unknown-ids": { ...elsewhere, keepsHint: true },
   /** The request of a session that should precede this one is not in the leader's log. */
   "out-of-order": { ...elsewhere, repeatedBy: "session" },
   /** The proposal may be committed, now or later. */

@@ -126,16 +126,13 @@ export interface CommandRequest<C extends Command = Command> extends Dated {
   readonly kind: "command";
   readonly command: C;
   readonly call?: CallTerms;
-  /**
-   * Set if the caller may send this append twice. The copies have the same id, and get the same answer: see
-   * `RecentRequests`.
-   */
+  /** Set if the caller may send this append again. All copies have the same id: see `AppendIds`. */
   readonly id?: string;
   /**
-   * Names the leader's deduplication window. Only the instance that has this window may execute the command,
-   * because no other would remember whether a copy has already run.
+   * A commit index that the caller saw before it sent the first copy. An append with a producer has none.
+   * Its id only keeps the same leader from calling a hedge a duplicate.
    */
-  readonly window?: string;
+  readonly afterIndex?: Index;
   /** The member nearest to the client; absent if that is not known. */
   readonly near?: NodeId;
 }
@@ -355,8 +352,8 @@ interface AnswerHeader {
    * can follow a membership change.
    */
   readonly voters?: SplitOrigin["members"];
-  /** In the answer to a command with an `id`: the leader, and its deduplication window for later commands. */
-  readonly window?: { readonly leader: NodeId; readonly id: string };
+  /** In the answer to a command with an `id`: the leader, and its commit index for later appends. */
+  readonly commit?: { readonly leader: NodeId; readonly index: Index };
 }
 
 /**
@@ -375,7 +372,7 @@ export type Answer = AnswerHeader &
     | OutcomeAnswer
     | OutcomesAnswer
     | { readonly kind: "read-index"; readonly index: Index }
-    | { readonly kind: "leader"; readonly leader: NodeId }
+    | { readonly kind: "leader"; readonly leader: NodeId; readonly commitIndex: Index }
     | ProvisionalAnswer
     /** The leader has begun to hand over, or is the target itself. The status shows the result. */
     | { readonly kind: "transferring" }

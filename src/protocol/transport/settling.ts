@@ -49,7 +49,7 @@ const rules: Readonly<Record<Exclude<Reason, SettlesNothing>, boolean | ((facts:
   // But a handler's own limit may have been higher in the deployment that got the earlier attempt.
   "too-large": (facts) => !("handler" in facts),
 
-  // The leader looks for a producer's batch before it checks these, and none of them can be undone.
+  // The leader looks for an earlier copy before it checks these, and none of them can be undone.
   "log-closed": true,
   "writer-sequence-regression": true,
   "sequence-mismatch": hasTailPassed,

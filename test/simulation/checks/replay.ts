@@ -109,6 +109,8 @@ export class Replay {
     const incarnations = this.names.get(name) ?? [];
     const old = incarnations.at(-1) ?? null;
     require(old === null || !state.isAutoCreated, "replay", () => `the append ${index} brings ${name} back`);
+    require((old !== null) === (state.hasPredecessor === true), "replay", () =>
+      `entry ${index} is wrong about the earlier logs of ${name}`);
     if (old !== null) requireOver(old, index, madeAt);
     const source = this.#sourceOf(index, state.fork?.source ?? null, madeAt);
     const beyond = Math.max(0, ...incarnations.map(({ tail }) => tail));

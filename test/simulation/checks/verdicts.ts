@@ -70,17 +70,17 @@ export function judgeBatches(replay: Replay, histories: readonly LogHistory[], c
  * No command takes effect on an incarnation of a log, nor undoes a change of it, that is newer than the
  * command.
  */
-export function judgeLateness(replay: Replay, { began, firstAppends }: Histories): void {
+export function judgeLateness(replay: Replay, { began }: Histories): void {
   for (const incarnation of [...replay.names.values()].flat()) {
     const requireNewer = (key: number | string | null, changedAt = incarnation.madeAt): void => {
       const beganAt = key === null ? undefined : began.get(key);
       require(beganAt === undefined || beganAt >= changedAt, "nothing comes back", () =>
         `${key} of ${beganAt} came to ${incarnation.name} after a change of ${changedAt}`);
     };
-    // First appends do not overtake each other.
-    const isRival = (record: number) => incarnation.state.isAutoCreated && firstAppends.has(record);
     const records = incarnation.batches.flatMap(({ index }) => replay.batches.get(index)?.records ?? []);
-    for (const record of records.filter((one) => !isRival(one))) requireNewer(record);
+    // An append to the first log of a name was meant for no other one.
+    if (replay.names.get(incarnation.name)?.[0] !== incarnation)
+      for (const record of records) requireNewer(record);
     for (const changes of [incarnation.fences, incarnation.retentions])
       for (const [at, { value }] of changes.entries()) requireNewer(value, changes[at - 1]?.madeAt);
   }

@@ -74,8 +74,6 @@ export class Appender extends Client {
     } else if (outcome.kind === "refused") {
       const { refusal } = outcome;
       histories.fail(open);
-      // The log is new, or a clock has jumped.
-      if (refusal.reason === "overtaken") return;
       if (refusal.reason !== "sequence-mismatch" || refusal.tail === open.expected)
         unexpected("an append", refusal);
       histories.sawTail(this.#log, open.invoked, refusal.tail);

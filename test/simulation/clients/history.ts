@@ -42,17 +42,11 @@ export class Histories {
    * the retention of each. Only if all clocks agree.
    */
   readonly began = new Map<number | string, number>();
-  /** The first records of the dated appends that could create their logs. */
-  readonly firstAppends = new Set<number>();
 
   /** Notes what a node is told about the beginning of a command. */
   dated(command: Command, beganAt: number): void {
     const note = (key: number | string) => this.began.set(key, Math.max(beganAt, this.began.get(key) ?? 0));
-    if (command.kind === "append") {
-      const record = decodeBatch(command.records)[0] as number;
-      note(record);
-      if (command.creates && command.producer?.seq === 0) this.firstAppends.add(record);
-    }
+    if (command.kind === "append") note(decodeBatch(command.records)[0] as number);
     if (command.kind === "fence") note(String(command.token));
     if (command.kind === "create" && command.name === LATE_LOG)
       note(JSON.stringify(command.settings.retention));

@@ -23,8 +23,8 @@ export const mutants: readonly ChaosMutant[] = [
   {
     name: "an append is answered before it is committed",
     file: "src/node/serving/serve-command.ts",
-    original: "awaitEntry(deps, index, term, toAnswer(of(whole)), caller.pending);",
-    fault: "caller.pending.answer(toAnswer(of(whole)));",
+    original: "awaitEntry(deps, index, term, toAnswer(outcome), caller.pending);",
+    fault: "caller.pending.answer(toAnswer(outcome));",
   },
   {
     name: "a producer's retry is stored again",

@@ -24,17 +24,17 @@ const numberIsReused = {
 /** Known faults in the client, the Worker and the routing. The log's workload finds them. */
 export const clusterMutants: readonly PlatformMutant[] = [
   {
+    name: "append ids: a new leader skips the scan",
+    needs: all(habit("withoutProducer", 2), "region lost"),
+    file: "src/node/requests/append-ids.ts",
+    original: "this.#knownAfter = Math.min(this.#knownAfter, lastIndex);",
+    fault: "this.#knownAfter = 0;",
+  },
+  {
     name: "end to end: a hedge's refusal is definite, and its number is used again",
     needs: all(habit("snapshots", 2), habit("appends", 2), "message late", "region lost"),
     ...everyRefusalIsDefinite,
-    also: [
-      {
-        file: toLeader,
-        original: "producer === null || expectedSeq !== null || fencingToken !== null",
-        fault: "producer === null",
-      },
-      { ...numberIsReused, fault: 'if (!isProblem(error, "outcome-unknown")) this.#free.push(batch);' },
-    ],
+    also: [{ ...numberIsReused, fault: 'if (!isProblem(error, "outcome-unknown")) this.#free.push(batch);' }],
   },
   {
     name: "end to end: the client reuses a number after an unknown outcome",

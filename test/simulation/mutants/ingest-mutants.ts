@@ -8,20 +8,6 @@ const gzip = "src/worker/http/gzip.ts";
 export const ingestMutants: readonly TestedMutant[] = [
   ...foundBy("test/unit/worker/api/ingest/retries.test.ts", [
     {
-      name: "ingest: a key's later batches have the request's start time",
-      file: ingestion,
-      original: "? now : scope.beganAt",
-      fault: "? scope.beganAt : scope.beganAt",
-      named: "a new log.*crash after batch 1",
-    },
-    {
-      name: "ingest: two uploads without a key share an epoch",
-      file: producers,
-      original: "epoch: epoch + 1",
-      fault: "epoch",
-      named: "equal bodies",
-    },
-    {
       name: "ingest: a trimmed batch fails the body",
       file: ingestion,
       original: ' && result.reason !== "batch-trimmed"',
@@ -38,7 +24,7 @@ export const ingestMutants: readonly TestedMutant[] = [
     {
       name: "ingest: all batches share one timeout",
       file: ingestion,
-      original: "now + this.#upload.timeoutMs",
+      original: "api.world.now() + this.#upload.timeoutMs",
       fault: "scope.deadline",
       named: "its own timeout",
     },

@@ -238,7 +238,7 @@ export const logMutants: readonly Mutant[] = [
     name: "a late command changes a log that began after it",
     suits: (plan) => isLively(plan) && plan.clock.isExact,
     file: "src/log/decide.ts",
-    original: "const times = [changedAt.incarnation];",
+    original: "const times = isForFirstLog ? [] : [changedAt.incarnation];",
     fault: "const times: number[] = [];",
   },
   {

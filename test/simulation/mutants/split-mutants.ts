@@ -9,8 +9,8 @@ export const splitMutants: readonly PlatformMutant[] = [
     name: "hedging: both copies of an append are stored",
     needs: all("message late", "sick node", "slow start"),
     file: "src/node/serving/serve.ts",
-    original: "deps.recent.isFirstCopy(id, pending, awaitCommit)",
-    fault: "true",
+    original: "deps.appendIds.find(id, after)",
+    fault: '"absent"',
   },
   {
     name: "split: pulled entries may be uncommitted",

@@ -1,3 +1,4 @@
+import { appendIdMutants } from "./append-id-mutants.ts";
 import { backupMutants } from "./backup-mutants.ts";
 import { expiryMutants } from "./bank-mutants.ts";
 import { blobMutants } from "./blob-mutants.ts";
@@ -95,19 +96,11 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "deposes nobody",
   },
   {
-    name: "hedging: a new instance of the leader accepts an old window",
-    file: "src/node/serving/serve.ts",
-    original: "deps.recent.accepts(window)",
-    fault: "true",
-    tests: "test/simulation/workloads/splits/regions.slow.test.ts",
-    named: "a hedged append",
-  },
-  {
     name: "a session's call overtakes the one before it",
     file: "src/node/serving/serve.ts",
     original: "if (after !== undefined) {",
     fault: "if (after === null) {",
-    tests: "test/unit/node/recent-requests.test.ts",
+    tests: "test/unit/node/session-order.test.ts",
     named: "session",
   },
   {
@@ -455,6 +448,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...backupMutants,
   ...restoreMutants,
   ...ingestMutants,
+  ...appendIdMutants,
   ...keyMutants,
   ...callerMutants,
   ...shareMutants,

@@ -154,6 +154,7 @@ function seen(archive: SmallShard, it: string, forgotten: number): unknown {
     changedAt: ____,
     fencedAt: _____,
     isAutoCreated: ______,
+    hasPredecessor: _hasPredecessor,
     epochs: _______,
     ...others
   } = state;

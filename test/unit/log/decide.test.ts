@@ -190,7 +190,7 @@ describe("a command that began before the last change, and comes after it,", () 
   const late = (earlier: readonly Command[], command: Command) => decideAfter(earlier, command, 2_000, 999);
 
   it.each<[string, readonly Command[], Command]>([
-    ["append to a log that was created since", [create], append()],
+    ["append to a log that was recreated since", [create, remove, create], append()],
     ["trim it", filled, trim],
     ["close it", [create], close],
     ["fence it", [create], fence("x")],
@@ -235,7 +235,7 @@ describe("a command that began before the last change, and comes after it,", () 
   it("does not get into a new fork, although the time of its source lies in the future", () => {
     const machine = new Machine();
     run(machine, filled, { now: 9_000 });
-    run(machine, [forkOf("a", "b")], { now: 1_500 });
+    run(machine, [createCommand("b"), { kind: "delete", name: "b" }, forkOf("a", "b")], { now: 1_500 });
     expect(decide(appendTo("b"), machine.view, 2_000, 1_499)).toEqual(refused({ reason: "overtaken" }));
   });
 

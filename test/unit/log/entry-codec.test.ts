@@ -73,15 +73,18 @@ const fenced = fc.option(fc.record({ tail: seq, earliest: seq, closed: fc.boolea
 
 const someEpochs = fc.option(fc.array(fc.record({ id: natural, start: seq })), { freq: 2 });
 
-const state = fc.tuple(withoutSlot, fc.option(fc.nat(0xffff)), fenced, fc.boolean(), someEpochs).map(
-  ([rest, slot, fencedAt, isAutoCreated, epochs]): LogState => ({
-    ...rest,
-    ...(slot !== null && { slot }),
-    ...(epochs && { epochs }),
-    ...(fencedAt && { fencedAt }),
-    ...(isAutoCreated && { isAutoCreated }),
-  }),
-);
+const state = fc
+  .tuple(withoutSlot, fc.option(fc.nat(0xffff)), fenced, fc.boolean(), someEpochs, fc.boolean())
+  .map(
+    ([rest, slot, fencedAt, isAutoCreated, epochs, hasPredecessor]): LogState => ({
+      ...rest,
+      ...(slot !== null && { slot }),
+      ...(epochs && { epochs }),
+      ...(fencedAt && { fencedAt }),
+      ...(isAutoCreated && { isAutoCreated }),
+      ...(hasPredecessor && { hasPredecessor }),
+    }),
+  );
 
 const block = fc.record({ until: seq, timestamp: natural, length: natural, checksum: natural });
 const segment = fc.record({

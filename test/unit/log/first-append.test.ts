@@ -6,11 +6,32 @@ import { createCommand, defaultSettings } from "../../../src/log/state.ts";
 import type { Command } from "../../../src/log/types.ts";
 import { decideAfter, outcomeAfter, refused } from "../../support/log/deciding.ts";
 import { Machine, run } from "../../support/log/state-machine/machine.ts";
-import { appendTo } from "../../support/node/database/fixture.ts";
+import { appendTo, forkOf } from "../../support/node/database/fixture.ts";
 
 const first = (parts: Parameters<typeof appendTo>[1] = {}) => appendTo("a", { creates: "typed", ...parts });
 const producer = { id: "p", epoch: 3, seq: 0 };
 const remove: Command = { kind: "delete", name: "a" };
+
+describe.each([
+  ["is created", [createCommand("a")]],
+  ["is forked", [createCommand("source"), forkOf("source", "a")]],
+])("a log that %s after an append began", (_, creation) => {
+  const overtaken = refused({ reason: "overtaken" });
+
+  it.each([{}, { producer }, { expectedSeq: 0 }, { closes: true }])(
+    "takes it, unless the name has had a log, even an empty one: %j",
+    (parts) => {
+      const late = (...earlier: Command[]) => decideAfter(earlier, appendTo("a", parts), 2_000, 500);
+      expect(late(...creation).kind).toBe("propose");
+      expect(late(createCommand("a"), remove, ...creation)).toEqual(overtaken);
+    },
+  );
+
+  it("refuses a handler's output", () => {
+    const output = { ...first({ producer }), sender: { slot: 0, index: 1 } };
+    expect(decideAfter(creation, output, 2_000, 500)).toEqual(overtaken);
+  });
+});
 
 describe("an append that may create its log", () => {
   it("does so in the entry of its records", () => {

@@ -17,7 +17,7 @@ type Fields = readonly unknown[];
 const inList = (at: number) => (fields: Fields) => fields.with(at, [...toList(fields.at(at)), LATER]);
 const inState = (fields: Fields) =>
   fields.map((one) =>
-    one instanceof Uint8Array ? pack([...unpack(one), null, null, null, null, LATER]) : one,
+    one instanceof Uint8Array ? pack([...unpack(one), null, null, null, null, null, LATER]) : one,
   );
 
 test.each<[string, LogEntry, (fields: Fields) => Fields, number]>([

@@ -105,7 +105,7 @@ test("the question who leads wakes nobody", () => {
   const cluster = filled();
   cluster.pass(2_000);
   for (const node of ["main/1", "main/2"]) {
-    expect(cluster.ask(node, { kind: "leader" })).toEqual({ kind: "leader", leader: 1 });
+    expect(cluster.ask(node, { kind: "leader" })).toMatchObject({ kind: "leader", leader: 1 });
     expect(cluster.node(node).status()?.asleep).toBe(true);
   }
 });

@@ -74,6 +74,17 @@ describe("a deleted log", () => {
   });
 });
 
+it("refuses a late append to a log whose predecessor was empty, and is forgotten", () => {
+  const cluster = after(createCommand("a"), deletion("a"));
+  const beganAt = cluster.now;
+  age(cluster);
+  expect(tombstonesAt(cluster, 1)).toEqual([]);
+  run(cluster, createCommand("a"));
+  expect(cluster.ask(1, { kind: "command", command: filling("a"), beganAt })).toMatchObject(
+    refused({ reason: "overtaken" }),
+  );
+});
+
 it("refuses late commands after their tombstones are gone, even if a wrong clock dropped them early", () => {
   const key = consumerKey("c");
   const cluster = after(filling("a"), filling("b"), setKey("b", key));

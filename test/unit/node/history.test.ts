@@ -24,7 +24,7 @@ test("every failure of a write counts, except a caller's own faults, and those o
       "unreadable",
       "archive-unavailable",
       "undated",
-      "unknown-window",
+      "unknown-ids",
       "out-of-order",
       "no-such-peer",
       "moved",

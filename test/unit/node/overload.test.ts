@@ -48,7 +48,7 @@ describe("a leader that is behind", () => {
 
   test("still answers pings and local reads", () => {
     const leader = behind(append(), 40, 800);
-    expect(leader.ask({ kind: "leader" })).toEqual({ kind: "leader", leader: 1 });
+    expect(leader.ask({ kind: "leader" })).toMatchObject({ kind: "leader", leader: 1 });
     expect(leader.ask({ ...read, consistency: "local" })).toMatchObject({ kind: "result" });
   });
 

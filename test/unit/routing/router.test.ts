@@ -8,9 +8,10 @@ const body = '{"records":[{"data":"x"}]}';
 let api: Harness;
 beforeEach(async () => {
   api = await withLog();
-  // The first request was forwarded, so only this one shows who leads.
-  await api.send("PUT", "/v1/logs/a");
+  // This shows the isolate who leads, and its commit index.
+  await api.append("other", body);
   api.nodes.asked.length = 0;
+  api.nodes.probed.length = 0;
 });
 
 const route = () =>
@@ -48,13 +49,14 @@ describe("an append goes", () => {
   });
 
   test.each<CallFault>(["lost-after", "lost-before", "outcome-unknown"])(
-    "nowhere else once it may have happened: %s",
+    "on once it may have happened, and is stored once: %s",
     async (fault) => {
       fail(1, fault);
-      const unknown = await api.append("a", body);
-      expect(unknown).toMatchObject(problem(503, "outcome-unknown"));
-      expect(unknown.headers.get("Retry-After")).toBeNull();
-      expect(await tail()).toBe(fault === "lost-after" ? 1 : 0);
+      expect(await api.append("a", body)).toMatchObject({
+        status: 200,
+        json: { start: 0, duplicate: false },
+      });
+      expect(await tail()).toBe(1);
     },
   );
 
@@ -73,7 +75,9 @@ describe("an append goes", () => {
     await api.append("a", body, { ...producer, "Producer-Epoch": "1" });
     expect(await api.append("a", body, producer)).toMatchObject(problem(403, "stale-producer-epoch"));
     fail(1, "lost-before");
-    expect(await api.append("a", body, producer)).toMatchObject(problem(503, "outcome-unknown"));
+    const unknown = await api.append("a", body, producer);
+    expect(unknown).toMatchObject(problem(503, "outcome-unknown"));
+    expect(unknown.headers.get("Retry-After")).toBeNull();
   });
 
   test("without delay to the leader that a node names, and slowly in a circle", async () => {
@@ -86,9 +90,8 @@ describe("an append goes", () => {
   });
 
   test("to nodes that find out that the leader is lost", async () => {
-    await api.append("a", body);
     fail(1, "lost-before");
-    expect(await api.append("a", body)).toMatchObject(problem(503, "outcome-unknown"));
+    expect(await api.append("a", body)).toMatchObject({ status: 200 });
     api.nodes.asked.length = 0;
     await api.append("a", body);
     expect(api.nodes.probed).toMatchObject([{ node: 2, request: { suspects: [1] } }]);
@@ -101,7 +104,6 @@ describe("an append goes", () => {
   test("to the lost node only once, while the others serve", async () => {
     api.cluster.makeLeader(3);
     api.nodes.down.add("main/1");
-    expect(await api.append("a", body)).toMatchObject(problem(503, "outcome-unknown"));
     for (let count = 1; count <= 4; count += 1)
       expect(await api.append("a", body)).toMatchObject({ status: 200 });
     expect(await tail()).toBe(4);
@@ -172,7 +174,7 @@ describe("the deadline", () => {
   });
 
   test("is shared by attempts that may be repeated", async () => {
-    await api.append("a", body, {}, "?timeout_ms=4000");
+    await api.send("DELETE", "/v1/logs/other?timeout_ms=4000");
     await api.append("a", body, producer, "?timeout_ms=4000");
     expect(api.nodes.asked.map(({ options }) => options.timeoutMs)).toEqual([4_000, 2_000]);
   });
@@ -246,7 +248,7 @@ describe("an append says near which member it entered", () => {
       cf,
     });
     const [asked] = api.nodes.asked;
-    expect({ ...asked?.request, id: undefined }).toEqual({
+    expect({ ...asked?.request, id: undefined, afterIndex: undefined }).toEqual({
       kind: "command",
       beganAt: api.cluster.now,
       command: expect.anything(),

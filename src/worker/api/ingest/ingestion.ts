@@ -17,7 +17,8 @@ interface Upload {
   readonly body: Uint8Array;
   readonly syntax: Syntax;
   readonly batches: readonly (readonly RecordSpan[])[];
-  readonly producer: UploadProducer;
+  /** Null without a key. */
+  readonly producer: UploadProducer | null;
   readonly mayCreate: boolean;
   /** The time limit of each batch, in ms. */
   readonly timeoutMs: number;
@@ -73,7 +74,7 @@ export class Ingestion {
     const contentType = this.#contentType;
     const command = appendCommand(log, encodeSpans(body, spans, contentType === JSON_TYPE), {
       contentType,
-      producer: { ...producer, seq: this.#done },
+      producer: producer && { ...producer, seq: this.#done },
       ...(mayCreate && { creates: "untyped" }),
     });
     const outcome = await this.#send(this.#done === 0 ? command : { ...command, followsFirstBatch: true });
@@ -84,22 +85,15 @@ export class Ingestion {
     return this.#contentType === contentType ? outcome : this.#append(spans);
   }
 
-  /**
-   * Batch 0 carries the request's start time, so that it can't end up in a log that was recreated since.
-   *
-   * The later batches can't do that: they would seem older than a log that batch 0 has created. They don't
-   * need to, because a new log lacks that batch 0.
-   */
+  /** Each batch has the request's start time, so it can't end up in a log that was recreated since. */
   async #send(command: AppendCommand): Promise<OutcomeOf<AppendCommand>> {
     const { api, scope, shard } = this.#ctx;
-    const now = api.world.now();
-    const beganAt = this.#done > 0 ? now : scope.beganAt;
-    const deadline = now + this.#upload.timeoutMs;
+    const deadline = api.world.now() + this.#upload.timeoutMs;
     for (;;) {
       // This renews the permit for the body, which would otherwise expire while we still hold it.
       scope.workingSet?.add(0);
       try {
-        return await api.shards.command({ ...scope, beganAt, deadline }, shard, command);
+        return await api.shards.command({ ...scope, deadline }, shard, command);
       } catch (error) {
         // Suppose that a tenant may append five times a second, and sends ten batches without a key. If we
         // gave up here, each retry would store the first five again, and never the rest.

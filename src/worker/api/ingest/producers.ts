@@ -1,8 +1,6 @@
-// Every upload has a producer, so the Worker can repeat a batch whose answer was lost (decision 83).
+// An upload with a key has a producer, so that a retry stores only the missing batches (decision 78).
 
 import { dataViewOf } from "../../../base/bytes.ts";
-import { timeSortedId } from "../../../client/appending.ts";
-import { isolateLocal } from "../../../isolate/isolate-local.ts";
 import { fingerprintOf } from "../../../log/fingerprint.ts";
 import type { ProducerTuple } from "../../../log/types.ts";
 import type { Syntax } from "./records.ts";
@@ -21,22 +19,4 @@ export function producerOfKey(key: string, body: Uint8Array, syntax: Syntax): Up
   const fingerprint = fingerprintOf(new TextEncoder().encode(`${syntax} ${fingerprintOf(body)}`));
   const hash = dataViewOf(Uint8Array.from(atob(fingerprint), (byte) => byte.charCodeAt(0)));
   return { id: key, epoch: 0, fingerprint, nonce: Number(BigInt.asUintN(53, hash.getBigUint64(0))) };
-}
-
-/** The producers that no upload is using, each with an epoch that was never used. */
-const idleProducers = isolateLocal((): UploadProducer[] => []);
-
-/**
- * Lends one of this isolate's producers to an upload without a key. A log remembers a producer for a week. So
- * a new one for each upload would fill the shard of a sender that posts line by line, whatever its retention.
- */
-export async function withOwnProducer<T>(upload: (producer: UploadProducer) => Promise<T>): Promise<T> {
-  const idle = idleProducers();
-  // A client's id has no comma. Otherwise, one that saw this id in an export could fence other senders off.
-  const { id, epoch } = idle.pop() ?? { id: `${timeSortedId()},i`, epoch: 0 };
-  try {
-    return await upload({ id, epoch });
-  } finally {
-    idle.push({ id, epoch: epoch + 1 });
-  }
 }

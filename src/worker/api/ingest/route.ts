@@ -13,7 +13,7 @@ import { bytesInFlight } from "../../http/body.ts";
 import { readDecompressed } from "../../http/gzip.ts";
 import { Ingestion } from "./ingestion.ts";
 import { syntaxOf } from "./media-types.ts";
-import { producerOfKey, type UploadProducer, withOwnProducer } from "./producers.ts";
+import { producerOfKey } from "./producers.ts";
 import { SPAN_BYTES, splitIntoBatches } from "./records.ts";
 
 const ingestQuery = z.strictObject({
@@ -109,10 +109,9 @@ export const ingestRecords = route({
     workingSets.get(raw)?.add(count * SPAN_BYTES + bytesInFlight(body));
     const ctx = await context();
     const mayCreate = allows(grant, "admin", log);
-    const upload = { log, body, syntax, batches, mayCreate, timeoutMs: query.timeout_ms };
-    const store = (producer: UploadProducer) => new Ingestion(ctx, { ...upload, producer }).run();
     const key = headers["idempotency-key"];
-    if (key !== undefined) return c.json(await store(producerOfKey(key, body, syntax)));
-    return c.json({ ...(await withOwnProducer(store)), duplicates: 0 });
+    const producer = key === undefined ? null : producerOfKey(key, body, syntax);
+    const upload = { log, body, syntax, batches, producer, mayCreate, timeoutMs: query.timeout_ms };
+    return c.json(await new Ingestion(ctx, upload).run());
   },
 });

@@ -21,10 +21,10 @@ const setting = [
 
 /** It may also ignore `note`, which a new leader puts at the end of each new log's state. */
 const trailingField = [
-  replace("log/decide.ts", "{ ...fresh, closed }", '{ ...fresh, closed, note: "new" }'),
+  replace("log/decide.ts", "{ ...fresh, ", '{ ...fresh, note: "new", '),
   before("log/state-codec.ts", "  ...state\n}", "note,"),
   before("log/state-codec.ts", "  ];\n  const lastUsed", "state.note ?? null,"),
-  before("log/state-codec.ts", "] = unpack(bytes);", ", note = null"),
+  before("log/state-codec.ts", "] = rare;", ", note = null"),
   before("log/state-codec.ts", "  if (slot !== null)", "if (note !== null) state.note = note;"),
 ];
 

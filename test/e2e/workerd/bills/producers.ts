@@ -1,10 +1,10 @@
-/** What a producer adds to a lone record of 100 bytes (decision 83). */
+/** What a producer or an id adds to a lone record of 100 bytes (decisions 83 and 86). */
 
 import type { Figure } from "../../../../scripts/bench/storage/figure.ts";
 import { appendCommand, createCommand } from "../../../../src/log/state.ts";
 import type { ProducerTuple } from "../../../../src/log/types.ts";
 import { BilledShard } from "../billed-shard.ts";
-import { clientId, idAt, recordOf, runAll, steadyBill } from "./load.ts";
+import { idAt, recordOf, runAll, steadyBill } from "./load.ts";
 import { loadPast, tupleOf } from "./past.ts";
 
 const record = recordOf("x".repeat(98));
@@ -12,15 +12,13 @@ const record = recordOf("x".repeat(98));
 /** One append. `isolate` and `random` are in [0, 1), and `nth` counts the appends. */
 type Append = Readonly<Record<"isolate" | "nth" | "random", number>>;
 
+const WITH_ID = "no producer, but an id in the Raft log";
+
 const producers: Record<string, (append: Append) => ProducerTuple | null> = {
   "no producer": () => null,
+  [WITH_ID]: () => null,
   // Eleven characters hold 64 bits. Two isolates with the same id would lose records.
   "the shortest reused id": ({ isolate, nth }) => ({ id: idAt(isolate).slice(0, 11), epoch: nth, seq: 0 }),
-  "an upload without a key": ({ isolate, nth }) => ({
-    id: `${clientId(6e4, isolate)},i`,
-    epoch: nth,
-    seq: 0,
-  }),
   "an upload with a UUID as its key": ({ random }) => ({ ...tupleOf(idAt(random)), nonce: 2 ** 52 }),
 };
 
@@ -43,7 +41,8 @@ export async function costsOfProducers(
       const { rowsWritten } = await steadyBill(shard, checkpoints, (at) => {
         const isolate = Math.floor(random() * isolates) / isolates;
         const producer = producerOf({ isolate, nth: appends++, random: random() });
-        shard.ask({ kind: "command", command: appendCommand(`in/${at % logs}`, record, { producer }) });
+        const command = appendCommand(`in/${at % logs}`, record, { producer });
+        shard.ask({ kind: "command", command, ...(kind === WITH_ID && { id: `${appends}`.padStart(16) }) });
         return shard.pass(100);
       });
       const value = ((await storedBytes(shard)) - before) / appends;

@@ -127,6 +127,7 @@ describe.each(origins.flatMap((region) => kinds.map((kind) => [kind, region] as 
           const client = await clientIn(cluster, region, kind, state, logAgeMs);
           strike(cluster);
           expect(await client.longestOf(3)).toBeLessThanOrEqual(limitMs);
+          expect(client.problems).toEqual([]);
         }),
       );
 
@@ -181,16 +182,13 @@ test("a hedged append is stored once, although both copies reach the leader", ()
     expect([client.problems, cluster.oracle.find("log")?.records]).toEqual([[], [0, 1, 2, 3]]);
   }));
 
-test("a hedged append is in doubt, and is not stored again, if the leader restarts between its copies", () =>
+test("a hedged append is stored once, although the leader restarts between its copies", () =>
   inRegions(1, async (cluster) => {
     const client = await Client.warm(cluster, "weur", "plain append");
     cluster.cut((_, to) => to.id === 3);
     cluster.world.scheduler.after(300, () => inWnam(cluster).map((one) => one.crash(0)));
     await client.longestOf(1);
-    expect([client.problems, cluster.oracle.find("log")?.records]).toEqual([
-      ["outcome-unknown"],
-      [0, 1, 2, 3, 4],
-    ]);
+    expect([client.problems, cluster.oracle.find("log")?.records]).toEqual([[], [0, 1, 2, 3]]);
   }));
 
 test("requests that a healthy leader lets wait share its probes, and slow down no other request", () =>

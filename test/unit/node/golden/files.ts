@@ -20,7 +20,7 @@ export const names = {
   // a new `WIRE_FORMAT`, which older nodes would refuse.
   control: "control-6.txt",
   rpcs: "rpcs-2.txt",
-  maps: "maps-3.txt",
+  maps: "maps-4.txt",
   kept: "kept-2.txt",
   clients: "clients-1.txt",
 } as const;

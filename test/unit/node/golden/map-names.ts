@@ -67,7 +67,7 @@ export type LeftOver = None<Exclude<Listed, Declared>>;
 /** A name after `=` is a value. */
 const names = {
   altered: "duplicate kind state tail",
-  answerHeader: "at id leader region regions sick splitPoints voters window",
+  answerHeader: "at commit id index leader region regions sick splitPoints voters",
   append: `backlog closes contentType count creates epoch expectedSeq fencingToken fingerprint
     followsFirstBatch id index kind name nonce pattern producer reader records schemas sender seq slot
     version writerSeq =typed =untyped`,
@@ -79,19 +79,19 @@ const names = {
   batch: "count epoch fingerprint id kind nonce producer records seq start timestamp",
   begin: `afterAgeMs afterBytes anchor archive beyond contentType createdAt epochs fork id kind sourceName
     start subOffset trimmedTo`,
-  bootstrap: `at by configuration configurationIndex count fault format id identity index isSplit kind
+  bootstrap: `at by commit configuration configurationIndex count fault format id identity index isSplit kind
     leader learners leaving member members nextId origin outgoing region regions replacement scannedTo shard
-    shards sick splitPoints state timestamp upTo voters window =abandoned =absent =damaged =initialized
-    =pulling =storage-lost`,
+    shards sick splitPoints state timestamp upTo voters =abandoned =absent =damaged =initialized =pulling
+    =storage-lost`,
   calls: "incarnation kind log seqs",
   changes: "data from index key kind to",
   chunk: "asOf base checksum chunk configuration data index kind next start term",
   close: "epoch fingerprint id kind name nonce producer seq",
-  command: `beganAt burstBytes burstCalls bytesPerSecond call callsPerSecond checksum command data handler
-    id index kind near rate term waitMs window`,
+  command: `afterIndex beganAt burstBytes burstCalls bytesPerSecond call callsPerSecond checksum command data
+    handler id index kind near rate term waitMs`,
   commands: "after beganAt commands id kind near",
   compare: "kind",
-  comparing: "at id kind leader pass region regions sick splitPoints voters window",
+  comparing: "at commit id index kind leader pass region regions sick splitPoints voters",
   configuration: "checksum data index kind term",
   consumer:
     "consumer expectedVersion floating floats holder kind lease leaseMs ms name position until version",
@@ -102,9 +102,9 @@ const names = {
     =ttlS`,
   created: "bytes fresh kind state tail timestamp",
   declined: "kind",
-  decommission: `at by configuration configurationIndex count fault format id identity index isDone kind
-    leader learners leaving member members nextId origin outgoing region regions replacement shard shards
-    sick splitPoints timestamp voters window =damaged =storage-lost`,
+  decommission: `at by commit configuration configurationIndex count fault format id identity index isDone
+    kind leader learners leaving member members nextId origin outgoing region regions replacement shard shards
+    sick splitPoints timestamp voters =damaged =storage-lost`,
   delete: "incarnation kind name",
   "delete-uncovered": "kind pattern",
   deleted: "kind",
@@ -116,17 +116,17 @@ const names = {
   envelope: `appendsPerSecond asker bytes configurationIndex forwarded id knownIndex limits logs members
     pattern reader region schemas slot subject suspects tenant term timeoutMs traceparent version views
     wasRefused`,
-  erase: `after at end fences forks id index isPrefix keptOutputs kind leader logs name next nonce obstacle
-    pass position region regions sick slot splitPoints voters window =check =copies =hold =log =logs`,
+  erase: `after at commit end fences forks id index isPrefix keptOutputs kind leader logs name next nonce
+    obstacle pass position region regions sick slot splitPoints voters =check =copies =hold =log =logs`,
   export: "bytesMax from kind name",
   exported: `batches count epoch fingerprint from id kind log next nonce producer records seq start tail
     timestamp`,
-  failure: `at holder id kind leader limit reason region regions retryAfterMs sick splitPoints voters window
-    =account-limit =appends-limit =archive-unavailable =busy =bytes-limit =calls-limit =duration
+  failure: `at commit holder id index kind leader limit reason region regions retryAfterMs sick splitPoints
+    voters =account-limit =appends-limit =archive-unavailable =busy =bytes-limit =calls-limit =duration
     =entry-too-large =logs-limit =moved =no-such-cluster =no-such-peer =not-leader =out-of-order
     =outcome-unknown =overloaded =platform-overloaded =requests =rows-read =rows-written =spending
     =storage-full =superseded =timeout =too-many-calls =too-many-readers =too-many-requests =undated
-    =unknown-window =unreadable =upgrade-in-progress =waits-for-checkpoint =waits-for-copy`,
+    =unknown-ids =unreadable =upgrade-in-progress =waits-for-checkpoint =waits-for-copy`,
   fence: "expected kind name token",
   finish: `afterAgeMs afterBytes ageMs archive bytes closed closedBy contentType deleted earliest epoch
     expiresAt fencingToken fingerprint id kind nonce producer public records retention seq state tail
@@ -155,34 +155,33 @@ const names = {
   join: `by configuration configurationIndex count fault format id identity index kind learners leaving
     member members nextId nonce origin outgoing region regions replacement shard shards timestamp voters
     =damaged =storage-lost`,
-  joined: "at id isJoined kind leader nonce region regions sick splitPoints voters window",
-  layer: `at body bytes bytesMax closed contentType deleted depthMax earliest end epoch expectedSeq
-    fencingToken handler holder id isNewEpoch isRepeatable kind leader lease mode ms name position
+  joined: "at commit id index isJoined kind leader nonce region regions sick splitPoints voters",
+  layer: `at body bytes bytesMax closed commit contentType deleted depthMax earliest end epoch expectedSeq
+    fencingToken handler holder id index isNewEpoch isRepeatable kind leader lease mode ms name position
     producerSeq reason receivedSeq refusal region regions sick slot source splitPoints start tail tailEpoch
-    timestamp until value version voters waitMs why window writerSeq =batch-mismatch =batch-too-large
-    =batch-trimmed =beyond-tail =content-type-mismatch =fenced =fork-too-deep =handler-behind
-    =handler-blocked =lease-held =log-closed =log-exists =log-gone =log-incomplete =log-not-found =moved
-    =name-taken =overtaken =producer-sequence-gap =read =sequence-mismatch =source-gone =source-not-found
-    =stale-producer-epoch =trimmed =unhandled-records =version-mismatch =watch =write
-    =writer-sequence-regression`,
-  leader: "at id kind leader region regions sick splitPoints voters window",
+    timestamp until value version voters waitMs why writerSeq =batch-mismatch =batch-too-large =batch-trimmed
+    =beyond-tail =content-type-mismatch =fenced =fork-too-deep =handler-behind =handler-blocked =lease-held
+    =log-closed =log-exists =log-gone =log-incomplete =log-not-found =moved =name-taken =overtaken
+    =producer-sequence-gap =read =sequence-mismatch =source-gone =source-not-found =stale-producer-epoch
+    =trimmed =unhandled-records =version-mismatch =watch =write =writer-sequence-regression`,
+  leader: "at commit commitIndex id index kind leader region regions sick splitPoints voters",
   letters: "after kind limit log seq",
   "log-gone": "kind",
   "log-not-found": "kind",
   logState: `afterAgeMs afterBytes ageMs anchor archive archived beyond bytes changedAt closed closedBy
     contentType createdAt denseFrom earliest epoch epochs expiresAt fencedAt fencingToken fingerprint fork
-    from id incarnation isAutoCreated lineage log nonce public records restored retention seq settings slot
-    source sourceName start subOffset tail trimmedBytes trimmedTo ttlS until writerSeq`,
+    from hasPredecessor id incarnation isAutoCreated lineage log nonce public records restored retention seq
+    settings slot source sourceName start subOffset tail trimmedBytes trimmedTo ttlS until writerSeq`,
   logs: "after contains forksOf kind limit logs next prefix",
   loss: `at cause from keys kind until =damaged-log =damaged-page =lost-split =partial-snapshot
     =silent-node`,
   lost: "kind",
-  members: `add at by change configuration configurationIndex count expectedIndex fault format id kind
-    leader learners leaving member nextId outgoing region regions remove replacement sick splitPoints
-    timestamp voters window =damaged =storage-lost`,
-  "members-refused": `at by configuration configurationIndex count fault format id kind leader learners
-    leaving member nextId outgoing reason region regions replacement sick splitPoints timestamp voters
-    window =change-in-progress =damaged =empty-change =no-quorum =no-such-member =not-ready
+  members: `add at by change commit configuration configurationIndex count expectedIndex fault format id index
+    kind leader learners leaving member nextId outgoing region regions remove replacement sick splitPoints
+    timestamp voters =damaged =storage-lost`,
+  "members-refused": `at by commit configuration configurationIndex count fault format id index kind leader
+    learners leaving member nextId outgoing reason region regions replacement sick splitPoints timestamp
+    voters =change-in-progress =damaged =empty-change =no-quorum =no-such-member =not-ready
     =stale-configuration =storage-lost =used-id`,
   metadata: "expectedVersion key kind name value",
   "metadata-list": "after entries key kind limit log name prefix timestamp value version",
@@ -190,9 +189,9 @@ const names = {
   moved: "kind slot",
   names: "after kind limit names prefix",
   noop: "checksum data index kind term",
-  outcome: `at call error id index json kind leader obstacle outcome region regions sick splitPoints status
-    voters window =failed =gone =pending =returned`,
-  outcomes: "answers at id kind leader region regions sick splitPoints voters window",
+  outcome: `at call commit error id index json kind leader obstacle outcome region regions sick splitPoints
+    status voters =failed =gone =pending =returned`,
+  outcomes: "answers at commit id index kind leader region regions sick splitPoints voters",
   over: "kind",
   page: `allowMissing at batches before bytesMax complete count earliest epoch from isCrowded isWithin kind
     log name next onlyPublic records recordsMax seq snapshot start state tail timestamp until value waitMs
@@ -204,7 +203,7 @@ const names = {
   pulled: "kind part",
   query: "consistency kind minIndex query =linearizable =local",
   quotas: "appendsPerSecond bytes kind logs prefix quotas tenant",
-  "read-index": "at id index kind leader mayWrite region regions sick splitPoints voters window",
+  "read-index": "at commit id index kind leader mayWrite region regions sick splitPoints voters",
   redrive: "ids kind",
   refused: `bytes bytesMax closed contentType deleted depthMax earliest end epoch expectedSeq fencingToken
     handler holder isNewEpoch kind lease ms position producerSeq reason receivedSeq refusal slot source
@@ -219,24 +218,24 @@ const names = {
   restore: `changedAt control createdAt formerPatterns from hasState isDeleted isPaused kind name pattern
     resumedAt secrets step`,
   restored: "kind tail whole",
-  result: "at id index kind leader region regions result sick splitPoints voters window",
+  result: "at commit id index kind leader region regions result sick splitPoints voters",
   resume: "at kind",
   runner: `accepted attempts batches count emits emitsMax expected fields firstCall from generation handler
     hasState jobs json knownForMs lastTick liveTimers log name omitted pattern records replayedAt runner
     secret skipsMax start state ticksAfter timestamp until version versions`,
   salvage: "bytesMax from index key kind",
   "salvage-block": "block checksum kind length name offset timestamp until",
-  "salvage-summary": `at id isReleased isSplit kind lastIndex lastTerm leader losses region regions sick
-    splitPoints splits storedBytes voters window`,
-  salvaged: `archived at blocks bytes changes checksum from id kind lastIndex lastTerm leader length log
-    losses region regions segment sick slot splitPoints term timestamp until voters window`,
-  "salvaged-block": `at batches bytes count epoch fingerprint id index kind leader nonce producer records
-    region regions seq sick splitPoints start term timestamp voters window`,
+  "salvage-summary": `at commit id index isReleased isSplit kind lastIndex lastTerm leader losses region
+    regions sick splitPoints splits storedBytes voters`,
+  salvaged: `archived at blocks bytes changes checksum commit from id index kind lastIndex lastTerm leader
+    length log losses region regions segment sick slot splitPoints term timestamp until voters`,
+  "salvaged-block": `at batches bytes commit count epoch fingerprint id index kind leader nonce producer
+    records region regions seq sick splitPoints start term timestamp voters`,
   "set-state": "fields handler json kind name revision state version",
   skip: "kind to",
   snapshot: "before kind name stored value",
-  split: "at cancel id kind leader region regions sick splitPoints voters window",
-  "split-refused": `at id kind leader reason region regions sick splitPoints voters window
+  split: "at cancel commit id index kind leader region regions sick splitPoints voters",
+  "split-refused": `at commit id index kind leader reason region regions sick splitPoints voters
     =change-in-progress =members-silent =no-such-split =split-in-progress =too-many-shards`,
   state: "epoch fields handler index isRenewalDue json kind name position start state ttlS version",
   "state-changed": "kind",
@@ -274,7 +273,7 @@ const names = {
   timers: "after kind limit log",
   tombstones: "kind until",
   transfer: "kind to",
-  transferring: "at id kind leader region regions sick splitPoints voters window",
+  transferring: "at commit id index kind leader region regions sick splitPoints voters",
   trim: "before force incarnation kind name",
   unavailable: "error kind",
   usage: "after bytes kind logs next prefix rows",

@@ -176,7 +176,15 @@ const end = { lastIndex, lastTerm: 7 };
 
 const requests: Exchanges<Request, Answer> = {
   command: [
-    { command, id: "id", window: "w", near: 2, beganAt: timestamp, tenant: "t", asker: { id: 2, term: 7 } },
+    {
+      command,
+      id: "id",
+      afterIndex: index,
+      near: 2,
+      beganAt: timestamp,
+      tenant: "t",
+      asker: { id: 2, term: 7 },
+    },
     { kind: "provisional", index, answer: deleted, durable },
   ],
   commands: [
@@ -195,7 +203,7 @@ const requests: Exchanges<Request, Answer> = {
     { kind: "failure", reason: "not-leader", leader: 2 },
   ],
   "read-index": [{ mayWrite: true }, { kind: "read-index", index }],
-  leader: [{}, { kind: "leader", leader: 2 }],
+  leader: [{}, { kind: "leader", leader: 2, commitIndex: index }],
   transfer: [{ to: 2 }, { kind: "transferring" }],
   members: [
     { change: { add: members, remove: [2], expectedIndex: index } },

@@ -1,7 +1,6 @@
 import { gzipSync } from "node:zlib";
 import { beforeEach, describe, expect, test } from "vitest";
 import { PRODUCER_MEMORY_MS } from "../../../../../src/log/limits.ts";
-import { isProducerId, isStoredProducerId } from "../../../../../src/protocol/http/producer-id.ts";
 import type { Request } from "../../../../../src/protocol/transport/requests.ts";
 import { TransportError } from "../../../../../src/protocol/transport/transport-error.ts";
 import { isCommand, newIsolate, runningNodes } from "../../../../support/routing/running-nodes.ts";
@@ -159,18 +158,10 @@ describe.each(Object.entries(pasts))("without a key, %s has each line once", (_,
   });
 });
 
-test("equal bodies without a key are all stored, by as many producers as were in flight at once", async () => {
+test("equal bodies without a key are all stored", async () => {
   for (let round = 0; round < 5; round += 1)
     await Promise.all([ingest(api, "line 0"), ingest(api, "line 0")]);
   expect(await storedLines()).toHaveLength(10);
-  const ids = api.nodes.asked.flatMap(({ request }) =>
-    request.kind === "command" && request.command.kind === "append"
-      ? [request.command.producer?.id ?? ""]
-      : [],
-  );
-  expect(new Set(ids).size).toBe(2);
-  // A backup can hold them, but no client can use them.
-  for (const id of ids) expect([isStoredProducerId(id), isProducerId(id)]).toEqual([true, false]);
 });
 
 test.each([{}, key])(
