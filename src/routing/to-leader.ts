@@ -217,6 +217,7 @@ export class RequestToLeader<R extends RoutedRequest> {
     prestart(rpcs, () => readOrder(rpcs)[0]);
     const { answer, node } = await askAnyNode(rpcs, this.#attempts, whoLeads);
     hints.named(rpcs.present, answer.leader);
+    hints.heardCommit(rpcs.present, answer.commitIndex, rpcs.state.world.now());
     const leader = hints.leader(rpcs.present);
     const isReached = leader !== null && !silent.hasFailed(leader);
     const target = isReached ? { node: leader, mayForward: false } : { node, mayForward: true };
