@@ -57,16 +57,18 @@ export function credentialOfReader(c: Context<AppEnv>, mayFollow: boolean): Cred
 function onlyOne(c: Context, hidden: readonly string[], mayBeInQuery: boolean): Credential | null {
   const shown = queryTokens(c);
   const isInQuery = shown.length > 0;
-  if (isInQuery && !mayBeInQuery)
-    throw invalidParameter(
-      "query",
-      ACCESS_TOKEN,
-      "is only allowed for event streams, WebSockets and reads of Durable Streams",
-    );
+  if (!mayBeInQuery) refuseQueryToken(c);
   const [token, another] = [...hidden, ...shown];
   if (another === undefined) return token === undefined ? null : { token, isInQuery };
   const message = "there is more than one token, in `Authorization`, a sub-protocol or the query";
   throw invalidRequest(isInQuery ? "query" : "header", [{ path: [], message }]);
+}
+
+/** Throws `invalid-request` if the query has a token, so that its sender stops putting it there. */
+export function refuseQueryToken(c: Context): void {
+  if (queryTokens(c).length === 0) return;
+  const message = "is only allowed for event streams, WebSockets and reads of Durable Streams";
+  throw invalidParameter("query", ACCESS_TOKEN, message);
 }
 
 /** The token in the header `Authorization` (RFC 6750 §2.1), if there is one. */

@@ -17,7 +17,7 @@ import { invalidBody, invalidParameter, parseRequestPart } from "../../protocol/
 import * as z from "../../protocol/http/zod.ts";
 import type { Api, RequestContext } from "../../routing/context.ts";
 import { authenticate } from "../auth/auth.ts";
-import { credentialInHeader } from "../auth/credential.ts";
+import { credentialInHeader, refuseQueryToken } from "../auth/credential.ts";
 import type { OpenApiPart, Route, Routes } from "./api-app.ts";
 import { readBody } from "./body.ts";
 import { parseQuery, validatedHeaders } from "./query-and-headers.ts";
@@ -43,7 +43,10 @@ interface Definition<Params, Query, Headers, Body>
   extends Pick<Operation, "summary" | "description" | "allows" | "security" | "problems" | "content"> {
   /** The parameters in the path. */
   readonly params?: Params;
-  /** By default `timeout_ms`, or nothing if the route needs no token. Use null to ignore the query. */
+  /**
+   * By default `timeout_ms`. Null ignores the query. That is the default of a route that needs no token,
+   * because uptime monitors and shared links add parameters of their own.
+   */
   readonly query?: Query;
   readonly headers?: Headers;
   readonly body?: Body;
@@ -76,7 +79,6 @@ export const queryWithTimeout = <Shape extends z.ZodRawShape>(shape: Shape) =>
   z.strictObject({ ...deadlineQuery, ...shape });
 
 const timeoutQuery = z.strictObject(deadlineQuery);
-const noQuery = z.strictObject({});
 
 /**
  * Defines a route. Without `allows`, it is open to all. The checks before the handler may throw
@@ -94,7 +96,7 @@ export function route<
   bodyBytesMax,
   ...definition
 }: Definition<Params, Query, Headers, Body>): Route {
-  const { allows, params, headers, body, query = allows ? timeoutQuery : noQuery } = definition;
+  const { allows, params, headers, body, query = allows ? timeoutQuery : null } = definition;
   const responses = { ...definition.responses, ...(!neverFails && errorResponses) };
   const named = Object.entries(schemas).map(([name, schema]) => schema.meta(z.openApiName(name)));
   prepare([params, query, headers, body, definition.content, responses, named]);
@@ -132,7 +134,10 @@ export function route<
 }
 
 async function grantOf(c: Context<AppEnv>, allows: Operation["allows"]): Promise<Grant> {
-  if (allows === undefined) return { actions: [], prefix: "", expiresAt: null };
+  if (allows === undefined) {
+    refuseQueryToken(c);
+    return { actions: [], prefix: "", expiresAt: null };
+  }
   if (typeof allows === "function") return allows(c);
   const grant = await authenticate(c, credentialInHeader(c));
   const log = c.req.param("log") ?? c.req.param("path") ?? "";

@@ -1,3 +1,4 @@
+import fc from "fast-check";
 import { beforeEach, expect, test, vi } from "vitest";
 import { TransportError } from "../../../../../src/protocol/transport/transport-error.ts";
 import { Harness, problem } from "../../../../support/worker/api/harness.ts";
@@ -58,3 +59,19 @@ test("one shard without a majority needs an operator", async () => {
   for (const id of [1, 2]) api.cluster.stop(id);
   expect((await alertz()).status).toBe(503);
 });
+
+test.each(["/alertz", "/healthz", "/readyz", "/", "/problems"])(
+  "%s ignores unknown parameters",
+  async (path) => {
+    await api.bootstrap();
+    api.cluster.pass(5_000);
+    const { text } = await api.send("GET", path);
+    await fc.assert(
+      fc.asyncProperty(fc.webQueryParameters(), async (query) => {
+        expect(await api.send("GET", `${path}?${query}`)).toMatchObject({ status: 200, text });
+        expect((await api.send("HEAD", `${path}?${query}`)).status).toBe(200);
+      }),
+      { numRuns: 15, examples: [["t=1"], ["t=1&t=2"], ["timeout_ms=x"], ["%"]] },
+    );
+  },
+);
