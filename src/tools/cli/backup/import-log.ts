@@ -6,10 +6,18 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { JSON_TYPE } from "../../../log/decide-append.ts";
-import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, EXPIRES_AT_MAX, RESTORED_SEQ_MAX } from "../../../log/limits.ts";
+import { isLaterProducerTuple } from "../../../log/decide-restore.ts";
+import {
+  BATCH_BYTES_MAX,
+  BATCH_RECORDS_MAX,
+  ENTRY_BYTES_MAX,
+  EXPIRES_AT_MAX,
+  RESTORED_SEQ_MAX,
+} from "../../../log/limits.ts";
 import { encodeRecords, recordBytes } from "../../../log/records.ts";
 import {
   type BatchStep,
+  type ProducerTuple,
   type RestoreCommand,
   type RestoreStep,
   type Seq,
@@ -90,12 +98,14 @@ export async function* importSteps(path: string, target: ImportTarget): AsyncGen
 
 /**
  * The batches of a file. Records share a batch if their producer sent them together. Records without a
- * producer share a batch if they have the same time.
+ * producer share a batch if they have the same time, and fit into one. A producer's batch is never split,
+ * because the log would refuse the second part for repeating the number of the first.
  */
 async function* batchesIn(path: string, target: ImportTarget): AsyncGenerator<BatchStep> {
   let batch: ImportedRecord[] = [];
   let bytes = 0;
   let next: number | null = null;
+  const producers = new ProducerCheck();
   // A message without a timestamp borrows its neighbour's. Timestamps in a log never decrease, so using the
   // current time would push all later messages to the current time as well.
   let neighbourTime = target.format === "kafka" ? await firstKafkaTime(path) : undefined;
@@ -107,18 +117,44 @@ async function* batchesIn(path: string, target: ImportTarget): AsyncGenerator<Ba
       const size = recordBytes(imported.record);
       next ??= imported.seq ?? 0;
       assertFits(line, imported, next, target);
-      const isFull = batch.length === BATCH_RECORDS_MAX || bytes + size > BATCH_BYTES_MAX;
+      const isFull =
+        !imported.producer && (batch.length === BATCH_RECORDS_MAX || bytes + size > BATCH_BYTES_MAX);
       if (batch[0] !== undefined && (isFull || !isTogether(batch[0], imported))) {
         yield stepOf(batch, next, target);
         batch = [];
         bytes = 0;
       }
+      producers.check(line, imported, batch.length === 0);
       batch.push(imported);
       bytes += size;
       next += 1;
     }
   }
   if (next !== null) yield stepOf(batch, next, target);
+}
+
+/** Bounds the memory for a file in which each record has its own key. The log still checks all producers. */
+const PRODUCERS_MAX = 500_000;
+
+/** Finds a producer's batch that the log would refuse, which would leave the import unfinished. */
+class ProducerCheck {
+  readonly #last = new Map<string, ProducerTuple>();
+  /** An upper bound on the encoded size of the current batch. */
+  #bytes = 0;
+
+  /** Throws `CliError`. */
+  check({ number }: Line, { producer, record }: ImportedRecord, beginsBatch: boolean): void {
+    if (producer === undefined) return;
+    this.#bytes = (beginsBatch ? 0 : this.#bytes) + encodeRecords([record]).length;
+    if (this.#bytes > ENTRY_BYTES_MAX)
+      throw new CliError(`Line ${number} makes its producer's batch larger than ${ENTRY_BYTES_MAX} bytes.`);
+    if (!beginsBatch) return;
+    const last = this.#last.get(producer.id);
+    if (last !== undefined && !isLaterProducerTuple(producer, last))
+      throw new CliError(`Line ${number} is out of order: its producer's epoch or seq must increase.`);
+    if (this.#last.size === PRODUCERS_MAX) this.#last.clear();
+    this.#last.set(producer.id, producer);
+  }
 }
 
 async function firstKafkaTime(path: string): Promise<number | undefined> {

@@ -61,6 +61,8 @@ test("records of one batch stay together, and others of one time", async () => {
   ]);
 });
 
+const inBatch = (seq: number) => ({ producer: { id: "p", epoch: 0, seq } });
+
 test.each([
   ["no JSON", "x", /not JSON(?!.*--format lines)/],
   ["no value", "{}", "needs one of json, data and base64"],
@@ -70,6 +72,17 @@ test.each([
   ["a header that is there twice", '{"data":"a","headers":{"A":"1","A":"2"}}', 'Line 1 has "A" twice'],
   ["too many headers", line(0, { headers: { ...Array(65).fill("") } }), "headers must be"],
   ["a record that is too long", line(0, { data: "é".repeat(524_289) }), "longer than a record may be"],
+  [
+    "a producer's batch that no entry can hold",
+    [0, 1].map((seq) => line(seq, { ...inBatch(0), data: "a".repeat(1e6) })).join(""),
+    "Line 2 makes its producer's batch larger",
+  ],
+  ["a producer that goes back", line(0, inBatch(1)) + line(1, inBatch(0)), "Line 2 is out of order"],
+  [
+    "a producer's batch in two parts",
+    line(0, inBatch(0)) + line(1) + line(2, inBatch(0)),
+    "Line 3 is out of",
+  ],
   ["no base64", '{"base64":"?"}', "base64"],
   ["a gap", line(0) + line(2), "Line 2 has the record 2, but 1 comes next"],
   ["times in µs", line(0, { timestamp: 1_700_000_000_000_000 }), "milliseconds since 1970"],
