@@ -108,7 +108,8 @@ async function* eventTexts(
       const text = rest + piece;
       // Only whole events are used. If the connection breaks within an event, that event is read again later.
       const end = text.lastIndexOf("\n\n") + 1;
-      rest = text.slice(end);
+      // No blank line follows a keep-alive comment, so those of a quiet log would pile up here.
+      rest = text.slice(end).replace(/^\n?(:.*\n)+/, "");
       yield text.slice(0, end);
       cancelTimer = startPlainTimer(SILENCE_MS, lose);
     }

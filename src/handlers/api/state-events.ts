@@ -10,7 +10,7 @@ import type { Grant } from "../../protocol/auth/grant.ts";
 import { stateEvent } from "../../protocol/sessions/messages.ts";
 import { ONLY_READER } from "../../protocol/sessions/protocol.ts";
 import { eventStream, type RelayedRequest, relayOptions } from "../../worker/api/logs/follow.ts";
-import { eventsType, START_ID } from "../../worker/http/event-source.ts";
+import { eventsType } from "../../worker/http/event-source.ts";
 import { openNearestSocket } from "../../worker/reading/open-socket.ts";
 
 interface FollowedState extends Omit<RelayedRequest, "expiresAt"> {
@@ -35,7 +35,6 @@ export async function followState(
   const options = relayOptions({ ...followed, expiresAt }, { ...defaultSettings, ttlS: first.ttl_s ?? null });
   const events = eventStream(socket, {
     ...options,
-    firstId: START_ID,
     firstEvent: stateEvent(JSON.stringify(first)),
   });
   socket.send(

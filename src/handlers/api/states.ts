@@ -72,8 +72,8 @@ export const getHandlerState = route({
           schema: {
             type: "string",
             description:
-              "Follows the state, with a `state` event for the current one and for newer ones. If the " +
-              "stream ends without the event `deleted`, reconnect.",
+              "Follows the state, with a `connected` event and then a `state` event for the current one " +
+              "and for newer ones. If the stream ends without the event `deleted`, reconnect.",
           },
         },
       },

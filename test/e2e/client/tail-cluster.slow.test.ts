@@ -121,10 +121,10 @@ describe("a snapshot", () => {
         .map(([, value]) => value)
         .join(" ");
     };
-    expect(await events()).toBe("start 1 snapshot 2 record 3 record 4 record caught-up 4 closed");
-    expect(await events("3")).toBe("4 record caught-up 4 closed");
+    expect(await events()).toBe("start connected 1 snapshot 2 record 3 record 4 record caught-up 4 closed");
+    expect(await events("3")).toBe("connected 4 record caught-up 4 closed");
     await log.saveSnapshot(4, { data: "newer" }, { trim: true });
-    expect(await events("3")).toBe("4 snapshot caught-up 4 closed");
+    expect(await events("3")).toBe("connected 4 snapshot caught-up 4 closed");
   });
 });
 

@@ -7,7 +7,7 @@ import { STALL_MS } from "../../support/suite/patience.ts";
 const cluster = await startTimberline({ worker: join(import.meta.dirname, "worker/worker-exposing.ts") });
 afterAll(() => cluster.stop());
 
-/** Yields the name and the data of each event. */
+/** Yields the name and the data of each event after `connected`. */
 async function* eventsOf(log: string, lastsMs = 600_000) {
   const headers = { Accept: "text/event-stream", "Lasts-Ms": `${lastsMs}` };
   const response = await fetch(`${cluster.url}/v1/handlers/notes/logs/${encodeURIComponent(log)}/state`, {
@@ -20,7 +20,7 @@ async function* eventsOf(log: string, lastsMs = 600_000) {
     const blocks = (rest + text).split("\n\n");
     rest = blocks.pop() ?? "";
     for (const block of blocks) {
-      const [, event, data = ""] = /^event: (.+)\ndata: (.+)$/.exec(block) ?? [];
+      const [, event, data = ""] = /^(?::.*\n)*event: (.+)\ndata: (.+)$/.exec(block) ?? [];
       if (event !== undefined) yield { event, ...JSON.parse(data) };
     }
   }

@@ -101,7 +101,7 @@ test.each(["0", "earliest", "tail"])(
       200,
       "text/event-stream; charset=utf-8",
     ]);
-    expect(await again.text()).toMatch(/^: no-leader\nretry: \d+\n\n$/);
+    expect(await again.text()).toMatch(/^: no-leader\nretry: \d+\n$/);
     expect((await connect()).status).toBe(503);
   },
 );

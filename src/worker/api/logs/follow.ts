@@ -10,7 +10,7 @@ import { toReadableStream } from "../../../client/stream-of.ts";
 import { startInterval, startPlainTimer } from "../../../isolate/timers.ts";
 import { epochBefore } from "../../../log/epochs.ts";
 import type { Settings } from "../../../log/settings.ts";
-import { parsePosition } from "../../../protocol/http/position.ts";
+import { formatPosition, parsePosition } from "../../../protocol/http/position.ts";
 import { nullIfProblem, ProblemError } from "../../../protocol/http/problem.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
 import { caughtUpMessage, eventId, PONG_TEXT, readerFormats } from "../../../protocol/sessions/messages.ts";
@@ -21,7 +21,7 @@ import {
   isEndOfClosedLog,
   MISSING_LOG,
 } from "../../../protocol/transport/answers.ts";
-import type { PageResult, PageStart } from "../../../protocol/transport/requests.ts";
+import type { PageResult, PageStart, SeqStart } from "../../../protocol/transport/requests.ts";
 import { capLiveReadMs, capLongPollMs, type RequestContext, renewLog } from "../../../routing/context.ts";
 import { keepAliveMsOf } from "../../../routing/hedging.ts";
 import type { World } from "../../../routing/world.ts";
@@ -32,7 +32,7 @@ import {
   slowReaderError,
   UnreadBytes,
 } from "../../http/account.ts";
-import { eventsType, reconnectAfterMs, START_ID } from "../../http/event-source.ts";
+import { connectedEvent, eventsType, KEEP_ALIVE_COMMENT, START_ID } from "../../http/event-source.ts";
 import { type AppEnv, scopeOf } from "../../http/request-context.ts";
 import { keepAlive, openNearestSocket } from "../../reading/open-socket.ts";
 import type { PageReader, PageSource } from "../../reading/page-reader.ts";
@@ -106,7 +106,7 @@ export function followThroughCache(followed: Paged, world: World): Promise<Respo
     let catchUpTo: number | undefined = first.tail;
     // Keep only the encoded events, not their page. The tenant's memory quota counts only bytes that wait for
     // a reader, so a page that we kept would go uncounted.
-    const ready: Uint8Array[] = [utf8.encode(preamble(firstId))];
+    const ready: Uint8Array[] = [utf8.encode(connectedEvent(firstId))];
     /** Queues the events of a page. Returns where the next page begins, or null if the stream should end. */
     const add = (page: PageResult | null): number | null => {
       if (page !== null && log === MISSING_LOG) log = page.log;
@@ -141,7 +141,7 @@ function eventsOf(page: PageResult, caughtUp: Uint8Array | undefined): readonly 
   ].filter((event) => event instanceof Uint8Array);
 }
 
-type OpenEvents = (first: FoundPage, firstId: string | null) => Promise<ReadableStream<Uint8Array>>;
+type OpenEvents = (first: FoundPage, firstId: string) => Promise<ReadableStream<Uint8Array>>;
 
 async function eventsResponse(followed: Paged, events: OpenEvents): Promise<Response> {
   const lastEvent = lastEventId(followed);
@@ -158,7 +158,7 @@ async function eventsResponse(followed: Paged, events: OpenEvents): Promise<Resp
   // Any other new reader needs an id too, because only that shows that a request is a reconnect.
   const isAtTail = isEmptyPage(page) && !page.snapshot && page.log !== MISSING_LOG;
   const id = isRelative || isAtTail ? eventId(page, page.from) : START_ID;
-  const firstId = lastEvent === null ? id : null;
+  const firstId = lastEvent === null ? id : formatPosition(lastEvent.seq, lastEvent.epoch);
   return new Response(await events(first, firstId), { headers });
 }
 
@@ -214,7 +214,7 @@ async function open({ ctx, log, reader, expiresAt }: Followed, first: FoundPage)
 }
 
 /** Where a broken event stream continues (HTML Standard §9.2.4). */
-function lastEventId({ c, query }: Paged): PageStart | null {
+function lastEventId({ c, query }: Paged): SeqStart | null {
   const header = c.req.header("Last-Event-ID") ?? "";
   const id = header === "" ? (query.lastEventId ?? "") : header;
   if (id === "" || id === START_ID) return null;
@@ -230,10 +230,6 @@ const IDLE_MS = 15_000;
 
 const utf8 = new TextEncoder();
 
-const preamble = (firstId: string | null): string =>
-  `retry: ${reconnectAfterMs()}\n${firstId === null ? "" : `id: ${firstId}\n`}\n`;
-const KEEP_ALIVE_COMMENT = ": nothing yet\n\n";
-
 /** The socket of a node, as its client uses it. */
 export type NodeSocket = Pick<WebSocket, "accept" | "addEventListener" | "binaryType" | "send" | "close">;
 
@@ -242,8 +238,8 @@ interface EventOptions {
   readonly idleMs: number;
   /** The time between two pings of the node, in ms. The stream ends if they get no answer. */
   readonly pingMs: number;
-  /** The id that the stream has before its first event. */
-  readonly firstId?: string | null;
+  /** The id of the event `connected`. By default `START_ID`. */
+  readonly firstId?: string;
   /** An event that comes before the node's. */
   readonly firstEvent?: Uint8Array;
   /** Renews the log's time to live while the stream lasts. */
@@ -274,10 +270,10 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
   #taken = 0;
 
   constructor(socket: NodeSocket, options: EventOptions) {
-    const { idleMs, firstId = null, renewal, lastsMs = null, account } = options;
+    const { idleMs, firstId = START_ID, renewal, lastsMs = null, account } = options;
     this.#socket = socket;
     this.#waiting = new UnreadBytes(account);
-    this.#waiting.add(utf8.encode(preamble(firstId)));
+    this.#waiting.add(utf8.encode(connectedEvent(firstId)));
     if (options.firstEvent) this.#waiting.add(options.firstEvent);
     this.#cancelTimers = [startInterval(idleMs, () => this.#sendKeepAlive())];
     if (renewal) this.#cancelTimers.push(startInterval(renewal.everyMs, renewal.run));

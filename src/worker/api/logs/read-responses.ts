@@ -44,10 +44,10 @@ export const readResponses: Operation["responses"] = {
         schema: {
           type: "string",
           description:
-            "Follows the log, with one `record` event per record. With `from=snapshot`, a " +
-            "`snapshot` event comes first if the log has one. A `caught-up` event follows the " +
-            "records that the log had at the start. The last event is `closed`, `deleted` or " +
-            "`trimmed`. If the stream ends without one of these, reconnect.",
+            "Follows the log, with a `connected` event and then one `record` event per record. With " +
+            "`from=snapshot`, a `snapshot` event comes before them if the log has one. " +
+            "A `caught-up` event follows the records that the log had at the start. The last event is " +
+            "`closed`, `deleted` or `trimmed`. If the stream ends without one of these, reconnect.",
         },
       },
     },

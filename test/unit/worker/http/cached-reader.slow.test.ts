@@ -60,7 +60,10 @@ const dataOf = ({ json }: Answered): unknown =>
   json.records?.map(({ data }: { data: string }) => data) ?? json;
 /** The ids and the names of events, in their order. */
 const namesOfEvents = (text: string): string =>
-  text.match(/(?<=^id: )\d+(?=@\d+$)|(?<=^event: ).*/gm)?.join(" ") ?? "";
+  text
+    .replace(/^retry: \d+\nid: .+\nevent: connected\ndata: \{\}\n\n/, "")
+    .match(/(?<=^id: )\d+(?=@\d+$)|(?<=^event: ).*/gm)
+    ?.join(" ") ?? "";
 
 function pass(seconds = FRESH_S): void {
   api.cluster.pass(seconds * 1_000);
@@ -430,8 +433,10 @@ describe.each(["with", "without"])("a public log, %s the cache,", (how) => {
 
   test("ends its events before the request has used up its calls", async () => {
     const { text } = await cached("from=tail", "a", { ...admin, ...events });
-    const [quiet, caughtUp] = [": nothing yet\n\n", 'event: caught-up\ndata: {"next":3}\n\n'];
-    expect(text.replace(/^retry: \d+\nid: 3@\d+/, "")).toBe(`\n\n${quiet}${caughtUp}${quiet.repeat(27)}`);
+    const [quiet, caughtUp] = [": nothing yet\n", 'event: caught-up\ndata: {"next":3}\n\n'];
+    expect(text.replace(/^retry: \d+\nid: 3@\d+\nevent: connected\ndata: \{\}\n\n/, "")).toBe(
+      `${quiet}${caughtUp}${quiet.repeat(27)}`,
+    );
   });
 
   const eventPaths = (native: string, offset: string) => [

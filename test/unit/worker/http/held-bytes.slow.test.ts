@@ -199,9 +199,11 @@ test("unread events of a log hold a permit, and their stream ends before the fir
   const socket = api.nodes.sockets.at(-1)?.socket;
   for (const event of [record, record, "later"]) socket?.receive(new TextEncoder().encode(event));
   expect(await api.send("GET", page, { headers: a })).toMatchObject(refused);
-  expect((await events.text()).replace(record, "…").replace(/^retry: \d+\nid: 0\n\n/, "")).toBe(
-    'event: caught-up\ndata: {"next":0}\n\n…',
-  );
+  expect(
+    (await events.text())
+      .replace(record, "…")
+      .replace(/^retry: \d+\nid: 0\nevent: connected\ndata: \{\}\n\n/, ""),
+  ).toBe('event: caught-up\ndata: {"next":0}\n\n…');
   expect((await api.send("GET", page, { headers: a })).status).toBe(200);
   await cut();
 });

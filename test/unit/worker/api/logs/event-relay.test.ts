@@ -21,7 +21,7 @@ async function next(): Promise<string | undefined> {
 
 describe("an event stream", () => {
   test("begins with when to come back, and passes on what a node says", async () => {
-    expect(await next()).toMatch(/^retry: \d+\n\n$/);
+    expect(await next()).toMatch(/^retry: \d+\nid: start\nevent: connected\ndata: \{\}\n\n$/);
     socket.say("one");
     socket.say("two");
     expect([await next(), await next()]).toEqual(["one", "two"]);
@@ -37,7 +37,7 @@ describe("an event stream", () => {
     const random = vi.spyOn(Math, "random").mockReturnValue(draw);
     reader = eventStream(socket, { pingMs: 100, idleMs: 1_000 }).getReader();
     random.mockRestore();
-    expect(await next()).toBe(`retry: ${ms}\n\n`);
+    expect(await next()).toContain(`retry: ${ms}\n`);
   });
 
   test("ends when its node answers no pings, so that its reader goes to another one", () => {
@@ -68,10 +68,10 @@ describe("an event stream", () => {
     socket.say("a");
     expect(await next()).toBe("a");
     vi.advanceTimersByTime(10_000);
-    expect(await next()).toBe(": nothing yet\n\n");
+    expect(await next()).toBe(": nothing yet\n");
     const waiting = next();
     vi.advanceTimersByTime(1_000);
-    expect(await waiting).toBe(": nothing yet\n\n");
+    expect(await waiting).toBe(": nothing yet\n");
   });
 
   test("ends with the socket, after what that has said", async () => {

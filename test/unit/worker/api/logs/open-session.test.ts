@@ -183,7 +183,9 @@ describe("an event stream", () => {
     expect(api.nodes.sockets[0]?.socket.closed).toBeNull();
     vi.advanceTimersByTime(1);
     expect(api.nodes.sockets[0]?.socket.closed).toBe(1000);
-    expect(await text).toMatch(/^retry: \d+\nid: 0\n\nevent: caught-up\n.*\n\n(: nothing yet\n\n)*$/);
+    expect(await text).toMatch(
+      /^retry: \d+\nid: 0\nevent: connected\n.*\n\nevent: caught-up\n.*\n\n(: nothing yet\n)*$/,
+    );
   });
 });
 
@@ -209,9 +211,25 @@ describe("events", () => {
     api.cluster.restart(opened?.node ?? 0);
     api.cluster.pass(0);
     expect(await response.text()).toMatch(
-      /^retry: \d+\nid: start\n\nid: 2@\d+\nevent: record\n.*"data":"1"}\n\nevent: caught-up\n.*\n\n$/,
+      /^retry: \d+\nid: start\n.+\n.+\n\nid: 2@\d+\nevent: record\n.*"data":"1"}\n\nevent: caught-up\n.*\n\n$/,
     );
   });
+
+  const starts = ["earliest", "tail", "-1", "1", "snapshot"];
+  test.each(starts.flatMap((from) => [`?from=${from}`, `?from=${from}&consistency=cached`]))(
+    "all have a name and data, and the first has an id, also after a reconnect: %s",
+    async (query) => {
+      await api.appendRecords("a", { data: "0" }, { data: "1" });
+      await api.send("POST", "/v1/logs/a/close");
+      for (const lastId of ["", "start", "1"]) {
+        const response = await ask(query, { "Last-Event-ID": lastId });
+        await api.cluster.wait(1_000);
+        const blocks = (await response.text()).trimEnd().split("\n\n");
+        expect(blocks[0]).toMatch(lastId === "1" ? /^id: 1$/m : /^id: .+$/m);
+        for (const block of blocks) expect(block).toMatch(/^event: .+\ndata: .+$/m);
+      }
+    },
+  );
 
   test.each([
     ["tail", 2],
@@ -221,7 +239,7 @@ describe("events", () => {
     const response = await ask(`?from=${from}`);
     await api.send("POST", "/v1/logs/a/close");
     await api.cluster.wait(1_000);
-    expect(await response.text()).toMatch(new RegExp(`^retry: \\d+\nid: ${id}@\\d+\n\n`));
+    expect(await response.text()).toMatch(new RegExp(`^retry: \\d+\nid: ${id}@\\d+\nevent: connected\n`));
   });
 
   test("are not opened for a request of headers alone", async () => {
