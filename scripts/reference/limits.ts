@@ -17,6 +17,7 @@ import {
   LOG_NAME_LENGTH_MAX,
   PRODUCER_ID_LENGTH_MAX,
   RECORD_BYTES_MAX,
+  STREAM_BATCH_BYTES_MAX,
   TOKEN_LENGTH_MAX,
 } from "../../src/log/limits.ts";
 import { CALL_BYTES_MIN } from "../../src/node/requests/load.ts";
@@ -61,6 +62,7 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ["headers of a record", count(HEADERS_MAX), "invalid-body"],
     ["total size of a batch", mebibytes(BATCH_BYTES_MAX), "too-large"],
     ["records in a batch", count(BATCH_RECORDS_MAX), "too-large"],
+    ["total size of an append of Durable Streams", `${STREAM_BATCH_BYTES_MAX / 1e6} MB`, "too-large"],
     ["messages in a JSON body of Durable Streams", count(MESSAGES_MAX), "too-large"],
     ["the body of an append in JSON or NDJSON", mebibytes(JSON_BODY_BYTES_MAX), "too-large"],
     [

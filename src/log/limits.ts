@@ -4,6 +4,12 @@ export const RECORD_BYTES_MAX = 1_048_576;
 /** The maximum total size of the records in a batch. */
 export const BATCH_BYTES_MAX = 1_048_576;
 
+/**
+ * The same for Durable Streams, and so the largest batch that a log can hold. That protocol's producer sends
+ * a batch only once it has passed 1 MiB, so there must be room for one more message.
+ */
+export const STREAM_BATCH_BYTES_MAX = 1_500_000;
+
 /** The maximum number of records in a batch. */
 export const BATCH_RECORDS_MAX = 1_000;
 

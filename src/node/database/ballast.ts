@@ -68,7 +68,7 @@ const BALLAST_SHARE = 1 / 8;
 const BALLAST_BYTES_MIN = 131_072;
 /**
  * Up to this size, the ballast is twice as large as the data. Dropping it must free more than one batch,
- * which can be 1 MiB.
+ * which can be 1.5 MB.
  */
 const BATCH_SPACE_BYTES = 2_097_152;
 /** The ballast never needs to be larger than what a leader can have in flight. */

@@ -15,16 +15,16 @@ import type { Host } from "../host.ts";
 /**
  * The unread bytes that a tenant may have if it has the node to itself. Beyond `records`, its live readers
  * are paused. Answers can't be paused, so beyond `all` its sessions are closed. The limits are more than the
- * largest page apart, so that records alone don't close a session.
+ * largest page apart, so that records alone don't close a session. A batch of 1.5 MB can be 9 MB of JSON.
  */
-export const unreadBytesMax = { records: 16_777_216, all: 25_165_824 } as const;
+export const unreadBytesMax = { records: 16_777_216, all: 26_214_400 } as const;
 
 /**
  * The same limits for one user (`chargedUserOf`). All bidders of an auction are one tenant, and one who
  * never reads must not pause the others. Closing that socket would free nothing, and a limit for each socket
  * would only make its user open more. So a user is stopped well before the tenant's readers are.
  */
-export const userUnreadBytesMax = { records: 2_097_152, all: 10_485_760 } as const;
+export const userUnreadBytesMax = { records: 1_048_576, all: 10_485_760 } as const;
 
 /**
  * What a tenant's users always get beside the one with the most unread bytes. Suppose that a login gives each

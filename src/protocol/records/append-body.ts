@@ -177,7 +177,7 @@ function nonBlankLines(text: string): readonly { readonly number: number; readon
 
 /** Returns the records. Throws the problem `too-large`. */
 export function checkRecordLimits(records: readonly RawRecord[]): readonly RawRecord[] {
-  assertSizes(records.map(recordBytes));
+  assertBatchSizes(records.map(recordBytes));
   return records;
 }
 
@@ -236,7 +236,7 @@ const LENGTH_BYTES = 4;
  */
 function framedBatch(body: Uint8Array): SentBatch {
   const sizes = takeSizes(body);
-  assertSizes(sizes);
+  assertBatchSizes(sizes);
   const areTexts = isUtf8(body);
   const batch = new BatchWriter(sizes.length, body.length);
   let start = 0;
@@ -278,13 +278,13 @@ function cutOff(record: number, size: number, left: number): ProblemError {
 }
 
 /** Throws `too-large` unless records of these sizes, in bytes, fit into one batch. */
-function assertSizes(sizes: readonly number[]): void {
+export function assertBatchSizes(sizes: readonly number[], bytesMax = BATCH_BYTES_MAX): void {
   let sum = 0;
   for (const [record, bytes] of sizes.entries()) {
     if (bytes > RECORD_BYTES_MAX) throw tooLarge(`Record ${record}`, bytes, RECORD_BYTES_MAX, { record });
     sum += bytes;
   }
-  if (sum > BATCH_BYTES_MAX) throw tooLarge("The batch", sum, BATCH_BYTES_MAX);
+  if (sum > bytesMax) throw tooLarge("The batch", sum, bytesMax);
 }
 
 function tooLarge(what: string, bytes: number, bytes_max: number, members = {}): ProblemError {

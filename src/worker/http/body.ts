@@ -2,7 +2,7 @@
 
 import { concat } from "../../base/bytes.ts";
 import { awaitWithTimeout } from "../../isolate/time.ts";
-import { BATCH_BYTES_MAX } from "../../log/limits.ts";
+import { STREAM_BATCH_BYTES_MAX } from "../../log/limits.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { CHUNK_BYTES_MIN } from "../../protocol/http/response-text.ts";
 import { accounts, SMALL_BYTES, workingSets } from "./account.ts";
@@ -10,8 +10,14 @@ import { accounts, SMALL_BYTES, workingSets } from "./account.ts";
 /** How long a body may take to arrive, in ms. */
 export const BODY_TIMEOUT_MS = 30_000;
 
-/** How many small chunks a body may have: enough for a batch that is written line by line. */
+/** How many small chunks any body may have: enough for a batch that is written line by line. */
 const SMALL_CHUNKS_MAX = 4_096;
+
+/** A generator may send each record in one chunk, and the newline or comma after it in another. */
+const CHUNKS_PER_RECORD = 2;
+
+/** How many chunks are joined into one buffer. A chunk's object can be far larger than its bytes. */
+const JOINED_CHUNKS = 128;
 
 const utf8 = new TextEncoder();
 const ownBodies = new WeakMap<Request, Uint8Array>();
@@ -35,15 +41,16 @@ export function ownBody(text: string, bytesMax: number): Uint8Array {
 /**
  * Reads the whole body, up to `bytesMax`. Throws the problems `too-large`, `body-timeout`,
  * `unsupported-media-type` (a compressed body), `too-many-requests` (its tenant has no room for it), and
- * `invalid-request` (cut off).
+ * `invalid-request` (cut off). A route that takes more records than a native batch has gives `recordsMax`, so
+ * that they can arrive one by one.
  */
-export async function readBody(request: Request, bytesMax: number): Promise<Uint8Array> {
+export async function readBody(request: Request, bytesMax: number, recordsMax = 0): Promise<Uint8Array> {
   if (encodingOf(request) !== "identity") {
     const detail = "This route accepts no compressed body. POST /v1/logs/{log}/ingest accepts gzip.";
     throw new ProblemError("unsupported-media-type", detail);
   }
-  const body = await readRawBody(request, bytesMax);
-  if (body.length > SMALL_BYTES) workingSets.get(request)?.add(bytesInFlight(body));
+  const body = await readRawBody(request, bytesMax, recordsMax);
+  if (body.length > SMALL_BYTES) workingSets.get(request)?.add(bytesInFlight(body, STREAM_BATCH_BYTES_MAX));
   return body;
 }
 
@@ -51,16 +58,24 @@ export const encodingOf = ({ headers }: Request): string =>
   headers.get("Content-Encoding")?.toLowerCase() ?? "identity";
 
 /** The size of two more copies, which exist while a request waits for a node: the batch, and its RPC. */
-export const bytesInFlight = (body: Uint8Array): number => 2 * Math.min(body.length, BATCH_BYTES_MAX);
+export const bytesInFlight = (body: Uint8Array, batchBytesMax: number): number =>
+  2 * Math.min(body.length, batchBytesMax);
 
 /** Like `readBody`, but ignores the body's encoding, and does not count `bytesInFlight`. */
-export async function readRawBody(request: Request, bytesMax: number): Promise<Uint8Array> {
+export async function readRawBody(
+  request: Request,
+  bytesMax: number,
+  recordsMax: number,
+): Promise<Uint8Array> {
   const { headers } = request;
   const own = ownBodies.get(request);
   const declared = own?.length ?? headers.get("Content-Length");
   if (Number(declared) > bytesMax) throw tooLarge(bytesMax);
   const body =
-    own ?? (await inTime(isReadAtOnce(request) ? readAtOnce(request) : readAsItArrives(request, bytesMax)));
+    own ??
+    (await inTime(
+      isReadAtOnce(request) ? readAtOnce(request) : readAsItArrives(request, bytesMax, recordsMax),
+    ));
   if (declared !== null && body.length !== Number(declared)) throw cutOff();
   return body;
 }
@@ -81,14 +96,16 @@ async function readAtOnce(request: Request): Promise<Uint8Array> {
   return body;
 }
 
-async function readAsItArrives(request: Request, bytesMax: number): Promise<Uint8Array> {
+async function readAsItArrives(request: Request, bytesMax: number, recordsMax: number): Promise<Uint8Array> {
+  const joined: Uint8Array[] = [];
   const chunks: Uint8Array[] = [];
-  await readChunks(request, bytesMax, (chunk) => {
+  await readChunks(request, bytesMax, recordsMax, (chunk) => {
     workingSets.get(request)?.add(chunk.length);
     // Copy a short chunk. It may be a view on a much larger buffer, which it would keep in memory.
     chunks.push(chunk.length < chunk.buffer.byteLength ? new Uint8Array(chunk) : chunk);
+    if (chunks.length === JOINED_CHUNKS) joined.push(concat(chunks.splice(0)));
   });
-  return concat(chunks);
+  return concat([...joined, ...chunks]);
 }
 
 /**
@@ -98,6 +115,7 @@ async function readAsItArrives(request: Request, bytesMax: number): Promise<Uint
 async function readChunks(
   request: Request,
   bytesMax: number,
+  recordsMax: number,
   take: (chunk: Uint8Array) => void,
 ): Promise<void> {
   if (request.body === null) return;
@@ -110,12 +128,15 @@ async function readChunks(
       accounts.get(request)?.payForBody(Math.max(value.length, CHUNK_BYTES_MIN));
       bytes += value.length;
       if (bytes > bytesMax) throw tooLarge(bytesMax);
-      if (chunks > SMALL_CHUNKS_MAX + bytes / CHUNK_BYTES_MIN)
+      if (chunks > SMALL_CHUNKS_MAX + recordsMax * CHUNKS_PER_RECORD + bytes / CHUNK_BYTES_MIN)
         throw new ProblemError(
           "invalid-request",
           "The body comes in too many small chunks. Send larger ones.",
         );
       take(value);
+      // Suppose that a tenant opens many uploads, and only then sends 100,000 chunks in each. All have been
+      // admitted, so they must wait for the tenant's quota here.
+      if (recordsMax > 0 && chunks % SMALL_CHUNKS_MAX === 0) await accounts.get(request)?.throttle();
     }
   } finally {
     reader.releaseLock();
@@ -161,7 +182,7 @@ export async function drainBody(request: Request): Promise<void> {
   const { body } = request;
   if (body === null || body.locked) return;
   // A failure means that the client is gone, so the response does not matter.
-  const dropped = readChunks(request, UNWANTED_BYTES_MAX, () => {}).catch(() => body.cancel());
+  const dropped = readChunks(request, UNWANTED_BYTES_MAX, 0, () => {}).catch(() => body.cancel());
   await inTime(dropped).catch(() => undefined);
 }
 

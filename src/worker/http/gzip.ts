@@ -38,16 +38,20 @@ const PACKED_BYTE_COST = 3;
  * Like `readRawBody`, but unpacks gzip. `bytesMax` applies after unpacking, and the tenant also pays for the
  * unpacked bytes. Throws the problems of `readBody`, and `invalid-body`.
  */
-export async function readDecompressed(request: Request, bytesMax: number): Promise<Uint8Array> {
+export async function readDecompressed(
+  request: Request,
+  bytesMax: number,
+  recordsMax: number,
+): Promise<Uint8Array> {
   const encoding = encodingOf(request);
   if (encoding === "identity") {
-    const sent = await readRawBody(request, bytesMax);
+    const sent = await readRawBody(request, bytesMax, recordsMax);
     // Suppose that someone sends app.log.gz without the header. Cut into lines, it could never be unpacked.
     return gzipStart.every((byte, at) => sent[at] === byte) ? unpack(request, sent, bytesMax) : sent;
   }
   if (encoding !== "gzip" && encoding !== "x-gzip")
     throw new ProblemError("unsupported-media-type", "The only accepted Content-Encoding is gzip.");
-  return unpack(request, await readRawBody(request, bytesMax + OVERHEAD_BYTES), bytesMax);
+  return unpack(request, await readRawBody(request, bytesMax + OVERHEAD_BYTES, recordsMax), bytesMax);
 }
 
 function unpack(request: Request, packed: Uint8Array, bytesMax: number): Uint8Array {

@@ -1,7 +1,8 @@
 // Creates, forks and deletes streams. Section numbers refer to the Durable Streams protocol.
 
+import { concat } from "../../base/bytes.ts";
 import { JSON_TYPE } from "../../log/decide-append.ts";
-import { EXPIRES_AT_MAX, TTL_SECONDS_MAX } from "../../log/limits.ts";
+import { EXPIRES_AT_MAX, RECORD_BYTES_MAX, TTL_SECONDS_MAX } from "../../log/limits.ts";
 import type { RawRecord } from "../../log/records.ts";
 import { createCommand, defaultSettings } from "../../log/state.ts";
 import type { CreateCommand, LogState } from "../../log/types.ts";
@@ -14,7 +15,6 @@ import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { basePathOf } from "../../protocol/platform/env.ts";
 import { recordsOfPage } from "../../protocol/records/page-body.ts";
-import { bytesRecord } from "../../protocol/records/record-input.ts";
 import { executeCommand, linearizableRead, queryLog, type RequestContext } from "../../routing/context.ts";
 import { assertInHistory } from "../../routing/refusal.ts";
 import { route } from "../http/api-route.ts";
@@ -22,6 +22,7 @@ import { purgeCachedPages } from "../reading/page-cache.ts";
 import { documentedHeaders } from "./header-docs.ts";
 import { closingHeader, endHeaders } from "./headers.ts";
 import {
+  bytesToRecords,
   contentTypeOf,
   DEFAULT_TYPE,
   messageDocs,
@@ -169,8 +170,8 @@ const NOWHERE = Number.MAX_SAFE_INTEGER;
 
 /**
  * The beginning of a fork (§4.2). For JSON, the sub-offset counts messages, which are records: the fork has
- * the source's records up to there. For bytes, the sub-offset lies within a record, and the bytes before it
- * become the fork's own first record.
+ * the source's records up to there. For bytes, the sub-offset lies within a message, and the bytes before it
+ * become the fork's own first message.
  */
 async function forked(ctx: RequestContext, contentType: string | null, { byte, ...asked }: ForkRequest) {
   const { sourceName, anchor } = asked;
@@ -180,9 +181,9 @@ async function forked(ctx: RequestContext, contentType: string | null, { byte, .
   if (anchor === null) return cut(NOWHERE);
   // JSON has no offsets within a record, because its sub-offset counts messages.
   if (contentType === JSON_TYPE) return cut(byte > 0 ? NOWHERE : Math.min(NOWHERE, anchor + subOffset));
-  const record = await recordAt(ctx, sourceName, anchor);
-  if (record === null || record.length < subOffset) return cut(NOWHERE);
-  return cut(anchor, bytesRecord(record.subarray(0, subOffset)));
+  const message = await messageAt(ctx, sourceName, anchor);
+  if (message === null || message.length < subOffset) return cut(NOWHERE);
+  return cut(anchor, ...bytesToRecords(message.subarray(0, subOffset)));
 }
 
 /** The state of a stream, or null if there is no such stream. */
@@ -191,14 +192,16 @@ async function stateOf(ctx: RequestContext, name: string): Promise<LogState | nu
   return result.kind === "description" ? result.state : null;
 }
 
-/** The bytes of a record of the source, or null if it has no record there. */
-async function recordAt(ctx: RequestContext, name: string, seq: number): Promise<Uint8Array | null> {
-  const limits = { until: null, recordsMax: 1, bytesMax: 1, waitMs: 0 };
+/** The bytes of a message of the source, or null if it has no record there. */
+async function messageAt(ctx: RequestContext, name: string, seq: number): Promise<Uint8Array | null> {
+  const limits = { until: null, recordsMax: 2, bytesMax: 1, waitMs: 0 };
   const query = { kind: "page", name, from: { at: "seq", seq }, ...limits } as const;
   const { result } = await queryLog(ctx, query, linearizableRead);
   if (result.kind !== "page" || result.from !== seq) return null;
-  const [sequenced] = recordsOfPage(result);
-  return sequenced?.record.value ?? null;
+  const values = Array.from(recordsOfPage(result), ({ record }) => record.value);
+  const joined = concat(values);
+  // The page has one batch. Two of its records are only this long if `bytesToRecords` has cut a message.
+  return joined.length > RECORD_BYTES_MAX ? joined : (values[0] ?? null);
 }
 
 /**

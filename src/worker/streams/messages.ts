@@ -2,7 +2,7 @@
 // sent.
 
 import { JSON_TYPE } from "../../log/decide-append.ts";
-import { BATCH_BYTES_MAX, RECORD_BYTES_MAX } from "../../log/limits.ts";
+import { RECORD_BYTES_MAX, STREAM_BATCH_BYTES_MAX } from "../../log/limits.ts";
 import { encodeRecords, type RawRecord } from "../../log/records.ts";
 import type { Batch } from "../../log/types.ts";
 import {
@@ -20,7 +20,7 @@ import { decodeText, parseJson } from "../../protocol/http/parse-json.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
-import { JSON_BODY_BYTES_MAX } from "../../protocol/records/append-body.ts";
+import { assertBatchSizes, JSON_BODY_BYTES_MAX } from "../../protocol/records/append-body.ts";
 import { bytesRecord, invalidRecord } from "../../protocol/records/record-input.ts";
 import { binaryBodyDoc } from "../http/api-route.ts";
 import { readBody } from "../http/body.ts";
@@ -34,16 +34,20 @@ export const MESSAGES_MAX = 50_000;
 /** Reads the body, within the limit of its type. Throws the problems of `readBody`. */
 export function readMessages(request: Request): Promise<Uint8Array> {
   const { essence } = parseMediaType(request.headers.get("Content-Type"));
-  return readBody(request, essence === JSON_TYPE ? JSON_BODY_BYTES_MAX : RECORD_BYTES_MAX);
+  return readBody(
+    request,
+    essence === JSON_TYPE ? JSON_BODY_BYTES_MAX : STREAM_BATCH_BYTES_MAX,
+    MESSAGES_MAX,
+  );
 }
 
 /**
- * The records of a body. A body that is not JSON is one record. For JSON (§9.1), each element of an array is
- * a record, and any other value is one record. Throws the problems `invalid-body` and `too-large`.
+ * The records of a body. For JSON (§9.1), each element of an array is a record, and any other value is one
+ * record. Throws the problems `invalid-body` and `too-large`.
  */
 export function toRecords(body: Uint8Array, contentType: string | null): readonly RawRecord[] {
   if (body.length === 0) return [];
-  if (contentType !== JSON_TYPE) return [bytesRecord(body)];
+  if (contentType !== JSON_TYPE) return bytesToRecords(body);
   const text = decodeText(body);
   const hasByteOrderMark = body[0] === 0xef && body[1] === 0xbb && body[2] === 0xbf;
   const records: RawRecord[] = [];
@@ -64,13 +68,23 @@ export function toRecords(body: Uint8Array, contentType: string | null): readonl
   throw invalidRecord(records.length, UNSCANNABLE);
 }
 
+/** One record, or two if the bytes are too long for one. Text is cut between characters, and stays text. */
+export function bytesToRecords(bytes: Uint8Array): readonly RawRecord[] {
+  if (bytes.length <= RECORD_BYTES_MAX) return [bytesRecord(bytes)];
+  let cut = RECORD_BYTES_MAX;
+  while (cut > RECORD_BYTES_MAX - 3 && isContinuationByte(bytes[cut])) cut -= 1;
+  return [bytesRecord(bytes.subarray(0, cut)), bytesRecord(bytes.subarray(cut))];
+}
+
+/** A character of UTF-8 ends with up to three such bytes (RFC 3629 §3). */
+const isContinuationByte = (byte = 0): boolean => (byte & 0xc0) === 0x80;
+
 /** The batch of some records; null for none. Throws the problem `too-large`. */
 export function toOptionalBatch(records: readonly RawRecord[]): Batch | null {
   if (records.length === 0) return null;
-  const bytes = records.reduce((sum, { value }) => sum + value.length, 0);
-  if (bytes <= BATCH_BYTES_MAX) return { count: records.length, records: encodeRecords(records) };
-  const detail = `The messages have ${bytes} bytes; the limit is ${BATCH_BYTES_MAX}.`;
-  throw new ProblemError("too-large", detail, { members: { bytes, bytes_max: BATCH_BYTES_MAX } });
+  const sizes = records.map(({ value }) => value.length);
+  assertBatchSizes(sizes, STREAM_BATCH_BYTES_MAX);
+  return { count: records.length, records: encodeRecords(records) };
 }
 
 export const DEFAULT_TYPE = "application/octet-stream";

@@ -68,6 +68,20 @@ describe("the protocol's client", () => {
     await expect(stream({ url: urlOf("none"), live: false })).rejects.toBeInstanceOf(FetchError);
   });
 
+  test.each(["application/json", "text/plain"])(
+    "produces more than a full batch of %s in a loop",
+    async (contentType) => {
+      const handle = await DurableStream.create({ url: urlOf(contentType), contentType });
+      const errors: unknown[] = [];
+      const producer = new IdempotentProducer(handle, "writer", { onError: (error) => errors.push(error) });
+      const numbers = Array.from({ length: 12_000 }, (_, at) => `${at}`);
+      for (const number of numbers) producer.append(JSON.stringify(number.padEnd(98)));
+      await producer.flush();
+      expect(errors).toEqual([]);
+      expect((await (await handle.stream()).text()).match(/\d+/g)).toEqual(numbers);
+    },
+  );
+
   test("produces each message once and in order, while the leader changes", async () => {
     const count = 5_000;
     const url = urlOf("produced");

@@ -4,7 +4,7 @@
  */
 
 import { checkedSubtract } from "../../../base/soft-invariant.ts";
-import { BATCH_BYTES_MAX } from "../../../log/limits.ts";
+import { STREAM_BATCH_BYTES_MAX } from "../../../log/limits.ts";
 import { STATE_BYTES_MAX } from "../../rules/app-state.ts";
 
 /** Says whose quota a job is charged to. */
@@ -101,7 +101,7 @@ export class MemoryBudget {
 }
 
 export const SMALL_JOB_BYTES = 4_096;
-export const LARGEST_JOB_BYTES = BATCH_BYTES_MAX + STATE_BYTES_MAX;
+export const LARGEST_JOB_BYTES = STREAM_BATCH_BYTES_MAX + STATE_BYTES_MAX;
 
 /**
  * The bytes of all jobs and of their effects, from the read of the records to the commit. A runner in the

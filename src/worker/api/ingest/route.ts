@@ -1,4 +1,4 @@
-import { INGEST_BYTES_MAX, INGEST_RECORDS_MAX } from "../../../log/limits.ts";
+import { BATCH_BYTES_MAX, INGEST_BYTES_MAX, INGEST_RECORDS_MAX } from "../../../log/limits.ts";
 import { allows } from "../../../protocol/auth/grant.ts";
 import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import { problemContent } from "../../../protocol/http/openapi.ts";
@@ -101,12 +101,12 @@ export const ingestRecords = route({
     // If we ignored it, the sender would believe that its retries are safe.
     if (raw.headers.has("producer-id"))
       throw invalidParameter("header", "producer-id", "only works on /v1/logs/{log}/records");
-    const body = await readDecompressed(raw, INGEST_BYTES_MAX);
+    const body = await readDecompressed(raw, INGEST_BYTES_MAX, INGEST_RECORDS_MAX);
     const syntax = syntaxOf(raw.headers.get("Content-Type"), body);
     const batches = splitIntoBatches(body, syntax);
     const count = batches.reduce((sum, { length }) => sum + length, 0);
     accounts.get(raw)?.payForRecords(count);
-    workingSets.get(raw)?.add(count * SPAN_BYTES + bytesInFlight(body));
+    workingSets.get(raw)?.add(count * SPAN_BYTES + bytesInFlight(body, BATCH_BYTES_MAX));
     const ctx = await context();
     const mayCreate = allows(grant, "admin", log);
     const key = headers["idempotency-key"];

@@ -2,6 +2,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { keyOfSender } from "../../../../src/isolate/sender.ts";
+import { STREAM_BATCH_BYTES_MAX } from "../../../../src/log/limits.ts";
 import { UnreadBudget, unreadBytesMax, userUnreadBytesMax } from "../../../../src/node/sessions/unread.ts";
 import { closeCodes } from "../../../../src/protocol/sessions/protocol.ts";
 import type { Answer } from "../../../../src/protocol/transport/requests.ts";
@@ -239,4 +240,9 @@ test("users under any number of prefixes can't fill the node", () => {
       bytes += stalled(sender.tenant, 32_768, sender.subject).bufferedAmount;
   }
   expect(bytes).toBeLessThan(60 * 1_048_576);
+});
+
+test("the largest batch closes no session, even if JSON escapes each byte as six", () => {
+  for (const { records, all } of [unreadBytesMax, userUnreadBytesMax])
+    expect(records + 6 * STREAM_BATCH_BYTES_MAX).toBeLessThan(all);
 });

@@ -5,6 +5,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { framed } from "../../../../scripts/bench/framed.ts";
 import { pack } from "../../../../src/base/packed.ts";
 import { createWholeApp } from "../../../../src/entry/timberline.ts";
+import { STREAM_BATCH_BYTES_MAX } from "../../../../src/log/limits.ts";
 import type { Env } from "../../../../src/protocol/platform/env.ts";
 import { nodeOptionsFrom } from "../../../../src/protocol/platform/node-options.ts";
 import { parseMessage } from "../../../../src/protocol/sessions/input.ts";
@@ -173,7 +174,7 @@ function* acts(): Generator<readonly [string, () => unknown]> {
     ["application/octet-stream", "\u0001"],
   ] as const) {
     const stream = `/v1/stream/${type.replace("/", "-")}`;
-    yield [`a stream of ${type}`, () => send("PUT", stream, type, line.repeat(mebibyte - 1_000))];
+    yield [`a stream of ${type}`, () => send("PUT", stream, type, line.repeat(STREAM_BATCH_BYTES_MAX))];
     yield [`the events of ${type}`, () => read(`${stream}?offset=-1&live=sse`, "text/event-stream")];
   }
   yield ["frames of empty records", () => send("POST", records, frames, new Uint8Array(8 * mebibyte - 100))];

@@ -17,6 +17,6 @@ test("a tenant pays for gzip that unpacks to nothing", async () => {
     async throttle() {},
     permit: () => expect.unreachable("a small body needs no permit"),
   });
-  expect(await readDecompressed(request, body.length)).toHaveLength(0);
+  expect(await readDecompressed(request, body.length, 0)).toHaveLength(0);
   expect(paid).toBe(4 * body.length);
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { RECORD_BYTES_MAX } from "../../../../src/log/limits.ts";
+import { RECORD_BYTES_MAX, STREAM_BATCH_BYTES_MAX } from "../../../../src/log/limits.ts";
 import { MESSAGES_MAX } from "../../../../src/worker/streams/messages.ts";
 import { problem } from "../../../support/worker/api/harness.ts";
 import { bytes, endOf, json, plain, Streams } from "../../../support/worker/streams/streams.ts";
@@ -49,14 +49,20 @@ describe("a body", () => {
     },
   );
 
-  test("may be as long as a record, and no longer", async () => {
-    const api = await withStream(bytes);
-    expect(await api.post("a", new Uint8Array(RECORD_BYTES_MAX), bytes)).toMatchObject({ status: 204 });
-    const longer = new Uint8Array(RECORD_BYTES_MAX + 1);
-    expect(await api.post("a", longer, bytes)).toMatchObject(problem(413, "too-large"));
-    const text = JSON.stringify(["a".repeat(RECORD_BYTES_MAX / 2), "b".repeat(RECORD_BYTES_MAX / 2)]);
-    await api.put("b", json);
-    expect(await api.post("b", text, json)).toMatchObject(problem(413, "too-large"));
+  const quoted = (length: number): string => `"${"a".repeat(length - 2)}"`;
+
+  test.each([
+    ["bytes", bytes, STREAM_BATCH_BYTES_MAX, quoted],
+    ["messages", json, STREAM_BATCH_BYTES_MAX, (sum: number) => `[${quoted(1e6)},${quoted(sum - 1e6)}]`],
+    ["one message", json, RECORD_BYTES_MAX, quoted],
+  ])("of %s may be as long as its limit, and no longer", async (_, type, bytes_max, bodyOf) => {
+    const api = await withStream(type);
+    const refused = problem(413, "too-large", { bytes_max });
+    expect(await api.post("a", bodyOf(bytes_max + 1), type)).toMatchObject(refused);
+    expect(await api.put("b", type, bodyOf(bytes_max + 1))).toMatchObject(refused);
+    expect([endOf(await api.head("a")).next, (await api.head("b")).status]).toEqual([0, 404]);
+    expect(await api.post("a", bodyOf(bytes_max), type)).toMatchObject({ status: 204 });
+    expect(await api.put("b", type, bodyOf(bytes_max))).toMatchObject({ status: 201 });
   });
 
   test("of JSON may have as many messages as a client gathers, and no more", async () => {

@@ -122,6 +122,15 @@ describe("a fork", () => {
     expect(await api.put("c", forkOf("a", 1, 7))).toMatchObject(problem(400, "invalid-request"));
   });
 
+  test("can begin anywhere in a body that has become two records, but not beyond it", async () => {
+    const api = new Streams();
+    await api.put("a", plain, "x".repeat(1_200_000));
+    await api.post("a", "next");
+    await api.put("b", forkOf("a", 0, 1_100_000));
+    expect((await api.get("b")).text.length).toBe(1_100_000);
+    expect(await api.put("c", forkOf("a", 0, 1_200_001))).toMatchObject(problem(400, "invalid-request"));
+  });
+
   test.each([
     ["beyond the end", 4, undefined],
     ["beyond it by messages", 3, 1],
