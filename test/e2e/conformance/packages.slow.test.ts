@@ -31,7 +31,6 @@ const allowing = async (...actions: readonly string[]) => ({
   Authorization: `Bearer ${await tokenFor(...actions)}`,
 });
 
-/** The packages append without a producer. So the leader crashes only while no append is in flight. */
 const crash = () => crashLeader(cluster.url, bearerHeaders(TIMBERLINE_ADMIN_TOKEN));
 
 const words = Array.from({ length: 100 }, (_, at) => `wörd ${at}\n`);

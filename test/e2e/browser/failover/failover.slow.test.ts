@@ -10,6 +10,7 @@ import { useCluster } from "../../../support/cluster/local-cluster.ts";
 import { useChromium } from "../chromium.ts";
 import { useSite } from "../site.ts";
 import { type Client, senders } from "./senders.ts";
+import { waitingReaders } from "./waiting-readers.ts";
 
 const regions = ["wnam", "enam", "weur"] as const;
 const site = await useSite();
@@ -70,7 +71,7 @@ const wordsIn = (text: string): string[] => text.match(/<\d+>/g) ?? [];
 let logs = 0;
 
 /** Starts a client. It gets three more words once `isOver`. */
-function start(name: string, { run, may }: Client, isOver: () => boolean) {
+function start(name: string, { run, mayReorder }: Client, isOver: () => boolean) {
   const log = `log-${logs++}`;
   const sent: string[] = [];
   const underWay = Promise.withResolvers<void>();
@@ -84,7 +85,7 @@ function start(name: string, { run, may }: Client, isOver: () => boolean) {
     }
   }
   const running = run({ url: cluster.url, log, words: words() });
-  const tidy = (all: string[]) => (may === "repeat" ? [...new Set(all)] : may ? all.toSorted() : all);
+  const tidy = (all: string[]) => (mayReorder ? all.toSorted() : all);
   const check = async (): Promise<void> => {
     const arrived = (await running) ?? (() => textOf(log));
     const polling = { message: name, interval: 250 };
@@ -130,7 +131,7 @@ const faults: Record<string, () => Promise<unknown>> = {
 };
 
 test.each(Object.entries(faults))("each client stores or reads everything once when %s", (_, fault) =>
-  expectAllOnce({ ...senders, ...readers }, () => uploadThrough(fault)),
+  expectAllOnce({ ...senders, ...readers, ...waitingReaders }, () => uploadThrough(fault)),
 );
 
 test("each EventSource outlasts the loss of a majority", () =>

@@ -2,6 +2,7 @@
 
 import { toDurableStreamResponse } from "@durable-streams/aisdk-transport";
 import { DurableStream, IdempotentProducer } from "@durable-streams/client";
+import { createStateSchema, createStreamDB } from "@durable-streams/state/db";
 import { toDurableChatSessionResponse } from "@durable-streams/tanstack-ai-transport";
 import { YjsProvider } from "@durable-streams/y-durable-streams";
 import { YjsServer } from "@durable-streams/y-durable-streams/server";
@@ -10,6 +11,7 @@ import { createWriteStream } from "pino-http-send";
 import { expect, onTestFinished } from "vitest";
 import winston from "winston";
 import { Doc } from "yjs";
+import { z } from "zod";
 
 /** One client's part in a fault. */
 export interface Part {
@@ -21,8 +23,8 @@ export interface Part {
 }
 
 export interface Client {
-  /** What it may do to the words. By default, each arrives once, and in order. */
-  readonly may?: "reorder" | "repeat";
+  /** Whether it sends words concurrently. Each must still arrive once. */
+  readonly mayReorder?: true;
   /** Returns a function that gets all that has arrived, unless that is just the log. */
   run(part: Part): Promise<(() => Promise<string>) | undefined>;
 }
@@ -35,6 +37,31 @@ async function* chunks(type: string, { words }: Part) {
 }
 
 export const senders: Record<string, Client> = {
+  "a plain POST": {
+    async run({ url, log, words }) {
+      for await (const body of words) {
+        const response = await fetch(`${url}/v1/logs/${log}/records`, { method: "POST", body });
+        expect(response.ok, await response.text()).toBe(true);
+      }
+    },
+  },
+
+  StreamDB: {
+    async run(part) {
+      const schema = z.object({ id: z.int(), word: z.string() });
+      const state = createStateSchema({ words: { schema, type: "word", primaryKey: "id" } });
+      const streamOptions = { url: streamUrl(part), contentType: "application/json" };
+      await DurableStream.create(streamOptions);
+      const db = createStreamDB({ streamOptions, state });
+      onTestFinished(() => db.close());
+      await db.preload();
+      let id = 0;
+      for await (const word of part.words)
+        await db.stream.append(JSON.stringify(state.words.insert({ value: { id: id++, word } })));
+      await expect.poll(() => db.collections.words.size).toBe(id);
+    },
+  },
+
   IdempotentProducer: {
     async run(part) {
       const stream = await DurableStream.create({ url: streamUrl(part), contentType: "application/json" });
@@ -45,7 +72,7 @@ export const senders: Record<string, Client> = {
   },
 
   winston: {
-    may: "reorder",
+    mayReorder: true,
     async run(part) {
       const { hostname: host, port, pathname: path } = new URL(ingestUrl(part));
       const transports = [new winston.transports.Http({ host, port: Number(port), path })];
@@ -63,7 +90,7 @@ export const senders: Record<string, Client> = {
   },
 
   "pino-http-send": {
-    may: "reorder",
+    mayReorder: true,
     async run(part) {
       const lines = createWriteStream({ url: ingestUrl(part) });
       // It sends a request for every ten lines.
@@ -72,7 +99,6 @@ export const senders: Record<string, Client> = {
   },
 
   "the AI SDK's transport": {
-    may: "repeat",
     async run(part) {
       const source = chunks("text-delta", part);
       await toDurableStreamResponse({ source, stream: { writeUrl: streamUrl(part) }, mode: "await" });
@@ -80,7 +106,6 @@ export const senders: Record<string, Client> = {
   },
 
   "TanStack AI's transport": {
-    may: "repeat",
     async run(part) {
       const responseStream = chunks("TEXT_MESSAGE_CONTENT", part);
       const stream = { writeUrl: streamUrl(part) };
@@ -89,7 +114,7 @@ export const senders: Record<string, Client> = {
   },
 
   "Yjs with two editors": {
-    may: "reorder",
+    mayReorder: true,
     async run({ url, log, words }) {
       const server = new YjsServer({ dsServerUrl: url, host: "127.0.0.1", port: 0 });
       const baseUrl = `${await server.start()}/v1/yjs/app`;
