@@ -50,6 +50,8 @@ export async function authorize(
  */
 export async function authenticate(c: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
   const grant = await grantIn(c, credential);
+  if (grant.expiresAt !== null && grant.expiresAt <= Date.now())
+    throw unauthorized("The caller's permissions have expired.");
   c.set("subject", subjectIn(grant));
   if (c.get("tenant") === undefined) await c.get("admit")?.(c, grant.prefix);
   c.set("tenant", grant.prefix);

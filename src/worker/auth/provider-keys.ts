@@ -132,7 +132,8 @@ export class ProviderKeys {
       const text = await boundedText(response, ANSWER_BYTES_MAX);
       if (text === null) throw new Error(`the answer has more than ${ANSWER_BYTES_MAX} bytes`);
       const set: JSONWebKeySet = JSON.parse(text);
-      if (!set.keys.some(({ kty = "" }) => publicTypes.includes(kty)))
+      // With an empty set, the provider withdraws all keys.
+      if (set.keys.length > 0 && !set.keys.some(({ kty = "" }) => publicTypes.includes(kty)))
         throw new Error("the answer has no public key");
       return set;
     });

@@ -7,10 +7,7 @@
 import type { Context } from "hono";
 import { ProblemError } from "../../protocol/http/problem.ts";
 
-/**
- * A body or a response up to this size needs no `Permit`. The fixed cost of a request covers such a
- * response.
- */
+/** A response up to this size needs no `Permit`, because the fixed cost of a request covers it. */
 export const SMALL_BYTES = 65_536;
 
 /** The account of a request's tenant in this isolate. */
@@ -35,9 +32,9 @@ export interface MemoryAccount {
 export interface Permit {
   /**
    * Sets the size of the permit, and postpones its expiry. False if the tenant has no room for more, or the
-   * permit is closed.
+   * permit is closed. Up to `SMALL_BYTES` only count for a body, which may wait long for a node.
    */
-  hold(bytes: number): boolean;
+  hold(bytes: number, hasBody?: boolean): boolean;
   /**
    * Holds these bytes until `hold(0)`, and returns the copy to keep. The tenant's permits with equal bytes
    * share that copy, so nobody may change it. Returns null where `hold` would return false.
@@ -57,6 +54,7 @@ export class WorkingSet {
   readonly #request: Request;
   readonly #permit: Permit;
   #bytes = 0;
+  #hasBody = false;
   #isWatching = false;
 
   constructor(request: Request, permit: Permit) {
@@ -69,6 +67,12 @@ export class WorkingSet {
     if (!this.tryAdd(bytes, 0)) throw overMemoryQuota();
   }
 
+  /** Like `add`, for a part of the request's body. From now on, even a small working set counts. */
+  addBody(bytes: number): void {
+    this.#hasBody = true;
+    this.add(bytes);
+  }
+
   /** Adds bytes if the sender then still has room for `spare` more. */
   tryAdd(bytes: number, spare: number): boolean {
     const sum = this.#bytes + bytes;
@@ -78,13 +82,14 @@ export class WorkingSet {
       // If the client disconnects, the runtime cancels the handler, and nobody would call `clear`.
       if (!this.#isWatching) this.#request.signal.addEventListener("abort", () => this.#permit.close());
       this.#isWatching = true;
-    }
+    } else if (this.#hasBody && !this.#permit.hold(sum, true)) return false;
     this.#bytes = sum;
     return true;
   }
 
   clear(): void {
     this.#bytes = 0;
+    this.#hasBody = false;
     this.#permit.hold(0);
   }
 }

@@ -50,7 +50,7 @@ export async function readBody(request: Request, bytesMax: number, recordsMax = 
     throw new ProblemError("unsupported-media-type", detail);
   }
   const body = await readRawBody(request, bytesMax, recordsMax);
-  if (body.length > SMALL_BYTES) workingSets.get(request)?.add(bytesInFlight(body, STREAM_BATCH_BYTES_MAX));
+  workingSets.get(request)?.addBody(bytesInFlight(body, STREAM_BATCH_BYTES_MAX));
   return body;
 }
 
@@ -91,6 +91,8 @@ function isReadAtOnce(request: Request): boolean {
 }
 
 async function readAtOnce(request: Request): Promise<Uint8Array> {
+  // The runtime holds what has arrived, even if the last byte never does.
+  workingSets.get(request)?.addBody(Number(request.headers.get("Content-Length")) || 0);
   const body = new Uint8Array(await request.arrayBuffer());
   accounts.get(request)?.payForBody(body.length);
   return body;
@@ -100,7 +102,7 @@ async function readAsItArrives(request: Request, bytesMax: number, recordsMax: n
   const joined: Uint8Array[] = [];
   const chunks: Uint8Array[] = [];
   await readChunks(request, bytesMax, recordsMax, (chunk) => {
-    workingSets.get(request)?.add(chunk.length);
+    workingSets.get(request)?.addBody(chunk.length);
     // Copy a short chunk. It may be a view on a much larger buffer, which it would keep in memory.
     chunks.push(chunk.length < chunk.buffer.byteLength ? new Uint8Array(chunk) : chunk);
     if (chunks.length === JOINED_CHUNKS) joined.push(concat(chunks.splice(0)));

@@ -17,6 +17,15 @@ export const HELD_BYTES_MAX = 32 * 1_048_576;
 /** What tokens for all logs can always hold, so that no tenants can lock the operator out. */
 const OWNER_BYTES_MIN = 8 * 1_048_576;
 
+/** What a tenant's small bodies may hold beyond that limit, so that its large ones can't lock them out. */
+const SMALL_RESERVE_BYTES = 4 * 1_048_576;
+
+/** The least that a body counts for. This bounds the number of permits. */
+const BODY_BYTES_MIN = 4_096;
+
+/** While all tenants together hold no more than this, no rule can refuse anybody. */
+const UNCONTENDED_BYTES = HELD_BYTES_MAX / 2;
+
 /** How long a permit may make no progress before it expires, in ms. No body takes longer. */
 const STALL_MS_MAX = BODY_TIMEOUT_MS;
 
@@ -47,12 +56,14 @@ interface Reservation extends HttpSender {
  * a client disconnects, its request may never run again, not even a timer, so it can't release its permit.
  * Permits therefore expire, and the next request that finds no room reclaims them.
  *
- * There are no running totals, because a request that is stopped between two of them would leave them wrong
- * for good (decision 71). Adding up is cheap: small permits are not listed, so there are 1,024 at most.
+ * There are no exact running totals, because a request that is stopped between two of them would leave them
+ * wrong for good (decision 71). An upper bound spares most requests the adding up.
  */
 export class HeldBytes {
   /** The permits that hold bytes now. */
   readonly #reservations = new Set<Reservation>();
+  /** At least `total`. It grows with each permit, until somebody adds them up again. */
+  #totalMax = 0;
   readonly #clock: Clock;
   readonly #onRefusal: ((user: Sender) => void) | undefined;
 
@@ -71,18 +82,19 @@ export class HeldBytes {
   permit({ tenant, subject, address }: HttpSender, drop: () => void = () => {}): Permit {
     const permit = { tenant, subject, address, drop, bytes: 0, shared: null, expiresAt: 0, isClosed: false };
     return {
-      hold: (bytes) => this.#hold(permit, bytes),
+      hold: (bytes, hasBody) => this.#hold(permit, bytes, hasBody),
       share: (bytes) => this.#share(permit, bytes),
       close: () => this.#close(permit),
     };
   }
 
-  #hold(permit: Reservation, bytes: number): boolean {
+  #hold(permit: Reservation, bytes: number, hasBody = false): boolean {
     if (permit.isClosed) return false;
     permit.expiresAt = this.#clock.now() + STALL_MS_MAX;
     if (permit.shared !== null && bytes > 0) return true;
     // A larger response counts as the limit, because otherwise it would never be served.
-    const counted = bytes <= SMALL_BYTES ? 0 : Math.min(bytes, HELD_BYTES_MAX);
+    const counted =
+      bytes <= SMALL_BYTES && !hasBody ? 0 : Math.min(Math.max(bytes, BODY_BYTES_MIN), HELD_BYTES_MAX);
     if (counted > permit.bytes && !this.#makeRoom(permit, counted, null)) return false;
     this.#resize(permit, counted, null);
     return true;
@@ -105,7 +117,7 @@ export class HeldBytes {
   /**
    * The rule of `PermitPool`: a tenant never takes more than it leaves free. And a user or an address never
    * takes more than it leaves to the rest of its tenant. A user's only permit is exempt, because the largest
-   * page is more than half of a tenant's share.
+   * page is more than half of a tenant's share. A user's small and large permits count separately.
    */
   #fits(permit: Reservation, bytes: number, shared: SharedBuffer | null): boolean {
     const all = [...this.#reservations].filter((other) => other !== permit);
@@ -113,17 +125,30 @@ export class HeldBytes {
     const ofTenant = all.filter(({ tenant }) => tenant === permit.tenant);
     if (permit.tenant === "" && sumOf(ofTenant) <= OWNER_BYTES_MIN) return true;
     const ofAddress = ofTenant.filter(({ address }) => address !== undefined && address === permit.address);
-    const ofUser = ofSameUser(ofTenant, permit);
-    const free = 2 * HELD_BYTES_MAX - sumOf(all);
+    const isForSmall = isSmall({ bytes, shared });
+    const ofUser = ofSameUser(ofTenant, permit).filter((one) => isSmall(one) === isForSmall);
+    const free = 2 * (HELD_BYTES_MAX + (isForSmall ? SMALL_RESERVE_BYTES : 0)) - sumOf(all);
     const leftToTenant = (free - sumOf(ofTenant)) / 2;
     return sumOf(ofAddress) <= leftToTenant && (ofUser.length <= 1 || sumOf(ofUser) <= leftToTenant);
   }
 
   #makeRoom(permit: Reservation, bytes: number, shared: SharedBuffer | null): boolean {
+    const added = bytes + (shared?.bytes.length ?? 0);
+    if (this.#totalMax + added > UNCONTENDED_BYTES) this.#recount();
+    this.#totalMax += added;
+    if (this.#totalMax <= UNCONTENDED_BYTES) return true;
     if (this.#reclaimUntil(() => this.#fits(permit, bytes, shared))) return true;
     if (holdsLargeShare(sumOf(ofSameUser([...this.#reservations], permit)), HELD_BYTES_MAX))
       this.#onRefusal?.(permit);
     return false;
+  }
+
+  /** Small bodies don't watch for a disconnect, which costs time. So their permits may be left behind. */
+  #recount(): void {
+    const now = this.#clock.now();
+    for (const permit of this.#reservations)
+      if (isSmall(permit) && permit.expiresAt <= now) this.#resize(permit, 0, null);
+    this.#totalMax = this.total;
   }
 
   #reclaimUntil(fits: () => boolean): boolean {
@@ -149,6 +174,9 @@ export class HeldBytes {
     else this.#reservations.delete(permit);
   }
 }
+
+const isSmall = ({ bytes, shared }: Pick<Reservation, "bytes" | "shared">): boolean =>
+  bytes <= SMALL_BYTES && shared === null;
 
 const ofSameUser = (permits: readonly Reservation[], { tenant, subject }: Sender): readonly Reservation[] =>
   subject === undefined ? [] : permits.filter((one) => one.tenant === tenant && one.subject === subject);

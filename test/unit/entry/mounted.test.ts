@@ -91,7 +91,7 @@ describe("with a login of the site", () => {
     return api;
   }
   const admin: Permissions = { subject: null, actions: ["read", "append", "admin"], prefix: "" };
-  const own: Permissions = { subject: null, actions: ["read"], prefix: "u/ann/", expiresAt: 5_000 };
+  const own: Permissions = { subject: null, actions: ["read"], prefix: "u/ann/", expiresAt: 9e12 };
   const as = (name: string) => ({ Cookie: name });
 
   test("each caller may do what it says, and nobody else anything", async () => {
@@ -131,8 +131,8 @@ describe("with a login of the site", () => {
       headers: { ...as("ann"), Accept: "text/event-stream" },
     });
     await events.body?.cancel();
-    const grant = { prefix: "u/ann/", expiresAt: 5_000 };
-    const reader = { prefix: "u/ann/a", expiresAt: 5_000 };
+    const grant = { prefix: "u/ann/", expiresAt: 9e12 };
+    const reader = { prefix: "u/ann/a", expiresAt: 9e12 };
     expect(api.nodes.sockets).toMatchObject([{ opening: { grant } }, { opening: { grant: reader } }]);
     expect((await open("/log/v1/sessions", {})).status).toBe(401);
   });

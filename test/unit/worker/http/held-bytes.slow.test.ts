@@ -1,5 +1,6 @@
 import { SignJWT } from "jose";
 import { describe, expect, test } from "vitest";
+import { ProblemError } from "../../../../src/protocol/http/problem.ts";
 import { WorkingSet } from "../../../../src/worker/http/account.ts";
 import { HeldBytes } from "../../../../src/worker/http/held-bytes.ts";
 import { Harness, problem } from "../../../support/worker/api/harness.ts";
@@ -147,6 +148,49 @@ test("unfinished bodies fill only their tenant's quota, refuse only its large re
   await cut();
   served.push(await append("a2", a, record, length));
   expect(served.map(({ status }) => status)).toEqual([200, 200, 200, 200, 200]);
+});
+
+test.each([
+  ["/v1/logs/a2/records", 60_000],
+  ["/v1/logs/a2/records", 20_000],
+  ["/v1/logs/a2/ingest", 20_000],
+  ["/v1/stream/a2", 20_000],
+])("while a node hangs, bodies for %s of %i bytes fill only their tenant's quota", async (path, bytes) => {
+  const api = await withStreams();
+  await api.send("PUT", "/v1/stream/a2", { headers: { ...admin, ...text } });
+  const headers = { ...a, ...text, "Content-Length": `${bytes}` };
+  const post = () => api.send("POST", path, { headers, body: "x".repeat(bytes) });
+  const ask = api.nodes.ask.bind(api.nodes);
+  const healed = Promise.withResolvers<never>();
+  let arrived = Promise.withResolvers<null>();
+  api.nodes.ask = (address, request, options) => {
+    if (request.tenant !== "a") return ask(address, request, options);
+    arrived.resolve(null);
+    return healed.promise;
+  };
+  const waiting: Promise<unknown>[] = [];
+  do {
+    // The body, its batch and its RPC are three copies.
+    expect(3 * bytes * waiting.length).toBeLessThanOrEqual(36 * MiB);
+    arrived = Promise.withResolvers();
+    waiting.push(post());
+  } while ((await Promise.race([arrived.promise, waiting.at(-1)])) === null);
+  expect(await waiting.at(-1)).toMatchObject(refused);
+  expect((await api.append("b", record, { ...b, ...text })).status).toBe(200);
+  api.nodes.ask = ask;
+  healed.reject(new ProblemError("no-leader", "The node is back."));
+  await Promise.all(waiting);
+  expect((await post()).status).toBeLessThan(300);
+});
+
+test("even empty bodies fill a user's share, until their permits expire", () => {
+  let now = 0;
+  const held = new HeldBytes(() => now);
+  const holds = (subject: string) => held.permit({ tenant: "a", subject }).hold(0, true);
+  for (let count = 0; holds("eve"); count += 1) expect(count).toBeLessThan(5_000);
+  expect(holds("anna")).toBe(true);
+  now += 30_000;
+  expect([holds("eve"), held.total]).toEqual([true, 4_096]);
 });
 
 test("the admin's bodies take no room", async () => {

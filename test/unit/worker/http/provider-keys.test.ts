@@ -85,6 +85,16 @@ describe("a provider's keys", () => {
     expect([await finds("one"), await finds("two")]).toEqual([false, true]);
   });
 
+  test("are all withdrawn by an empty set, until the provider publishes one again", async () => {
+    await finds("one");
+    provider.published = [];
+    provider.time += keyTimes.freshMs;
+    expect(await finds("one")).toBe(false);
+    provider.published = [two];
+    provider.time += keyTimes.againMs;
+    expect([await finds("one"), await finds("two")]).toEqual([false, true]);
+  });
+
   test("keep working while the provider is down, which is asked at a bounded rate", async () => {
     await finds("one");
     provider.isDown = true;

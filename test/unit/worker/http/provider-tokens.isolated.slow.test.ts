@@ -236,7 +236,6 @@ describe("a provider that can't be used", () => {
     ["no JSON", (response) => response.end("<html>")],
     ["nothing", (response) => response.end("null")],
     ["no set", (response) => response.end('{"keys":{}}')],
-    ["an empty set", (response) => response.end('{"keys":[]}')],
     ["keys that are none", (response) => response.end('{"keys":[{"kid":"another"}]}')],
     ["a secret as a key", (response) => response.end('{"keys":[{"kty":"oct","k":"YQ","kid":"another"}]}')],
     ["far too much", (response) => response.end(`{"keys":[${" ".repeat(262_144)}]}`)],
