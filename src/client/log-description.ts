@@ -26,8 +26,9 @@ export interface LogDescription extends Settings {
   readonly restored?: { readonly from: string; readonly whole: boolean } | undefined;
 }
 
-/** The result of `create` and `fork`. */
-export interface LogCreated extends LogDescription {
+/** The result of `create` and `fork`. Without the action `read`, it has only `name` and `created`. */
+export interface LogCreated extends Partial<LogDescription> {
+  readonly name: string;
   /** False if the log already existed. */
   readonly created: boolean;
 }

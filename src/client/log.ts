@@ -265,7 +265,7 @@ export class Log<In = unknown, Out = In> {
    * `source-not-found` if this log does not exist.
    * @example await log.fork("orders-trial", { until: 100 });
    */
-  async fork(name: string, options: ForkOptions = {}): Promise<LogCreated> {
+  async fork(name: string, options: ForkOptions = {}): Promise<LogCreated & LogDescription> {
     const { until, signal } = checkedOptions(options, { until: aCount, signal: aSignal });
     const json = { fork: { source: this.name, until } };
     return this.#connection().ask("PUT", logPath(name), { json, signal, isRepeatable: true });

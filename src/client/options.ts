@@ -53,7 +53,7 @@ export interface TimberlineOptions {
    */
   readonly retryForMs?: number;
   /**
-   * Whether an append creates a missing log. Creating needs a token with the action `admin`. With `false` the
+   * Whether an append creates a missing log. Creating needs a token with `create`. With `false` the
    * append fails with `log-not-found`, so a mistyped name is noticed.
    * @default true
    */

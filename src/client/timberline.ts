@@ -47,7 +47,16 @@ export interface LogsPage {
   /** The prefix that was used: the names of all listed logs begin with it. */
   readonly prefix: string;
   /** What the caller may do with these logs. */
-  readonly actions: readonly ("read" | "append" | "admin")[];
+  readonly actions: readonly (
+    | "read"
+    | "append"
+    | "create"
+    | "consume"
+    | "close"
+    | "call"
+    | "state"
+    | "admin"
+  )[];
   /** The cursor for the next page, or null on the last one. Even an empty page may have a next one. */
   readonly cursor: string | null;
 }

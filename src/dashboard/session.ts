@@ -23,7 +23,7 @@ export interface Access {
    * Whether the token allows an action on a log, or on the cluster if `log` is omitted. While that is not
    * known, everything is offered: an operator needs the buttons most when the cluster does not answer.
    */
-  readonly allows: (action: "append" | "close" | "admin", log?: string) => boolean;
+  readonly allows: (action: "append" | "create" | "consume" | "close" | "admin", log?: string) => boolean;
 }
 
 interface DashboardSession extends Access {
@@ -67,7 +67,10 @@ export function useAccess(token: string | null, listener: Listener): Access {
     };
   }, [client]);
   const { actions = ["append", "admin"], prefix = "" } = signed ?? listed ?? {};
-  return { client, prefix, allows: (action, log = "") => actions.includes(action) && log.startsWith(prefix) };
+  // Of these actions, `admin` includes all but `append`.
+  const has = (action: string) =>
+    actions.some((one) => one === action || (one === "admin" && action !== "append"));
+  return { client, prefix, allows: (action, log = "") => has(action) && log.startsWith(prefix) };
 }
 
 function connect(token: string | null, { onRefused, onContact }: Listener): Timberline {

@@ -39,7 +39,7 @@ import {
   type TargetLog,
 } from "./decision.ts";
 import { branchEpochsAt } from "./epochs.ts";
-import { endOfName, forgottenEnd, forgottenUpTo, predecessorOf } from "./forgotten.ts";
+import { endOfName, forgottenEnd, forgottenUpTo, predecessorOf, wasNameUsed } from "./forgotten.ts";
 import { ALIASES_LOG, FORK_DEPTH_MAX, TENANTS_LOG } from "./limits.ts";
 import type { Refusal } from "./outcome.ts";
 import type { Settings } from "./settings.ts";
@@ -237,6 +237,8 @@ function decideCreate(
   const { now } = times;
   if (newest !== null && !isDeletedOrExpired(newest, view, now))
     return decideExisting(command, newest, view, times);
+  if (command.onlyFirst && wasNameUsed(command.name, view))
+    return refuse({ reason: "log-not-found", deleted: true });
   // A new incarnation deletes all keys of the one before, including the records that its forks still
   // read. Durable Streams requires this refusal too.
   if (newest !== null && isNeededByFork(newest.id, view)) return refuse({ reason: "log-gone" });

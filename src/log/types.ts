@@ -166,6 +166,8 @@ export interface CreateCommand {
   readonly existing: "keep" | "set" | "match";
   /** Unless this lists `retention`, a new log that is no fork gets that of its `RetentionRule`. */
   readonly sets: readonly (keyof Settings)[];
+  /** Refuses as `log-not-found` to create a log under a name that has had one. */
+  readonly onlyFirst?: true;
   /** The command is decided and answered as usual, but nothing is written. */
   readonly isDryRun?: true;
   /** See `AppendCommand`. */

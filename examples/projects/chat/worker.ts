@@ -68,7 +68,7 @@ app.route(
   timberline<Env>({
     authorize: (request) => ({
       subject: nameOf(request),
-      actions: nameOf(request) === "agent" ? ["read", "append", "admin"] : ["read"],
+      actions: nameOf(request) === "agent" ? ["read", "append", "create", "consume"] : ["read"],
       prefix: "room",
       // Then a page that is open connects again, and needs the password of that time.
       expiresAt: Date.now() + 3_600_000,

@@ -90,7 +90,7 @@ export class Answers {
       // This refuses a name that leaves no room for the id, before the list is created.
       if (newest === null) await answer.state();
       const settings = { contentType: "application/json", ttlS: answer.ttlS };
-      const next = newest?.next ?? (await this.#list(chat).create(settings)).earliest;
+      const next = newest?.next ?? (await this.#list(chat).create(settings)).earliest ?? 0;
       await beginAnswer(answer, async () => {
         await answer.create();
         return tryAppendAt(this.#list(chat), next, { json: id });

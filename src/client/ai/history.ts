@@ -87,7 +87,7 @@ export async function beginTurn(
  * that an interrupted writer has left behind don't count as a change.
  */
 export async function tailIfUnchanged(log: Log, history: ChatHistory): Promise<number | null> {
-  const { earliest, tail } = await log.create({ contentType: "application/json" });
+  const { earliest = 0, tail = 0 } = await log.create({ contentType: "application/json" });
   const from = history.next ?? earliest;
   try {
     if (from < tail) for await (const _ of joinFragments(log.read({ from, until: tail }))) return null;

@@ -21,7 +21,7 @@ export function allowedLogActions(
 ): readonly ConfirmedAction[] {
   return [
     ...(allows("append", log.name) ? [fence] : []),
-    ...(allows("close", log.name) || allows("admin", log.name) ? [close] : []),
+    ...(allows("close", log.name) ? [close] : []),
     ...(allows("admin", log.name) ? [fork, retain, publish, trim, remove] : []),
   ].map((changeOf) => changeOf(log, description));
 }

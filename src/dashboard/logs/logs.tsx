@@ -223,6 +223,7 @@ function Pager({ page, pages, onTurn }: { page: number; pages: number; onTurn: (
 /** The "New log" button. The name field starts out as `prefix`, the current folder. */
 function NewLog({ prefix }: { readonly prefix: string }) {
   const { client, allows } = useSession();
+  const isAdmin = allows("admin", prefix);
   const create = {
     name: "New log",
     says: "Creates an empty log. Use slashes to group logs into folders, as in users/42.",
@@ -230,7 +231,7 @@ function NewLog({ prefix }: { readonly prefix: string }) {
       <>
         <Field label="Name" name="name" required defaultValue={prefix} />
         <CheckField label="Only JSON values (application/json)" type="checkbox" name="json" defaultChecked />
-        <RetentionFields />
+        {isAdmin && <RetentionFields />}
       </>
     ),
     run: async (fields: FormValues) => {
@@ -239,9 +240,9 @@ function NewLog({ prefix }: { readonly prefix: string }) {
       // Retention is set in a second request. If the name were already taken, it would trim that log.
       if (!(await log.create(fields.json ? { contentType: "application/json" } : {})).created)
         throw new Error(`There is a log ${name} already. Choose another name.`);
-      await log.create({ retention: parseRetentionFields(fields) });
+      if (isAdmin) await log.create({ retention: parseRetentionFields(fields) });
       location.hash = logHref(name);
     },
   };
-  return allows("admin", prefix) ? <ChangeButton change={create} /> : null;
+  return allows("create", prefix) ? <ChangeButton change={create} /> : null;
 }

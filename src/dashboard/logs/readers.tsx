@@ -71,7 +71,7 @@ function ConsumerCard({ state, log, onDone }: ConsumerCardProps) {
           <Fact name="Lag">{lagOf(log, position)}</Fact>
           <Fact name="Next record">{position.toLocaleString("en")}</Fact>
         </dl>
-        {allows("append", log.name) && (
+        {allows("consume", log.name) && (
           <ChangeButton change={move(client.log(log.name), state)} onDone={onDone} />
         )}
       </div>

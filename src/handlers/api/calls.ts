@@ -17,7 +17,7 @@ import type { CallOutcome } from "../../protocol/transport/layer.ts";
 import { UNREACHABLE_SEQ } from "../../protocol/transport/settling.ts";
 import type { RequestContext } from "../../routing/context.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
-import { refusalWithoutAdmin } from "../../worker/api/logs/append.ts";
+import { refusalWithoutCreate } from "../../worker/api/logs/append.ts";
 import { jsonResponseDoc, queryWithTimeout, route, writeProblems } from "../../worker/http/api-route.ts";
 import { readBody } from "../../worker/http/body.ts";
 import { endingWithRequest } from "../../worker/http/request-context.ts";
@@ -41,7 +41,7 @@ export const callQuery = queryWithTimeout({
   create: z
     .enum(["true", "false"])
     .default("true")
-    .meta({ description: "Whether the call may create the log, which needs `admin`.", default: "true" }),
+    .meta({ description: "Whether the call may create the log, which needs `create`.", default: "true" }),
   caller: z
     .string()
     .refine(isCallerName, CALLER_RULE)
@@ -167,9 +167,9 @@ export async function performCall({
   const { rejection } = batch;
   if (rejection !== null && headers["idempotency-key"] === undefined) throw rejection;
 
-  const isAdmin = allows(grant, "admin", log);
+  const mayCreate = allows(grant, "create", log);
   const command = appendCommand(log, batch, {
-    ...(isAdmin && query.create === "true" && { creates: "typed" }),
+    ...(mayCreate && query.create === "true" && { creates: "typed" }),
     expectedSeq: rejection === null ? null : UNREACHABLE_SEQ,
     contentType: batch.contentType,
     producer: { id: producerIdOf(caller, id), epoch: 0, seq: 0, fingerprint: batch.fingerprint },
@@ -184,7 +184,7 @@ export async function performCall({
   if (outcome.kind === "refused") {
     // A log that is being restored can't tell yet whether it has the record.
     if (rejection !== null && outcome.refusal.reason !== "log-incomplete") throw rejection;
-    throw (isAdmin ? refusalProblem : refusalWithoutAdmin)(outcome.refusal, log);
+    throw (mayCreate ? refusalProblem : refusalWithoutCreate)(outcome.refusal, log);
   }
   const stored = { id, seq: outcome.start };
   if (!isHandled) throw callProblem({ status: "gone" }, stored, grant);

@@ -8,12 +8,23 @@ import { ProblemError } from "../http/problem.ts";
 /** What a caller may do. Return this from your own `authorize` function. */
 export interface Permissions {
   /**
-   * `append` and `read` together also fence logs and change consumers. `close` closes logs for good. `call`
-   * and `state` give what a handler's option `expose` lists. `admin` creates, closes, trims and deletes logs,
-   * and manages the cluster. It includes `close`, but no other action. A fork needs `read` on its source.
+   * `create` creates logs under names that were never used, with no settings but a media type. Together with
+   * `read`, `consume` changes consumers, and `append` fences logs. `close` closes logs for good. `call` and
+   * `state` give what a handler's option `expose` lists. `admin` configures, forks, trims, deletes and
+   * recreates logs, and manages the cluster. It includes `create`, `consume` and `close`, but no other
+   * action. A fork needs `read` on its source.
    * With `call`, `read` and `append` on all logs, a caller can call any handler with any record.
    */
-  readonly actions: readonly ("read" | "append" | "close" | "call" | "state" | "admin")[];
+  readonly actions: readonly (
+    | "read"
+    | "append"
+    | "create"
+    | "consume"
+    | "close"
+    | "call"
+    | "state"
+    | "admin"
+  )[];
   /** The permissions apply to logs whose names begin with this prefix. Use `""` for all logs. */
   readonly prefix: string;
   /**
@@ -24,8 +35,8 @@ export interface Permissions {
    */
   readonly subject: string | null;
   /**
-   * When the permissions expire, in ms since the epoch. Sessions and event streams end at that time. By
-   * default, or with null, they never expire.
+   * When the permissions expire, in ms since the epoch. Requests then get 401, and sessions and event
+   * streams end. By default, or with null, they never expire.
    */
   readonly expiresAt?: number | null;
   /** Limits that all logs with this prefix share, such as `{ bytes: 1e9 }`: see docs/guides/tokens.md. */
@@ -50,13 +61,15 @@ export interface Grant extends Omit<Permissions, "subject"> {
 
 /** The permissions of an administrator. */
 export const adminGrant: Grant = {
-  actions: ["read", "append", "close", "call", "state", "admin"],
+  actions: ["read", "append", "create", "consume", "close", "call", "state", "admin"],
   prefix: "",
   expiresAt: null,
 };
 
+const includedInAdmin: readonly Action[] = ["create", "consume", "close"];
+
 const hasAction = ({ actions }: Grant, action: Action): boolean =>
-  actions.includes(action) || (action === "close" && actions.includes("admin"));
+  actions.includes(action) || (includedInAdmin.includes(action) && actions.includes("admin"));
 
 export function allows(grant: Grant, action: Action, log: string): boolean {
   return hasAction(grant, action) && log.startsWith(grant.prefix);

@@ -148,7 +148,7 @@ export const putConsumer = route({
     "(`not-found`). While there is a lease, only its holder may write. After the lease " +
     "expires, the holder must acquire it again to move the position. Send `If-Match` when you do, " +
     "because another client may have moved the position since.",
-  allows: ["append", "read"],
+  allows: ["consume", "read"],
   problems: [...writeProblems, "not-found", "lease-held", "version-mismatch", "beyond-tail"],
   params: consumerParams,
   headers: versionHeaders,
@@ -217,7 +217,7 @@ export const deleteConsumer = route({
   description:
     "While there is a lease, only its holder may delete the consumer. If another write comes in " +
     "between, the consumer is not deleted (`version-mismatch`).",
-  allows: ["append", "read"],
+  allows: ["consume", "read"],
   problems: [...writeProblems, "not-found", "lease-held", "version-mismatch"],
   params: consumerParams,
   query: deleteQuery,

@@ -6,7 +6,7 @@ import { EXPIRES_AT_MAX, RECORD_BYTES_MAX, TTL_SECONDS_MAX } from "../../log/lim
 import type { RawRecord } from "../../log/records.ts";
 import { createCommand, defaultSettings } from "../../log/state.ts";
 import type { CreateCommand, LogState } from "../../log/types.ts";
-import { assertMayFork } from "../../protocol/auth/grant.ts";
+import { allows, assertAllowed, assertMayFork } from "../../protocol/auth/grant.ts";
 import { problemContent } from "../../protocol/http/openapi.ts";
 import { naturalParameter, parsedText } from "../../protocol/http/parameters.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
@@ -17,6 +17,7 @@ import { basePathOf } from "../../protocol/platform/env.ts";
 import { recordsOfPage } from "../../protocol/records/page-body.ts";
 import { executeCommand, linearizableRead, queryLog, type RequestContext } from "../../routing/context.ts";
 import { assertInHistory } from "../../routing/refusal.ts";
+import { executeCreation } from "../auth/creation.ts";
 import { route } from "../http/api-route.ts";
 import { purgeCachedPages } from "../reading/page-cache.ts";
 import { documentedHeaders } from "./header-docs.ts";
@@ -64,15 +65,18 @@ export const createStream = route({
   summary: "Create a stream, or a fork of one",
   description:
     "Idempotent. The stream begins with the body, and keeps the body's type. The default type is " +
-    "`application/octet-stream`; a fork takes the type of its source.",
-  allows: "admin",
+    "`application/octet-stream`; a fork takes the type of its source. A fork, an expiry and recreating " +
+    "a deleted stream need `admin`. Without `admin`, a body needs `append`, and closing needs `close`.",
+  allows: "create",
   params: streamParams,
   query: null,
   headers: createHeaders,
   content: { content: messageDocs.given },
   responses: {
     200: {
-      description: "The stream already exists, with these settings.",
+      description:
+        "The stream already exists, with these settings. Without `read`, the response has none of these " +
+        "headers, and only `admin` gets the settings compared.",
       headers: documentedHeaders(...end),
     },
     201: { description: "The stream was created.", headers: documentedHeaders(...end, "Location") },
@@ -86,6 +90,10 @@ export const createStream = route({
     const expiry = expiryOf(headers);
     const asked = forkRequestOf(headers, (path) => sourceName(c, path));
     const given = contentTypeOf(c.req.raw.headers);
+    const { "stream-closed": closed } = headers;
+    const [isAdmin, mayRead] = [allows(grant, "admin", name), allows(grant, "read", name)];
+    if ((asked ?? expiry.ttlS ?? expiry.expiresAt) !== null) assertAllowed(grant, "admin", name);
+    if (closed) assertAllowed(grant, "close", name);
     if (asked !== null) assertMayFork(grant, asked.sourceName);
     const body = await readMessages(c.req.raw);
     const ctx = await context();
@@ -96,15 +104,18 @@ export const createStream = route({
     if (asked && source && offset) assertInHistory(pageStartOf(offset), source, asked.sourceName);
     const contentType = given ?? (asked === null ? DEFAULT_TYPE : (source?.contentType ?? null));
     const records = toRecords(body, contentType);
+    if (records.length > 0 && !isAdmin) assertAllowed(grant, "append", name);
     const { fork, first } =
       asked === null ? { fork: null, first: [] } : await forked(ctx, contentType, asked);
     const settings = { ...defaultSettings, ...expiry, contentType };
-    const { "stream-closed": closed } = headers;
     const batch = toOptionalBatch([...first, ...records]);
-    const command = createCommand(name, { settings, fork, closed, batch, existing: "match", sets: [] });
-    const { fresh, tail, state } = await executeCommand(ctx, command, creationRefusal).catch(
-      (error: unknown) => explainExisting(ctx, command, error),
+    // Even a mismatch would show the stream's type, or whether it is closed.
+    const existing = mayRead || isAdmin ? "match" : "keep";
+    const command = createCommand(name, { settings, fork, closed, batch, existing, sets: [] });
+    const { fresh, tail, state } = await executeCreation(ctx, grant, command, creationRefusal).catch(
+      (error: unknown) => (mayRead ? explainExisting(ctx, command, error) : Promise.reject(error)),
     );
+    if (!fresh && !mayRead) return c.body(null, 200);
     return c.body(null, fresh ? 201 : 200, {
       ...endHeaders(formatOffsetInHistory(state, tail), state.closed),
       "Content-Type": state.contentType ?? DEFAULT_TYPE,

@@ -44,6 +44,17 @@ async function sessionOf(token: string): Promise<WebSocket> {
   return socket;
 }
 
+test("`logs create` works without `read`, but does not pretend to check an existing log", async () => {
+  const TIMBERLINE_TOKEN = await run("token", "create", "create", "--prefix", "blind/");
+  const blind = new Program(cluster.directory, { TIMBERLINE_URL: cluster.url, TIMBERLINE_TOKEN });
+  const create = (...args: readonly string[]) => blind.run("logs", "create", "blind/a", ...args);
+  expect([(await create()).code, (await create()).code]).toEqual([0, 0]);
+  expect(await create("--keep-for", "1d")).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('"read"'),
+  });
+});
+
 test("the limits in a token hold over HTTP, in Durable Streams and in a session", async () => {
   const token = await run("token", "create", "append", "admin", "--prefix", "t/", "--max-bytes", "1500");
   const data = "x".repeat(1_000);

@@ -84,15 +84,29 @@ const table: readonly (readonly [operation: string, needs: readonly string[], At
   ["fencing", ["append read"], [http("POST logs/LOG/fence", { token: "t" })]],
   [
     "changing a consumer",
-    ["append read"],
+    ["consume read", "admin read"],
     [http("PUT logs/LOG/consumers/c", { position: 0 }), http("DELETE logs/LOG/consumers/c")],
   ],
+  [
+    "creating",
+    ["create", "admin"],
+    [
+      http("PUT logs/LOG-new"),
+      http("PUT logs/LOG-new", { content_type: "text/plain" }),
+      http("PUT stream/LOG-new"),
+    ],
+  ],
+  ["creating with records", ["create append", "admin"], [http("PUT stream/LOG-new", 1)]],
+  ["creating a closed log", ["create close", "admin"], [http("PUT stream/LOG-new", undefined, closing)]],
   [
     "managing",
     ["admin"],
     [
-      http("PUT logs/LOG"),
-      http("PUT stream/LOG", 1, closing),
+      ...[{ retention: {} }, { archive: {} }, { ttl_s: 9 }, { expires_at: 9e12 }, { public: false }].map(
+        (settings) => http("PUT logs/LOG", settings),
+      ),
+      http("PUT stream/LOG", undefined, { "Stream-TTL": "0" }),
+      http("PUT stream/LOG", undefined, { "Stream-Expires-At": "2999-01-01T00:00:00Z" }),
       http("POST logs/LOG/trim", { before: 0 }),
       http("PUT logs/LOG/snapshot?before=0", 1),
       http("DELETE logs/LOG/snapshot"),
@@ -116,7 +130,7 @@ const table: readonly (readonly [operation: string, needs: readonly string[], At
   ],
 ];
 
-const actions = ["read", "append", "close", "call", "state", "admin"];
+const actions = ["read", "append", "create", "consume", "close", "call", "state", "admin"];
 const subsets = Array.from({ length: 2 ** actions.length }, (_, bits) =>
   actions.filter((_, at) => (bits >> at) & 1),
 );

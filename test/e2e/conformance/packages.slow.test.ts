@@ -66,7 +66,7 @@ test("the AI SDK's transport follows an answer and resumes it, with a token in t
   });
   const writeUrl = urlOf("answer");
   const readUrl = `${writeUrl}?access_token=${await tokenFor("read")}`;
-  const target = { writeUrl, readUrl, headers: await allowing("admin", "append") };
+  const target = { writeUrl, readUrl, headers: await allowing("create", "append", "close") };
   const transport = createDurableChatTransport({
     api: "https://app.example/chat",
     // The two routes of the application.
@@ -99,7 +99,7 @@ test("TanStack AI's clients share a chat, and one resumes it from a snapshot", a
     yield { type: "RUN_FINISHED", ...run };
   }
   const reading = { readUrl: urlOf("chat"), headers: await allowing("read") };
-  const target = { writeUrl: urlOf("chat"), headers: await allowing("admin", "append") };
+  const target = { writeUrl: urlOf("chat"), headers: await allowing("create", "append") };
   await DurableStream.create({
     url: urlOf("chat"),
     headers: target.headers,
@@ -141,7 +141,7 @@ test("StreamDB confirms a write, and live readers of both kinds and a latecomer 
   const schema = z.object({ id: z.string(), title: z.string() });
   const state = createStateSchema({ todos: { schema, type: "todo", primaryKey: "id" } });
   const target = { url: urlOf("todos"), contentType: "application/json" };
-  await DurableStream.create({ ...target, headers: await allowing("admin") });
+  await DurableStream.create({ ...target, headers: await allowing("create") });
   const open = async (live: "sse" | "long-poll") => {
     const streamOptions = { ...target, headers: await allowing("read", "append") };
     const db = createStreamDB({ streamOptions, state, live });
@@ -165,7 +165,7 @@ test("StreamDB confirms a write, and live readers of both kinds and a latecomer 
 });
 
 test("the client reads a stream of several pages to its end, but only one page with `live: false`", async () => {
-  const target = { url: urlOf("long"), headers: await allowing("admin", "append", "read") };
+  const target = { url: urlOf("long"), headers: await allowing("create", "append", "read") };
   const handle = await DurableStream.create({ ...target, contentType: "application/json" });
   for (const letter of "abc") await handle.append(JSON.stringify(letter.repeat(600_000)));
   expect(await (await stream(target)).json()).toHaveLength(3);
@@ -173,7 +173,7 @@ test("the client reads a stream of several pages to its end, but only one page w
 });
 
 test("the client goes on at a snapshot's `streamOffset`, and is refused if it would miss trimmed records", async () => {
-  const target = { url: urlOf("sum"), headers: await allowing("admin", "append", "read") };
+  const target = { url: urlOf("sum"), headers: await allowing("create", "append", "read") };
   const log = new Timberline({ url: cluster.url, token: TIMBERLINE_ADMIN_TOKEN }).log("app/sum");
   await log.create({ contentType: "application/json" });
   await log.append([1, 2, 3, 4].map((json) => ({ json })));

@@ -74,11 +74,14 @@ describe("a deleted log", () => {
   });
 });
 
-it("refuses a late append to a log whose predecessor was empty, and is forgotten", () => {
+it("counts a forgotten, empty log as a predecessor, for creations and for late appends", () => {
   const cluster = after(createCommand("a"), deletion("a"));
   const beganAt = cluster.now;
   age(cluster);
   expect(tombstonesAt(cluster, 1)).toEqual([]);
+  expect(cluster.ask(1, doing(createCommand("a", { onlyFirst: true })))).toMatchObject(
+    refused({ reason: "log-not-found", deleted: true }),
+  );
   run(cluster, createCommand("a"));
   expect(cluster.ask(1, { kind: "command", command: filling("a"), beganAt })).toMatchObject(
     refused({ reason: "overtaken" }),

@@ -101,14 +101,22 @@ export const logs = commandSet("List, create, change and delete logs.", {
       // Changeable settings go in a second request. If the log already exists, a new retention could drop its
       // records, so the user has to confirm first.
       const found = await log.create(fixed);
-      if (!found.created) assertHas(found, fixed);
-      const retention = keepAll || found.created ? limits : withOtherLimits(limits, found.retention);
+      const retention =
+        keepAll || found.created ? limits : withOtherLimits(limits, found.retention ?? limits);
       const all = {
         ...given,
         ...(isPrivate && { public: false }),
         ...(keepAll || hasBound(limits) ? { retention } : {}),
         ...(hasBound(archive) ? { archive } : {}),
       };
+      const isComplete = Object.keys(all).every((key) => key in fixed);
+      if (!isDescribed(found)) {
+        if (!found.created && Object.keys(all).length > 0)
+          throw usageError(`${name} exists. To check or change its settings, the token needs "read".`);
+        if (!isComplete) await log.create(all);
+        return printOutput(found, ({ created }) => (created ? "Created." : "The log already exists."));
+      }
+      if (!found.created) assertHas(found, fixed);
       const kept = retentionText(found.retention);
       const warning =
         `${name} exists, and keeps ${kept}. ` +
@@ -116,7 +124,7 @@ export const logs = commandSet("List, create, change and delete logs.", {
       if (mayDrop(found, retention)) await askToConfirm(warning, yes);
       if (given.public && !found.public && !found.created)
         await askToConfirm(`${name} exists. This lets everybody read its records and its snapshot.`, yes);
-      const now = Object.keys(all).every((key) => key in fixed) ? found : await log.create(all);
+      const now = isComplete ? found : { ...found, ...(await log.create(all)) };
       const before = retentionText(now.retention) === kept ? "" : ` Until now it kept ${kept}.`;
       const what = found.created ? "Created." : `The log already exists.${before}`;
       await printOutput({ ...now, created: found.created }, (shown) => `${what}\n${logText(shown)}`);
@@ -239,7 +247,7 @@ function assertHas(log: LogCreated, fixed: LogSettings): void {
 }
 
 /** Whether the log has records, and one of the wanted limits is lower than the current one. */
-function mayDrop({ earliest, tail, retention }: LogCreated, wanted: Retention): boolean {
+function mayDrop({ earliest, tail, retention }: LogDescription, wanted: Retention): boolean {
   const bounds = ["ageMs", "records", "bytes"] as const;
   return (
     tail > earliest && bounds.some((bound) => (wanted[bound] ?? Infinity) < (retention[bound] ?? Infinity))
@@ -264,4 +272,9 @@ function logText(log: LogDescription): string {
     "fencing token": log.fencingToken,
     "fork of": log.fork && `${log.fork.source}, up to ${log.fork.until}`,
   });
+}
+
+/** A token without `read` learns only whether the log is new. */
+function isDescribed(log: LogCreated): log is LogCreated & LogDescription {
+  return log.tail !== undefined;
 }

@@ -7,7 +7,7 @@ import type { AppendCommand } from "../../../log/types.ts";
 import { internalProblem, ProblemError } from "../../../protocol/http/problem.ts";
 import type { RequestContext } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
-import { refusalWithoutAdmin } from "../logs/append.ts";
+import { refusalWithoutCreate } from "../logs/append.ts";
 import type { UploadProducer } from "./producers.ts";
 import { encodeSpans, lineNumberAt, type RecordSpan, type Syntax } from "./records.ts";
 
@@ -124,7 +124,7 @@ export class Ingestion {
         return new ProblemError(refusal.reason, detail, { members });
       }
       default:
-        return mayCreate ? refusalProblem(refusal, log) : refusalWithoutAdmin(refusal, log);
+        return mayCreate ? refusalProblem(refusal, log) : refusalWithoutCreate(refusal, log);
     }
   }
 }

@@ -48,7 +48,7 @@ export const ingestRecords = route({
     "refused, the problem names its `line`, and nothing is stored. Then it is appended in batches, which " +
     "is not atomic. If a batch fails, the problem describes that batch, and `stored` says how many " +
     "records were at least stored before it. A new name gets a log without a type, if the token also " +
-    "allows `admin`. The token may be the password of Basic auth, with any user name. The route never " +
+    "allows `create`. The token may be the password of Basic auth, with any user name. The route never " +
     "asks for it, so send it unasked. This route may change before 1.0.\n\n" +
     "A batch has up to 1,000 records and 1 MiB, and counts as one append of its tenant. `timeout_ms` " +
     "applies to each batch, and records of other writers can come between batches. For atomic batches, " +
@@ -108,7 +108,7 @@ export const ingestRecords = route({
     accounts.get(raw)?.payForRecords(count);
     workingSets.get(raw)?.add(count * SPAN_BYTES + bytesInFlight(body, BATCH_BYTES_MAX));
     const ctx = await context();
-    const mayCreate = allows(grant, "admin", log);
+    const mayCreate = allows(grant, "create", log);
     const key = headers["idempotency-key"];
     const producer = key === undefined ? null : producerOfKey(key, body, syntax);
     const upload = { log, body, syntax, batches, producer, mayCreate, timeoutMs: query.timeout_ms };

@@ -63,12 +63,12 @@ const appendHeaders = z.object({
 const creations = { true: { creates: "typed" }, untyped: { creates: "untyped" }, false: {} } as const;
 
 /** Like `refusalProblem`, but explains that the token isn't allowed to create the missing log. */
-export function refusalWithoutAdmin(refusal: Refusal, log: string): ProblemError {
+export function refusalWithoutCreate(refusal: Refusal, log: string): ProblemError {
   const problem = refusalProblem(refusal, log);
   if (refusal.reason !== "log-not-found" || refusal.deleted) return problem;
   return new ProblemError(
     problem.kind,
-    `${problem.message} The token does not allow "admin", so it can't create the log.`,
+    `${problem.message} The token does not allow "create", so it can't create the log.`,
   );
 }
 
@@ -80,7 +80,7 @@ export function refusalWithoutAdmin(refusal: Refusal, log: string): ProblemError
 export const appendRecords = route({
   summary: "Append records atomically",
   description:
-    "The first append to a new name creates the log, if the token also allows `admin`. If all its " +
+    "The first append to a new name creates the log, if the token also allows `create`. If all its " +
     "records are JSON values, the log gets the type `application/json`. An append that expects " +
     "earlier records creates no log, and no append brings a deleted log back. " +
     "A record is rejected if it repeats a header name, or has a string with an unpaired surrogate.",
@@ -135,11 +135,11 @@ export const appendRecords = route({
       c.req.raw.headers.get("Content-Type"),
       (bytesMax) => readBody(c.req.raw, bytesMax),
     );
-    const isAdmin = allows(grant, "admin", name);
-    const creation = creations[isAdmin ? query.create : "false"];
+    const mayCreate = allows(grant, "create", name);
+    const creation = creations[mayCreate ? query.create : "false"];
     const options = { ...conditions, ...creation, contentType, producer: withFingerprint(tuple, records) };
     const command = appendCommand(name, { count, records }, options);
-    const explain = isAdmin ? refusalProblem : refusalWithoutAdmin;
+    const explain = mayCreate ? refusalProblem : refusalWithoutCreate;
     const ctx = endingWithRequest(c, await context());
     return c.json(appendedJson(await executeCommand(ctx, command, explain)));
   },

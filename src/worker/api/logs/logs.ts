@@ -34,6 +34,7 @@ import {
 } from "../../../routing/context.ts";
 import { hasPublicLogs } from "../../auth/anonymous.ts";
 import { authenticate } from "../../auth/auth.ts";
+import { executeCreation } from "../../auth/creation.ts";
 import { credentialInHeader } from "../../auth/credential.ts";
 import type { Route } from "../../http/api-app.ts";
 import {
@@ -58,8 +59,10 @@ export const createLog = route({
     "sequence numbers are never reused, unless you recreate it as a fork. With `fork`, an existing " +
     "log must be this same fork, and still open (`log-exists`). " +
     "Sending `retention`, `archive` or `public` is a write even if nothing changes, and renews `ttl_s`, " +
-    "so avoid it before every append.",
-  allows: "admin",
+    "so avoid it before every append.\n\n" +
+    "Any field but `content_type` needs `admin`, and so does recreating a deleted log. Without `read`, the " +
+    "response has only `name` and `created`.",
+  allows: "create",
   problems: [
     "log-exists",
     "log-gone",
@@ -81,15 +84,14 @@ export const createLog = route({
     201: jsonResponseDoc("The log was created.", createdOutput),
   },
   async handle({ c, api, params: { log: name }, body = {}, grant, context }) {
+    if (Object.keys(body).some((field) => field !== "content_type")) assertAllowed(grant, "admin", name);
     if (body.fork !== undefined) assertMayFork(grant, body.fork.source);
     if (body.public === true) assertMayPublish(c, grant, name);
     if (typeof body.expires_at === "number" && body.expires_at <= api.world.now())
       throw invalidBody([{ path: ["expires_at"], message: "must be in the future, in ms since the epoch" }]);
-    const outcome = await create(await context(), name, body);
-    return c.json(
-      { ...toLogOutput({ name, ...outcome }), created: outcome.fresh },
-      outcome.fresh ? 201 : 200,
-    );
+    const outcome = await create(await context(), grant, name, body);
+    const log = allows(grant, "read", name) ? toLogOutput({ name, ...outcome }) : { name };
+    return c.json({ ...log, created: outcome.fresh }, outcome.fresh ? 201 : 200);
   },
 });
 
@@ -102,6 +104,7 @@ function assertMayPublish(c: Context<AppEnv>, grant: Grant, name: string): void 
 
 async function create(
   ctx: RequestContext,
+  grant: Grant,
   name: string,
   { fork: asked, ...input }: LogInput,
 ): Promise<CreatedOutcome> {
@@ -116,8 +119,9 @@ async function create(
     const outcome = await executeCommand(ctx, createCommand(name, { ...wanted, existing: "match" }));
     if (outcome.fresh || sets.length === 0) return outcome;
   }
-  return executeCommand(
+  return executeCreation(
     ctx,
+    grant,
     createCommand(name, { ...wanted, existing: sets.length === 0 ? "keep" : "set" }),
   );
 }
@@ -183,9 +187,7 @@ const logsOutput = z
     prefix: z.string().describe("The prefix that was used to filter the list."),
     actions: z
       .array(z.string())
-      .describe(
-        "What the caller may do with these logs: `read`, `append`, `close`, `call`, `state` or `admin`.",
-      ),
+      .describe("What the caller may do with these logs, such as `read`, `append` or `admin`."),
     cursor: z
       .string()
       .nullable()

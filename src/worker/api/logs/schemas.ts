@@ -136,7 +136,11 @@ export const logOutput = z
   .meta({ ...z.openApiName("Log"), example: logExample });
 
 export const createdOutput = z
-  .object({ ...logOutput.shape, created: z.boolean().describe("False if the log already existed.") })
+  .object({
+    ...logOutput.partial().shape,
+    name: logOutput.shape.name,
+    created: z.boolean().describe("False if the log already existed."),
+  })
   .meta({ ...z.openApiName("LogCreated"), example: { ...logExample, tail: 0, bytes: 0, created: true } });
 
 export function toLogOutput(log: Omit<Description, "kind" | "log">): z.infer<typeof logOutput> {

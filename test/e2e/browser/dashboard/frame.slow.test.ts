@@ -45,7 +45,9 @@ test("the dashboard asks for a token, says why it is refused, and keeps it only 
 });
 
 test("the dashboard offers only what the token allows", async () => {
-  await new Timberline({ url: cluster.url, token }).log("shop/orders").create();
+  const orders = new Timberline({ url: cluster.url, token }).log("shop/orders");
+  await orders.create();
+  await orders.consumer("billing").write({ position: 0 });
   const changesOf = async (actions: readonly string[]): Promise<readonly string[]> => {
     const { page } = await browser.open(`${cluster.url}/#/logs/shop%2Forders`);
     await page
@@ -53,6 +55,7 @@ test("the dashboard offers only what the token allows", async () => {
       .fill(await sign({ actions, prefix: "shop/" }, TIMBERLINE_JWT_SECRET, "HS256"));
     await page.getByRole("button", { name: "Continue" }).click();
     await page.getByText("The log has no records now.").waitFor();
+    await page.getByText("billing").first().waitFor();
     await page.getByRole("banner").getByText("Serving").waitFor();
     expect(await page.getByRole("link", { name: "Cluster" }).count()).toBe(0);
     expect(await page.getByRole("alert").count()).toBe(0);
@@ -63,6 +66,20 @@ test("the dashboard offers only what the token allows", async () => {
   expect(await changesOf(["read"])).toEqual([]);
   expect(await changesOf(["read", "append"])).toEqual(["Fence …", "Append a record"]);
   expect(await changesOf(["read", "close"])).toEqual(["Close the log …"]);
+  expect(await changesOf(["read", "consume"])).toEqual([expect.stringContaining("Move")]);
+});
+
+test("a token with `create` makes a log in the dashboard", async () => {
+  const { page } = await browser.open(`${cluster.url}/#/logs`);
+  const creator = await sign({ actions: ["read", "create"], prefix: "new/" }, TIMBERLINE_JWT_SECRET, "HS256");
+  await page.getByLabel("Token", { exact: true }).fill(creator);
+  await page.getByRole("button", { name: "Continue" }).click();
+  await page.getByRole("button", { name: "New log" }).click();
+  const name = page.getByRole("dialog").getByLabel("Name");
+  await name.fill("new/a");
+  await name.press("Enter");
+  await page.getByText("The log has no records now.").waitFor();
+  await page.close();
 });
 
 test("the guide for incidents is shown without a token", async () => {

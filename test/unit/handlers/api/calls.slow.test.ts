@@ -154,6 +154,12 @@ test("the metrics count and time each answer to a call, but not as an append", a
 describe("tokens", () => {
   const anything = { call: z.unknown(), state: ["sum"] };
 
+  test("a call creates its log only with `create`", async () => {
+    const { as } = await setUp({ expose: anything });
+    const call = (...actions: Action[]) => as(actions, "in/").sendJson("POST", `${path}/calls`, { json: 1 });
+    expect([(await call("call")).status, (await call("call", "create")).status]).toEqual([404, 200]);
+  });
+
   test.each<[("call" | "state")[], Action[], string, number[]]>([
     [[], ["read", "append", "call"], "", [200, 200]],
     [[], ["read", "call"], "", [403, 200]],

@@ -97,7 +97,7 @@ const names = {
     "consumer expectedVersion floating floats holder kind lease leaseMs ms name position until version",
   count: "after from kind log seq timestamp",
   create: `afterAgeMs afterBytes ageMs anchor archive at batch bytes closed contentType count existing
-    expiresAt fork isDryRun kind name pattern public reader records retention schemas sets settings
+    expiresAt fork isDryRun kind name onlyFirst pattern public reader records retention schemas sets settings
     sourceName subOffset ttlS version =archive =contentType =expiresAt =keep =match =public =retention =set
     =ttlS`,
   created: "bytes fresh kind state tail timestamp",

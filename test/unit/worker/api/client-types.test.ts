@@ -47,7 +47,11 @@ type ClientView<Schema extends z.ZodType> = CamelCased<z.infer<Schema>>;
 
 it("the client's types are those of the API's schemas", () => {
   expectTypeOf<LogDescription>().toEqualTypeOf<ClientView<typeof logOutput>>();
-  expectTypeOf<LogCreated>().toEqualTypeOf<ClientView<typeof createdOutput>>();
+  // Zod also allows `undefined` in an optional field, which JSON can't carry.
+  type Created = {
+    [Key in keyof LogCreated]: LogCreated[Key] | (Key extends "name" | "created" ? never : undefined);
+  };
+  expectTypeOf<Created>().toEqualTypeOf<ClientView<typeof createdOutput>>();
   expectTypeOf<Appended>().toEqualTypeOf<ClientView<typeof appendOutput>>();
   expectTypeOf<LogChanged>().toEqualTypeOf<Omit<ClientView<typeof changedOutput>, "duplicate">>();
   expectTypeOf<ConsumerState>().toEqualTypeOf<ClientView<typeof consumerOutput>>();

@@ -1,5 +1,6 @@
 import { sign } from "hono/jwt";
 import { describe, expect, test, vi } from "vitest";
+import { adminGrant } from "../../../../src/protocol/auth/grant.ts";
 import { CLOCK_TOLERANCE_S } from "../../../../src/worker/auth/signed-token.ts";
 import { Harness, problem, type Vars } from "../../../support/worker/api/harness.ts";
 
@@ -87,6 +88,23 @@ describe("without a secret", () => {
       await new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_ADMIN_TOKEN }).send("PUT", "/v1/logs/a"),
     ).toMatchObject(refused);
   });
+});
+
+test.each([0, 3_600_000])("permissions from `authorize` that expired %i ms ago open no route", async (ms) => {
+  const authorize = () => ({ ...adminGrant, subject: null, expiresAt: Date.now() - ms });
+  const api = new Harness().within("", { authorize });
+  const { paths } = (await api.send("GET", "/openapi.json")).json;
+  const guarded = Object.entries<Record<string, { security?: unknown[] }>>(paths).flatMap(([path, methods]) =>
+    Object.entries(methods).flatMap(([method, { security }]) =>
+      security?.length === 0 ? [] : { method, path },
+    ),
+  );
+  expect(guarded.length).toBeGreaterThan(40);
+  for (const { method, path } of guarded) {
+    const { status } = await api.send(method.toUpperCase(), path.replaceAll(/\{\w+\}/g, "1"));
+    expect(status, `${method} ${path}`).toBe(401);
+  }
+  expect(api.nodes.touched.size).toBe(0);
 });
 
 describe("the admin token", () => {
@@ -210,7 +228,7 @@ describe("a signed token", () => {
       `${onlyA} This request needs a token for all logs.`,
     );
     expect(await detail({ actions: ["read"] }, "PUT", "/v1/logs/b")).toBe(
-      'The token does not allow "admin", only "read".',
+      'The token does not allow "create", only "read".',
     );
   });
 

@@ -249,10 +249,10 @@ describe("a tenant", () => {
     api = new Harness(withTokens);
   });
 
-  test("needs `append` on the log, and `admin` to create it", async () => {
+  test("needs `append` on the log, and `create` to create it", async () => {
     expect((await ingest(api, "x", await tenant({ actions: ["read", "admin"] }))).status).toBe(403);
     expect((await ingest(api, "x", await tenant(), "b")).status).toBe(403);
-    const refusal = problem(404, "log-not-found", { detail: expect.stringContaining('"admin"') });
+    const refusal = problem(404, "log-not-found", { detail: expect.stringContaining('"create"') });
     expect(await ingest(api, "x", await tenant({ actions: ["append"] }))).toMatchObject(refusal);
   });
 

@@ -31,7 +31,7 @@ test("an append creates a log only if its token allows that", async () => {
     );
     return api.sendJson("POST", path, batch, { Authorization: `Bearer ${token}` });
   };
-  const detail = `There is no log a. The token does not allow "admin", so it can't create the log.`;
+  const detail = `There is no log a. The token does not allow "create", so it can't create the log.`;
   expect(await append("append")).toMatchObject(problem(404, "log-not-found", { detail }));
-  expect((await append("append", "admin")).json).toMatchObject({ start: 0, created: true });
+  expect((await append("append", "create")).json).toMatchObject({ start: 0, created: true });
 });

@@ -8,7 +8,7 @@ import { Harness, problem, withLog } from "../../../../support/worker/api/harnes
 const secret = "a secret of a good length, for tests";
 const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
 const everything = {
-  actions: ["read", "append", "close", "call", "state", "admin"],
+  actions: ["read", "append", "create", "consume", "close", "call", "state", "admin"],
   prefix: "",
   expiresAt: null,
 };
