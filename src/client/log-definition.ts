@@ -76,17 +76,17 @@ export function defineLog(name: string, schema: StandardSchemaV1): LogDefinition
   if (new Set(params).size < params.length) throw invalid("two parameters have the same name");
   if (params.length === 0) return { name, schema };
 
-  const fill = (part: string, values: Readonly<Record<string, unknown>>): string => {
+  const fill = (part: string, at: number, values: Readonly<Record<string, unknown>>): string => {
     const param = parseParamName(part);
     if (param === undefined) return part;
     const value = values[param];
     if (!isId(value)) throw invalid(`${part} ${ID_RULE}`);
-    return encodeId(value);
+    return encodeIdAt(value, at);
   };
   return {
     pattern: name,
     schema,
-    of: (values) => ({ name: parts.map((part) => fill(part, values)).join("/"), schema }),
+    of: (values) => ({ name: parts.map((part, at) => fill(part, at, values)).join("/"), schema }),
   };
 }
 
@@ -100,26 +100,33 @@ const isId = (id: unknown): id is string | number =>
  * Different strings give different parts. Throws a `TypeError` unless the id is a non-empty string or a whole
  * number.
  *
- * Letters, digits and `._-` stay. Each other UTF-8 byte becomes `:` and two hexadecimal digits, like
- * percent-encoding (RFC 3986 §2.1). A result that does not begin with a letter or digit gets `0:` in front.
- * @example const prefix = `users/${encodeId("auth0|123")}/`; // users/auth0:7C123/
+ * Letters, digits and `._-@|+=` stay, so `auth0|123` is unchanged. Each other UTF-8 byte becomes `:` and two
+ * hexadecimal digits, like percent-encoding (RFC 3986 §2.1). A result that is not a valid part, such as `..`,
+ * gets `0:` in front. `of` also puts that before a `_` at the very beginning of a name.
+ * @example const prefix = `users/${encodeId("urn:ada")}/`; // users/urn:3Aada/
  */
 export function encodeId(id: string | number): string {
   if (!isId(id)) throw new ArgumentError(`An id ${ID_RULE}.`);
-  // The hash of a name ends at its first `~`. With that as the escape, all ids like `auth0|123` would share a
+  // The hash of a name ends at its first `~`. With that as the escape, all ids like `urn:ada` would share a
   // shard, and no split could part them.
   const hex = (byte: number): string => `:${byte.toString(16).toUpperCase().padStart(2, "0")}`;
-  const part = String(id).replace(/[^\w.-]+/g, (run) =>
+  const part = String(id).replace(/[^\w.@|+=-]+/g, (run) =>
     Array.from(new TextEncoder().encode(run), hex).join(""),
   );
-  return /^[A-Za-z0-9]/.test(part) ? part : `0:${part}`;
+  return namePart.test(part) ? part : `0:${part}`;
 }
 
-/** The reverse of `encodeId`. Returns null for any other part, so that `ad:61` can't pass for `ada`. */
-export function decodeId(part: string): string | null {
+/** Encodes an id for the part of a name with the index `at`. Only our own logs begin with `_`. */
+export function encodeIdAt(id: string | number, at: number): string {
+  const part = encodeId(id);
+  return at === 0 && part.startsWith("_") ? `0:${part}` : part;
+}
+
+/** The reverse of `encodeIdAt`. Returns null for any other part, so that `ad:61` can't pass for `ada`. */
+export function decodeId(part: string, at: number): string | null {
   try {
-    const id = decodeURIComponent(part.replace(/^0:(?=[._:-])/, "").replaceAll(":", "%"));
-    return encodeId(id) === part ? id : null;
+    const id = decodeURIComponent(part.replace(/^0:(?=[._:])/, "").replaceAll(":", "%"));
+    return encodeIdAt(id, at) === part ? id : null;
   } catch {
     return null;
   }

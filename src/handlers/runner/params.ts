@@ -1,4 +1,4 @@
-import { decodeId, encodeId } from "../../client/log-definition.ts";
+import { decodeId, encodeIdAt } from "../../client/log-definition.ts";
 import { NonRetryableError } from "./errors.ts";
 
 /**
@@ -9,10 +9,10 @@ import { NonRetryableError } from "./errors.ts";
  */
 export function logNameParam(log: string, at: number): string {
   const part = log.split("/")[at] ?? "";
-  const id = decodeId(part);
+  const id = decodeId(part, at);
   if (id !== null) return id;
   throw new NonRetryableError(
-    `${log} is not in the handler's family of logs, because of() writes "${part}" as ${encodeId(part)}. ` +
-      "Use that name, or give the handler a pattern with * instead of a family.",
+    `${log} is not in the handler's family of logs, because of() writes "${part}" as ` +
+      `${encodeIdAt(part, at)}. Use that name, or give the handler a pattern with * instead of a family.`,
   );
 }

@@ -57,27 +57,30 @@ describe("a family", () => {
     expect(defineLog(":a/x:y/:b", Order).of({ a: "p:b", b: 0 }).name).toBe("p:3Ab/x:y/0");
   });
 
+  const unit = fc.constantFrom(..."aE07/.:*_~-%|@+= \né🌲", "__ds", "0:");
+  const ids = fc.string({ unit, minLength: 1, maxLength: 5 });
+
   it("gives every id a log of its own, below its own prefix", () => {
-    const ids = fc.string({ unit: fc.constantFrom(..."aE07/.:*_~-%|@ \né🌲"), minLength: 1, maxLength: 5 });
     const property = fc.property(ids, (id) => {
       const { name } = feed.of({ id });
       expect(isLogName(name)).toBe(true);
       expect(name.split("/")).toEqual(["users", encodeId(id), "feed"]);
-      expect(decodeId(encodeId(id))).toBe(id);
+      expect(decodeId(encodeId(id), 1)).toBe(id);
+      const { name: first } = defineLog(":id", Order).of({ id });
+      expect([isLogName(first), decodeId(first, 0)]).toEqual([true, id]);
     });
     fc.assert(property, { numRuns: 1_000, examples: [["a/b"], [".."], ["0:_"], ["0@"], ["a:40"]] });
-    expect(["a-1", "a@b.c", "auth0|1", "_a"].map(encodeId)).toEqual(["a-1", "a:40b.c", "auth0:7C1", "0:_a"]);
-    const pinned = {
-      "-a": "0:-a",
-      ".a": "0:.a",
-      "..": "0:..",
-      __ds: "0:__ds",
-      "+1=": "0::2B1:3D",
-      "@é": "0::40:C3:A9",
-    };
+    const pinned = { "..": "0:..", __ds: "0:__ds", "a|b:c": "a|b:3Ac", "~": "0::7E", "@é": "@:C3:A9" };
     expect(Object.keys(pinned).map(encodeId)).toEqual(Object.values(pinned));
-    for (const part of ["_a", "-a", ".a", "a@b", "a|b", "a+b", "a="]) expect(decodeId(part)).toBeNull();
-    expect(["ad:61", "a:"].map(decodeId)).toEqual([null, null]);
+    for (const part of ["ad:61", "a:", "a:7Cb", "0:_a", "0:-a", "0:.a"]) expect(decodeId(part, 1)).toBeNull();
+  });
+
+  it("keeps an id that is valid in its part of the name, unless it has : or ~", () => {
+    const property = fc.property(ids, fc.constantFrom("", "users/"), (id, before) => {
+      const { name } = defineLog(`${before}:id`, Order).of({ id });
+      expect(name === before + id).toBe(isLogName(before + id) && !/[:~/]/.test(id));
+    });
+    fc.assert(property, { numRuns: 1_000 });
   });
 
   it.each(["auth0|", "+49170", "_", "a~", "é"])("spreads ids that begin with %s over the shards", (start) => {

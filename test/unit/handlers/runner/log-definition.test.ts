@@ -44,8 +44,8 @@ it("a handler gets decoded ids, passes records on as they were, and emits no str
     emit(copies, record);
     emit(users, { json: user });
   });
-  const { outputs } = await runner().run(declared(), jobOf([{ price: 30 }], { log: "in/auth0:7C1" }));
-  expect(valuesIn(outputs)).toEqual([{ price: 30 }, { id: "auth0|1" }]);
+  const { outputs } = await runner().run(declared(), jobOf([{ price: 30 }], { log: "in/auth0|1:3A2" }));
+  expect(valuesIn(outputs)).toEqual([{ price: 30 }, { id: "auth0|1:2" }]);
 });
 
 it("`of(params)` is the record's own log, or the function does not run", async () => {

@@ -99,7 +99,7 @@ describe("a provider's token", () => {
       true,
     );
     const answer = await ask(await signer.token({ ...ours, ...claims }), { TIMBERLINE_JWT_CLAIM });
-    expect(answer).toMatchObject({ status: 200, json: { prefix: "users/auth0:7C7/" } });
+    expect(answer).toMatchObject({ status: 200, json: { prefix: "users/auth0|7/" } });
   });
 
   test("may have its claims in one of another name", async () => {
