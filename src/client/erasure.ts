@@ -24,12 +24,17 @@ export interface Erased {
   readonly keptOutputs: number;
   /** Some forks that were not selected. They keep erased records until you erase them too. */
   readonly forks: readonly string[];
+  /**
+   * Other spellings of the name or the prefix that have logs, such as `users/a:3Ab/` for `users/a:b/`. Those
+   * logs are kept. If you forgot `encodeId`, they are the ones that you meant.
+   */
+  readonly escaped: readonly string[];
 }
 
 /** Sends requests until the erasure is complete. */
 export async function runErasure(connection: Connection, options: EraseOptions): Promise<Erased> {
   const { log, prefix, signal } = checkedOptions(options, { log: aName, prefix: aName, signal: aSignal });
-  let all: Erased = { logs: 0, keptOutputs: 0, forks: [] };
+  let all: Erased = { logs: 0, keptOutputs: 0, forks: [], escaped: [] };
   let cursor: string | undefined;
   do {
     // Once a request has erased a part, a later refusal must not suggest that nothing happened.
@@ -37,7 +42,8 @@ export async function runErasure(connection: Connection, options: EraseOptions):
     const request = { json: { log, prefix, cursor }, signal, history, isRepeatable: true };
     const part = await connection.ask<Erased & { readonly cursor: string | null }>("POST", "erase", request);
     const forks = [...new Set([...all.forks, ...part.forks])];
-    all = { logs: all.logs + part.logs, keptOutputs: all.keptOutputs + part.keptOutputs, forks };
+    const escaped = [...all.escaped, ...part.escaped];
+    all = { logs: all.logs + part.logs, keptOutputs: all.keptOutputs + part.keptOutputs, forks, escaped };
     cursor = part.cursor ?? undefined;
   } while (cursor !== undefined);
   return all;

@@ -11,7 +11,9 @@ export interface EraseRequest {
   readonly fences?: readonly ShardIndex[];
 }
 
-export const erasureCovers = ({ name, isPrefix }: EraseRequest, log: string): boolean =>
+export type ErasureSelection = Pick<EraseRequest, "name" | "isPrefix">;
+
+export const erasureCovers = ({ name, isPrefix }: ErasureSelection, log: string): boolean =>
   isPrefix ? log.startsWith(name) : log === name;
 
 /** An erasure deletes the logs, removes the layer's copies, and checks that no log has appeared since. */

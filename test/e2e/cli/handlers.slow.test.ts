@@ -90,11 +90,17 @@ test("an erasure removes dead letters, names a fork, and keeps a timer for anoth
   await shop.client.handlersIdle();
   expect(await shop.run("erase", "orders", "--yes")).toMatch(/^Found no log .+--prefix orders\//);
   expect(await shop.refusal("erase", "--prefix", "orders/a&b/", "--yes")).toContain("encodeId");
-  expect(await shop.run("erase", "--prefix", "orders/a@b/", "--yes")).toMatch(/^Found no log .+encodeId/);
+  await shop.client.log("users/a:3Ab/cart").create();
+  expect(await shop.refusal("erase", "--prefix", "users/a:b/", "--yes")).toContain("users/a:3Ab/");
   const erase = ["erase", "--prefix", "orders/anna-"];
   expect(await shop.refusal(...erase)).toContain("Add --yes");
   expect(await shop.refusal(...erase, "--yes")).toContain("stay in the fork copy");
-  expect(await shop.client.erase({ log: "copy" })).toEqual({ logs: 1, keptOutputs: 0, forks: [] });
+  expect(await shop.client.erase({ log: "copy" })).toEqual({
+    logs: 1,
+    keptOutputs: 0,
+    forks: [],
+    escaped: [],
+  });
   expect(await shop.run(...erase, "--yes")).toContain("Kept 1 waiting output");
   expect(await shop.client.handlers()).toMatchObject([{ deadLetters: 2, timers: 1 }]);
 });

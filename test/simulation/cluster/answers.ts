@@ -98,6 +98,8 @@ function gist(result: QueryResult): unknown {
       return result.entries.map(({ key, version, value }) => [key, version, [...value]]);
     case "names":
       return result.names;
+    case "logs":
+      return result.logs.map(({ name }) => name);
     case "ends":
       return result.ends.map(({ name }) => name);
     case "moved":
@@ -108,15 +110,21 @@ function gist(result: QueryResult): unknown {
 }
 
 function gistDue(query: Query, result: QueryResult, index: number, ledger: Ledger): unknown {
+  const isListing = result.kind === "names" || result.kind === "logs";
   // The node's own clock decides when a log expires.
   const hasExpired = (name: string): boolean =>
     ledger.version(name, index)?.state.expiresAt !== null &&
-    (result.kind === "names" ? !result.names.includes(name) : gist(result) === "no log");
+    (isListing ? !(gist(result) as readonly string[]).includes(name) : gist(result) === "no log");
   const isThere = (name: string): boolean =>
     ledger.version(name, index)?.deleted === false &&
     ledger.pointer(name, index) === null &&
     !hasExpired(name);
   if (query.kind === "ends") return query.names.filter(isThere);
+  if (query.kind === "logs" && result.kind === "logs") {
+    const isInPage = (name: string): boolean =>
+      name.startsWith(query.prefix) && name > (query.after ?? "") && name <= (result.next ?? name);
+    return ledger.names.filter(isInPage).filter(isThere);
+  }
   if (!("name" in query)) return ledger.names.filter(isThere);
   const movedTo = ledger.pointer(query.name, index);
   if (movedTo !== null) return { movedTo };

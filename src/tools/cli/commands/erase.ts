@@ -18,14 +18,18 @@ export const erase = command({
     const what = log ?? `all logs under ${prefix}`;
     await askToConfirm(`This erases ${what} for good, including state, dead letters and timers.`, yes);
     const erased = await connect().timberline.erase({ log, prefix });
-    const { logs, keptOutputs, forks } = erased;
+    const { logs, keptOutputs, forks, escaped } = erased;
     const kept =
       keptOutputs === 0 ? "" : ` Kept ${formatCount(keptOutputs, "waiting output")} for other logs.`;
     await printOutput(erased, () => `${deletionText(logs, log)}${kept}`);
-    if (forks.length > 0)
-      throw new CliError(
+    const left = [
+      forks.length > 0 &&
         `Records stay in the ${formatList("fork", forks)}. Erase each fork, and run this again.`,
-      );
+      escaped.length > 0 &&
+        `Logs stay under the ${formatList("spelling", escaped)}, because a family escapes its ids with ` +
+          "`encodeId`. If they belong to this customer, erase them too.",
+    ].filter((line) => line !== false);
+    if (left.length > 0) throw new CliError(left.join("\n"));
   },
 });
 
@@ -33,8 +37,5 @@ export const erase = command({
 function deletionText(logs: number, log: string | undefined): string {
   if (logs > 0) return `Deleted ${formatCount(logs, "log")}, and removed the handlers' copies.`;
   const advice = log === undefined ? "Check the prefix" : `Check the name, or try \`--prefix ${log}/\``;
-  return (
-    `Found no log to delete. ${advice}. A family of logs escapes its ids with \`encodeId\`: @ becomes :40. ` +
-    "If you deleted it earlier, the handlers' copies are now gone."
-  );
+  return `Found no log to delete. ${advice}. If you deleted it earlier, the handlers' copies are now gone.`;
 }

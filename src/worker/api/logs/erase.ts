@@ -6,7 +6,12 @@
 import { logName, logPrefix } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import { type EraseRequest, type ErasureStep, erasurePasses } from "../../../protocol/transport/erasure.ts";
+import {
+  type EraseRequest,
+  type ErasureSelection,
+  type ErasureStep,
+  erasurePasses,
+} from "../../../protocol/transport/erasure.ts";
 import { inEachShard, type RequestContext, remainingMs } from "../../../routing/context.ts";
 import { jsonResponseDoc, route } from "../../http/api-route.ts";
 import { purgeCachedPages } from "../../reading/page-cache.ts";
@@ -17,6 +22,7 @@ import {
   type ShardPositions,
   stepInEachShard,
 } from "../cluster/steps.ts";
+import { findEscapedSpellings } from "./escaped-spellings.ts";
 
 /** The most steps that one request takes in each shard. */
 const STEPS_MAX = 8;
@@ -35,7 +41,6 @@ const positionSchema = z.object({
 
 type Position = z.infer<typeof positionSchema>;
 type Progress = ShardPositions<Position>;
-type Selection = Pick<EraseRequest, "name" | "isPrefix">;
 
 const startOf = (round: number, pass: Position["pass"]): Progress => [
   [0, { round, pass, after: "", nonce: null }],
@@ -64,9 +69,15 @@ const erasedOutput = z
     forks: z
       .array(z.string())
       .describe("Some forks that were not selected. They keep erased records until you erase them too."),
+    escaped: z
+      .array(z.string())
+      .describe("In the first response: other spellings, by `encodeId`, that have logs. Those are kept."),
     cursor: z.string().nullable().describe("Send the request again with this cursor, until it is null."),
   })
-  .meta({ ...z.openApiName("Erased"), example: { logs: 3, kept_outputs: 0, forks: [], cursor: null } });
+  .meta({
+    ...z.openApiName("Erased"),
+    example: { logs: 3, kept_outputs: 0, forks: [], escaped: [], cursor: null },
+  });
 
 /** `POST /v1/erase`. */
 export const eraseLogs = route({
@@ -79,21 +90,24 @@ export const eraseLogs = route({
   // A cursor has a key for each shard.
   bodyBytesMax: 16_384,
   responses: { 200: jsonResponseDoc("The erasure is complete if `cursor` is null.", erasedOutput) },
-  async handle({ c, body: { log, prefix = "", cursor = startOf(1, "logs") }, context }) {
+  async handle({ c, body: { log, prefix = "", cursor }, context }) {
     const selection = { name: log ?? prefix, isPrefix: log === undefined };
-    const { steps, progress } = await takeSteps(await context(), selection, cursor);
+    const ctx = await context();
+    const escaped = cursor === undefined ? await findEscapedSpellings(ctx, selection) : [];
+    const { steps, progress } = await takeSteps(ctx, selection, cursor ?? startOf(1, "logs"));
     if (log !== undefined && isFinished(progress)) purgeCachedPages(c, log);
     return c.json({
       logs: steps.reduce((sum, { logs }) => sum + logs, 0),
       kept_outputs: steps.reduce((sum, { keptOutputs }) => sum + keptOutputs, 0),
       forks: [...new Set(steps.flatMap(({ forks }) => forks))],
+      escaped,
       cursor: encodePositionsCursor(progress),
     });
   },
 });
 
 /** Works for at most half of the request's time. */
-async function takeSteps(ctx: RequestContext, selection: Selection, start: Progress) {
+async function takeSteps(ctx: RequestContext, selection: ErasureSelection, start: Progress) {
   const spareMs = remainingMs(ctx) / 2;
   const steps: ErasureStep[] = [];
   let progress = start;
@@ -113,7 +127,12 @@ async function takeSteps(ctx: RequestContext, selection: Selection, start: Progr
 }
 
 /** A check begins by telling each shard where all Raft logs end: see `LayerTerm.raiseFences`. */
-async function takeStep(ctx: RequestContext, selection: Selection, progress: Progress, current: Position) {
+async function takeStep(
+  ctx: RequestContext,
+  selection: ErasureSelection,
+  progress: Progress,
+  current: Position,
+) {
   const ask = ({ api, scope, shard }: RequestContext, step: Pick<EraseRequest, "position" | "fences">) =>
     api.router.toLeader(scope, shard, { kind: "erase", ...selection, ...step });
   const beginsCheck = current.pass === "check" && current.after === "";

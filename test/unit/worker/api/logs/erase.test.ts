@@ -1,7 +1,10 @@
+import fc from "fast-check";
 import { expect, test } from "vitest";
-import { Timberline } from "../../../../../src/client/index.ts";
+import { z } from "zod";
+import { defineLog, Timberline } from "../../../../../src/client/index.ts";
 import { narrowAnswer } from "../../../../../src/protocol/transport/answers.ts";
 import type { ErasurePosition, ErasureStep } from "../../../../../src/protocol/transport/erasure.ts";
+import { searchSize } from "../../../../support/suite/nightly.ts";
 import { fourShards } from "../../../../support/worker/api/cluster/four-shards.ts";
 import { problem } from "../../../../support/worker/api/harness.ts";
 
@@ -47,7 +50,12 @@ test("begins a pass only when the slowest shard is done with the one before", as
     url,
     fetch: (to, init) => api.request("POST", to.slice(url.length), init),
   });
-  expect(await client.erase({ prefix: "a/" })).toEqual({ logs: 24, keptOutputs: 48, forks: ["copy"] });
+  expect(await client.erase({ prefix: "a/" })).toEqual({
+    logs: 24,
+    keptOutputs: 48,
+    forks: ["copy"],
+    escaped: [],
+  });
   expect(passes).toEqual([...Array(24).fill("logs"), ...Array(4).fill("copies"), ...Array(8).fill("check")]);
 });
 
@@ -57,4 +65,46 @@ test("fails if each of five rounds ends with a new log", async () => {
   const { json } = await api.sendJson("POST", "/v1/erase", { log: "a", cursor });
   expect(json.detail).toContain("Stop their writers");
   expect(passes.filter((pass) => pass === "logs")).toHaveLength(5 * 4);
+});
+
+test("an erasure by the plain id is refused, deletes the family's log, or names its spelling", async () => {
+  const api = await fourShards();
+  const erase = async (selection: object) => {
+    const escaped: string[] = [];
+    let cursor: string | undefined;
+    do {
+      const { status, json } = await api.sendJson("POST", "/v1/erase", { ...selection, cursor });
+      if (status === 400) return null;
+      escaped.push(...json.escaped);
+      cursor = json.cursor ?? undefined;
+    } while (cursor !== undefined);
+    return escaped;
+  };
+  const ids = fc.string({ unit: fc.constantFrom(..."a|@_.:~/"), minLength: 1, maxLength: 3 });
+  const patterns = fc.constantFrom(
+    ":id/orders",
+    "users/:id/orders",
+    "eu~1/:id/orders",
+    "a/:too/b/:id/orders",
+  );
+  const property = fc.asyncProperty(patterns, ids, fc.boolean(), async (pattern, id, isPrefix) => {
+    const { name } = defineLog(pattern, z.int()).of({ id, too: id.replaceAll("/", "a") });
+    const plain = pattern.replace(":id", id).replace(":too", id.replaceAll("/", "a"));
+    const spelling = (log: string) => (isPrefix ? log.replace(/orders$/, "") : log);
+    const key = isPrefix ? "prefix" : "log";
+    const path = `/v1/logs/${encodeURIComponent(name)}`;
+    expect((await api.send("PUT", path)).status).toBe(201);
+
+    const escaped = await erase({ [key]: spelling(plain) });
+    if (escaped !== null) expect(escaped).toEqual(name === plain ? [] : [spelling(name)]);
+    if (escaped?.length !== 0) expect(await erase({ [key]: spelling(name) })).toEqual([]);
+    expect((await api.send("GET", path)).status).toBe(404);
+  });
+  await fc.assert(property, {
+    numRuns: searchSize({ usual: 20, nightly: 200 }),
+    examples: [
+      ["users/:id/orders", "auth0|123", true],
+      ["users/:id/orders", "a:b/c", false],
+    ],
+  });
 });
