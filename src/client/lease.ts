@@ -10,7 +10,7 @@ import { checkedAdvance } from "../base/soft-invariant.ts";
 import { startInterval, startPlainTimer } from "../isolate/timers.ts";
 import { randomId } from "./appending.ts";
 import type { Consumer } from "./consumer.ts";
-import { isProblem, isRefusal, OutcomeUnknownError } from "./errors.ts";
+import { isProblem, isRefusal, OutcomeUnknownError, TimberlineError } from "./errors.ts";
 import { backoffMs, eitherSignal, pause, unlessAborted } from "./pause.ts";
 
 /** The position is stored every `SAVE_MS`, or after `UNSAVED_MAX` records. */
@@ -105,14 +105,27 @@ export class WorkerLease {
         this.signal.throwIfAborted();
         const refusal = error instanceof OutcomeUnknownError ? error.cause : error;
         this.#isStandby ||= isProblem(refusal, "lease-held");
-        // The refusal tells us the consumer's real version.
-        if (isProblem(refusal, "version-mismatch")) this.#version = refusal.problem.version;
+        // The consumer exists, so we must not create it again. Any version but 0 says that.
+        if (this.#isStandby) this.#version ||= 1;
+        if (isProblem(refusal, "version-mismatch")) this.#adoptVersion(refusal.problem.version);
         else if (isProblem(refusal, "misconfigured")) throw error;
         else if (isProblem(refusal, "lease-held") || (mayWait && !isRefusal(refusal)))
           await pause((this.#ms / 10) * (0.5 + Math.random()), this.signal);
         else throw error;
       }
     }
+  }
+
+  /**
+   * Takes the consumer's real version from a refusal. Suppose that an operator has deleted the consumer while
+   * this worker was idle. With version 0, the worker would create it again, and repeat every job.
+   */
+  #adoptVersion(version: number): void {
+    if (version === 0 && this.#version > 0) {
+      const detail = `The consumer ${this.#consumer.name} was deleted. A new worker would start over.`;
+      throw new TimberlineError({ kind: "not-found", status: 404, detail });
+    }
+    this.#version = version;
   }
 
   caughtUp(): void {

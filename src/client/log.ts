@@ -338,9 +338,8 @@ export class Log<In = unknown, Out = In> {
    * reason.
    *
    * After ten seconds without work, and with everything committed, a worker releases its lease. It only
-   * notices a moved or deleted consumer when the next record arrives, and starts from the earliest record
-   * after a deletion. Waking up takes a few round trips, so the log must keep its records for at least a few
-   * seconds.
+   * notices a moved or deleted consumer when the next record arrives, and throws `not-found` after a
+   * deletion. Waking up takes a few round trips, so the log must keep its records for at least a few seconds.
    * @example for await (const { json } of log.consume("billing")) console.log(json);
    */
   consume(name: string, options: ConsumeOptions = {}): Consumption<Out> {

@@ -69,9 +69,10 @@ test("two idle workers make no RPCs, do new work once, and notice a move or dele
     const log = logIn(cluster);
     await log.create();
     const done: number[] = [];
-    const workers = [1, 2].map(async () => {
+    const work = async () => {
       for await (const { seq } of logIn(cluster).consume("c")) done.push(seq);
-    });
+    };
+    const workers = Promise.allSettled([work(), work()]);
     const expectRest = async () => {
       await world.sleep(60_000);
       let rpcs = 0;
@@ -88,9 +89,15 @@ test("two idle workers make no RPCs, do new work once, and notice a move or dele
     await log.append(records(1));
     await expectRest();
     await log.consumer("c").delete();
+    await log.append(records(1));
+    expect(await workers).toMatchObject(Array(2).fill({ reason: { problem: { kind: "not-found" } } }));
+    expect(done.splice(0)).toEqual([0, 1, 1, 2]);
+
+    const restarted = Promise.all([work(), work()]);
+    await expectRest();
     await log.append(records(1), { close: true });
-    await Promise.all(workers);
-    expect(done).toEqual([0, 1, 1, 2, 0, 1, 2, 3]);
+    await restarted;
+    expect(done).toEqual([0, 1, 2, 3, 4]);
   }));
 
 test.each([

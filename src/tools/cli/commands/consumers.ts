@@ -66,7 +66,7 @@ export const consumers = commandSet("Manage a log's consumers: named positions t
   }),
 
   rm: command({
-    about: "Delete a consumer. Its workers start over from the log's first record.",
+    about: "Delete a consumer. Its workers fail, and new ones start over.",
     example: "orders billing",
     takes: { log: logArgument, name, yes: yesOption },
     async run({ log, name, yes }) {

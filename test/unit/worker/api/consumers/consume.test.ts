@@ -1,4 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { Consumption } from "../../../../../src/client/consumption.ts";
+import { unlessAborted } from "../../../../../src/client/pause.ts";
 import { Timberline } from "../../../../../src/client/timberline.ts";
 import { type Harness, withLog } from "../../../../support/worker/api/harness.ts";
 import { inTime, until, Worker } from "./worker.ts";
@@ -232,4 +234,40 @@ it("a refusal ends the work with its problem", async () => {
     for await (const { seq } of worker.consume(10)) if (seq === 1) await api.send("DELETE", "/v1/logs/a");
   };
   await expect(inTime(api, work())).rejects.toMatchObject({ problem: { kind: "log-not-found" } });
+});
+
+/** Deletes the consumer, and expects that the worker throws instead of creating it again. */
+async function expectEndAfterDeletion(next: Promise<unknown>, wake = () => {}): Promise<void> {
+  expect((await api.send("DELETE", "/v1/logs/a/consumers/c?holder=other")).status).toBe(204);
+  wake();
+  await expect(inTime(api, next)).rejects.toMatchObject({ problem: { kind: "not-found" } });
+  expect((await api.send("GET", "/v1/logs/a/consumers/c")).status).toBe(404);
+}
+
+it.each([0, 1])("an idle worker throws once its consumer is deleted, with %d lost answers", async (lost) => {
+  await other({ position: 10 });
+  const appended = Promise.withResolvers<void>();
+  let readers = 0;
+  const records = new Consumption(
+    worker.consumer,
+    async function* ({ signal }, onCaughtUp) {
+      readers += 1;
+      onCaughtUp();
+      await unlessAborted(appended.promise, signal);
+      yield { seq: 10, timestamp: 0, headers: {}, json: 10 };
+    },
+    {},
+  );
+  const next = records[Symbol.asyncIterator]().next();
+  await until(api, () => readers === 2);
+  worker.faults.push(...Array(lost).fill("lost-answer"));
+  await expectEndAfterDeletion(next, appended.resolve);
+});
+
+it("a worker that has only waited for the lease throws once its consumer is deleted", async () => {
+  await other({ position: 6, ...lease(60_000) });
+  const next = worker.consume(10)[Symbol.asyncIterator]().next();
+  const start = Date.now();
+  await until(api, () => Date.now() > start + 1_000);
+  await expectEndAfterDeletion(next);
 });
