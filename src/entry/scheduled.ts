@@ -4,8 +4,8 @@ import { serveOwnRequest } from "./own-client.ts";
 
 /**
  * The handler for a cron trigger: it backs up the cluster into the bucket `TIMBERLINE_BACKUPS`, and removes
- * the oldest backups. It rejects if that bucket is not bound, or if the backup fails. The cluster's status
- * then reports the failure, until a backup succeeds.
+ * that trigger's oldest backups. It rejects if the bucket is not bound, or if the backup fails. The cluster's
+ * status then reports the failure, until a backup succeeds.
  * @example export default { fetch: app.fetch, scheduled };
  */
 export async function scheduled({ scheduledTime, cron }: ScheduledController, env: object): Promise<void> {

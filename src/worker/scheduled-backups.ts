@@ -1,5 +1,6 @@
 // Scheduled backups to R2. Old backups are only removed after the new one is complete.
 
+import crc32c from "crc-32/crc32c.js";
 import { ByteQueue, encodeFrame } from "../backup/frames.ts";
 import { BackupPosition } from "../backup/sections.ts";
 import { Connection } from "../client/connection.ts";
@@ -10,8 +11,8 @@ import { backupsToKeep } from "../protocol/platform/variables.ts";
 import { runAndRecordBackup } from "./backup-record.ts";
 
 /**
- * Backs up the cluster into the bucket `TIMBERLINE_BACKUPS`, and then removes all but its newest
- * `TIMBERLINE_BACKUPS_KEEP` backups.
+ * Backs up the cluster into the bucket `TIMBERLINE_BACKUPS`, and then removes all but the newest
+ * `TIMBERLINE_BACKUPS_KEEP` backups of this schedule.
  * @param at the time of the schedule, in ms since the epoch
  * @param cron the schedule
  * @param serve serves a request to the cluster's API, with all permissions
@@ -32,8 +33,8 @@ export async function backUpOnSchedule(
   });
   await runAndRecordBackup(bucket, cluster, cron, async () => {
     const kept = backupsToKeep(env);
-    await backUp(connection, cluster, bucket, at);
-    await removeOld(bucket, cluster, kept);
+    await backUp(connection, bucket, backupObjectKey(cluster, at, cron));
+    await removeOld(bucket, cluster, cron, kept);
   });
 }
 
@@ -41,8 +42,8 @@ export async function backUpOnSchedule(
 const PIECE_BYTES = 8_388_608;
 
 /** Writes a backup to a bucket. It appears there only once it is complete. */
-async function backUp(connection: Connection, cluster: string, bucket: R2Bucket, at: number): Promise<void> {
-  const upload = await bucket.createMultipartUpload(backupObjectKey(cluster, at));
+async function backUp(connection: Connection, bucket: R2Bucket, key: string): Promise<void> {
+  const upload = await bucket.createMultipartUpload(key);
   const waiting = new ByteQueue();
   const uploaded: R2UploadedPart[] = [];
   const send = async (size: number): Promise<void> => {
@@ -68,17 +69,31 @@ async function backUp(connection: Connection, cluster: string, bucket: R2Bucket,
 }
 
 /** The name of a backup in the bucket. The names of one cluster sort by time. */
-export const backupObjectKey = (cluster: string, at: number): string =>
-  `${cluster}/${new Date(at).toISOString()}.backup`;
+export const backupObjectKey = (cluster: string, at: number, cron: string): string =>
+  `${cluster}/${new Date(at).toISOString()}${keySuffix(cron)}`;
 
-/** Whether a key comes from `backupObjectKey`. The bucket may have other objects too. */
-const isKey = (key: string): boolean => /^[^/]+\/\d{4}-\d\d-\d\dT[\d:.]+Z\.backup$/.test(key);
+/**
+ * Tells a schedule's backups from all other objects. Suppose that a Worker with nightly backups gets a second
+ * trigger, every five minutes. If they shared the 30 backups, none would be older than 2.5 hours.
+ */
+const keySuffix = (cron: string): string =>
+  `.${(crc32c.str(cron) >>> 0).toString(16).padStart(8, "0")}.backup`;
 
-/** Removes all but the newest `kept` backups of a cluster. `kept` comes from `backupsToKeep`. */
-async function removeOld(bucket: R2Bucket, cluster: string, kept: number): Promise<void> {
-  const { objects } = await bucket.list({ prefix: `${cluster}/` });
-  const keys = objects.map(({ key }) => key).filter(isKey);
-  const old = keys.slice(0, -kept);
-  // R2 refuses an empty list of keys.
+/** Whether `backupObjectKey` gave this key to a backup of this schedule. */
+const isKeyOf = (cron: string, key: string): boolean =>
+  key.replace(/^[^/]+\/\d{4}-\d\d-\d\dT[\d:.]+Z/, "") === keySuffix(cron);
+
+/** Removes all but the newest `kept` backups of a schedule. `kept` comes from `backupsToKeep`. */
+async function removeOld(bucket: R2Bucket, cluster: string, cron: string, kept: number): Promise<void> {
+  const prefix = `${cluster}/`;
+  let page = await bucket.list({ prefix });
+  const objects = [...page.objects];
+  while (page.truncated) {
+    page = await bucket.list({ prefix, cursor: page.cursor });
+    objects.push(...page.objects);
+  }
+  const keys = objects.map(({ key }) => key).filter((key) => isKeyOf(cron, key));
+  // R2 deletes between 1 and 1,000 keys at a time. The next run takes the rest.
+  const old = keys.slice(0, -kept).slice(0, 1_000);
   if (old.length > 0) await bucket.delete(old);
 }

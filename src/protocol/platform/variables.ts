@@ -33,10 +33,7 @@ function checkType(name: string, value: unknown): void {
     throw new ProblemError("misconfigured", `${name} must be a string: use quotes, and commas for a list.`);
 }
 
-/**
- * The maximum number of backups that can be kept. One listing of the bucket must show them all, and a listing
- * returns at most 1,000 objects.
- */
+/** The maximum number of backups that a schedule can keep. Each run lists them all. */
 const KEPT_MAX = 900;
 
 /** How many scheduled backups to keep. Throws the problem `misconfigured`. */

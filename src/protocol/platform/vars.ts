@@ -23,7 +23,7 @@ export interface Vars extends AdmittingVars {
   readonly TIMBERLINE_CORS_ORIGINS?: string;
   /** Set to "on" to allow public logs. */
   readonly TIMBERLINE_PUBLIC_LOGS?: string;
-  /** How many backups are kept in `TIMBERLINE_BACKUPS`. */
+  /** How many backups each cron trigger keeps in `TIMBERLINE_BACKUPS`. */
   readonly TIMBERLINE_BACKUPS_KEEP?: string;
   /** The fraction of requests that are written to the Worker's log, from 0 to 1. */
   readonly TIMBERLINE_LOG_REQUESTS?: string;

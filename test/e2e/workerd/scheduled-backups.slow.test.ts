@@ -16,8 +16,8 @@ const nightly = "0 3 * * *";
 const dayMs = 86_400_000;
 const bucket = env.TIMBERLINE_BACKUPS as R2Bucket;
 
-const fire = (at: number, vars: Partial<Env> = {}): Promise<void> =>
-  worker.scheduled(createScheduledController({ scheduledTime: new Date(at), cron: nightly }), {
+const fire = (at: number, vars: Partial<Env> = {}, cron = nightly): Promise<void> =>
+  worker.scheduled(createScheduledController({ scheduledTime: new Date(at), cron }), {
     ...env,
     ...vars,
   });
@@ -46,7 +46,7 @@ beforeAll(async () => {
 
 it("a cron trigger backs up the cluster as a whole", async () => {
   await fire(night);
-  expect(await tailsIn(backupObjectKey("main", night))).toEqual({ large: 10 });
+  expect(await tailsIn(backupObjectKey("main", night, nightly))).toEqual({ large: 10 });
 });
 
 it("a backup has all shards, and the name of its cluster", async () => {
@@ -58,14 +58,43 @@ it("a backup has all shards, and the name of its cluster", async () => {
     expect((await serveOwnRequest(making, { ...env, ...vars })).status).toBe(201);
   }
   await fire(night, vars);
-  expect(await tailsIn(backupObjectKey("second", night))).toEqual({ south: 0, north: 0 });
+  expect(await tailsIn(backupObjectKey("second", night, nightly))).toEqual({ south: 0, north: 0 });
 });
 
 it("the newest backups stay, and whatever else is in the bucket", async () => {
   await bucket.put("main/notes.txt", "mine");
   for (const day of [1, 2, 3]) await fire(night + day * dayMs, { TIMBERLINE_BACKUPS_KEEP: "2" });
-  const newest = [2, 3].map((day) => backupObjectKey("main", night + day * dayMs));
+  const newest = [2, 3].map((day) => backupObjectKey("main", night + day * dayMs, nightly));
   expect((await keys()).filter((key) => key.startsWith("main/"))).toEqual([...newest, "main/notes.txt"]);
+});
+
+it("each trigger keeps its own backups, also if two fire at once and a listing has many pages", async () => {
+  const paged = {
+    createMultipartUpload: (key: string) => bucket.createMultipartUpload(key),
+    get: (key: string) => bucket.get(key),
+    put: (key: string, value: string) => bucket.put(key, value),
+    list: (options: R2ListOptions) => bucket.list({ ...options, limit: 3 }),
+    delete: (names: string[]) => bucket.delete(names),
+  };
+  const vars = {
+    TIMBERLINE_CLUSTER: "twice",
+    TIMBERLINE_REGIONS: "weur",
+    TIMBERLINE_BACKUPS: paged as unknown as R2Bucket,
+    TIMBERLINE_BACKUPS_KEEP: "2",
+  };
+  await serveOwnRequest(new Request("http://timberline.localhost/v1/logs/a", { method: "PUT" }), {
+    ...env,
+    ...vars,
+  });
+  const often = "*/5 * * * *";
+  const nights = [night - dayMs, night];
+  const times = [0, 5, 10].map((minutes) => night + minutes * 60_000);
+  for (const at of nights) await fire(at, vars);
+  for (const at of times) await fire(at, vars, often);
+  expect((await keys()).filter((key) => key.startsWith("twice/"))).toEqual([
+    ...nights.map((at) => backupObjectKey("twice", at, nightly)),
+    ...times.slice(1).map((at) => backupObjectKey("twice", at, often)),
+  ]);
 });
 
 it("a cluster that can't be backed up keeps its backups", async () => {

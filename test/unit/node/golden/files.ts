@@ -21,7 +21,7 @@ export const names = {
   control: "control-6.txt",
   rpcs: "rpcs-2.txt",
   maps: "maps-4.txt",
-  kept: "kept-2.txt",
+  kept: "kept-3.txt",
   clients: "clients-1.txt",
 } as const;
 

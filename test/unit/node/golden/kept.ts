@@ -124,7 +124,7 @@ function* ids(): Generator<string> {
 
 /** One run succeeds, and the next one fails. */
 async function scheduledBackups(): Promise<readonly string[]> {
-  const lines = [`backup ${backupObjectKey("main", at)}`];
+  const lines = [`backup ${backupObjectKey("main", at, "0 3 * * *")}`];
   const stored = new Map<string, string>();
   const bucket = {
     get: async (key: string) => (stored.has(key) ? new Response(stored.get(key)) : null),
