@@ -347,6 +347,10 @@ test("a snapshot is saved from a file as it is, and `read` gives it before the l
     "Saved the state of summed before 1.\n",
     1,
   ]);
+  expect(await program.run("snapshot", "save", "summed", "1", file("other.json", "0"))).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("already has a snapshot"),
+  });
   const { stdout } = await program.run("read", "summed", "--from", "snapshot", "--format", "full");
   expect(stdout).toMatch(/^snapshot before 1 \S+ {2}\{"sum":12345678901234567890\}\n1 \S+ {2}new\n$/);
   await program.run("snapshot", "rm", "summed", "--yes");

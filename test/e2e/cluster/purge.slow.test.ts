@@ -61,7 +61,10 @@ test("`purge` erases an old cluster with a lost majority and its archive, and no
       /^Erased main: \d nodes in 2 shards, and [1-9]\d* segments? of the archive/,
     ),
   });
-  expect((await program.run("purge", "main", "--confirm", "main")).stdout).toContain("Nothing was erased");
+  expect(await program.run("purge", "main", "--confirm", "main")).toMatchObject({
+    code: 3,
+    stderr: expect.stringContaining("Nothing was erased"),
+  });
 
   // The local bucket removes its files after it has answered.
   await expect.poll(() => segments().filter((file) => old.includes(file))).toEqual([]);

@@ -1,6 +1,7 @@
 import { formatCount } from "../../../wording/text.ts";
 import { argument, command, option } from "../command.ts";
 import { connect } from "../connect.ts";
+import { CliError, exitCodes } from "../failure.ts";
 import { confirmByName, printOutput, say } from "../output.ts";
 
 export const purge = command({
@@ -17,11 +18,17 @@ export const purge = command({
     const cluster = connect().timberline.cluster();
     say(`This erases the cluster ${name} with all its logs and its archive, for good. Backups are kept.`);
     await confirmByName(name, confirm);
-    await printOutput(await cluster.purge(name), ({ shards, nodes, segments }) =>
-      nodes + segments === 0
-        ? `Nothing was erased: there is no cluster ${name}, or it was purged before.`
-        : `Erased ${name}: ${formatCount(nodes, "node")} in ${formatCount(shards.length, "shard")}, and ` +
-          `${formatCount(segments, "segment")} of the archive.`,
+    const purged = await cluster.purge(name);
+    if (purged.nodes + purged.segments === 0)
+      throw new CliError(
+        `Nothing was erased: there is no cluster ${name}, or it was purged before.`,
+        exitCodes.refused,
+      );
+    await printOutput(
+      purged,
+      ({ shards, nodes, segments }) =>
+        `Erased ${name}: ${formatCount(nodes, "node")} in ${formatCount(shards.length, "shard")}, and ` +
+        `${formatCount(segments, "segment")} of the archive.`,
     );
   },
 });

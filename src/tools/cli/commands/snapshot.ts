@@ -50,11 +50,12 @@ export const snapshot = commandSet("Save or delete the snapshot of a log. `read 
         headers: { "Content-Type": contentTypes[format] },
         body: bytes,
       });
-      await printOutput(saved, ({ before, stored }) =>
-        stored
-          ? `Saved the state of ${log} before ${before}.`
-          : `${log} keeps its snapshot before ${before}.`,
-      );
+      if (!saved.stored)
+        throw new CliError(
+          `${log} already has a snapshot before ${saved.before}, and keeps it. ` +
+            "`timberline read --from snapshot` shows it.",
+        );
+      await printOutput(saved, () => `Saved the state of ${log} before ${before}.`);
     },
   }),
 
