@@ -221,6 +221,12 @@ export function parseNonEmpty(text: string): string {
   throw new InvalidArgumentError("It must not be empty.");
 }
 
+/** Parses the path of a file to write. With `-`, a user means a pipe, and would get a file of that name. */
+export function parseOutputPath(text: string): string {
+  if (text !== "-") return parseNonEmpty(text);
+  throw new InvalidArgumentError("It must name a file, and can't be the standard output.");
+}
+
 /** Parses a position in a log. */
 export function parsePositionArgument(text: string): Start {
   if (text === "earliest" || text === "tail" || text === "snapshot") return text;

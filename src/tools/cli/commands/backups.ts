@@ -1,6 +1,14 @@
 import { logPath } from "../../../client/connection.ts";
 import { readLines } from "../../../client/read-pages.ts";
-import { argument, command, logArgument, option, parseNonEmpty, yesOption } from "../command.ts";
+import {
+  argument,
+  command,
+  logArgument,
+  option,
+  parseNonEmpty,
+  parseOutputPath,
+  yesOption,
+} from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError } from "../failure.ts";
 import { importFormats } from "../files/records.ts";
@@ -15,6 +23,7 @@ export const backup = command({
     file: argument(
       "<file>",
       "the file to create; run the same command again to resume an interrupted backup",
+      parseOutputPath,
     ),
     salvage: option("--salvage", "recover what the surviving nodes hold after a majority is lost"),
   },

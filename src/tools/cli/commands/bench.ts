@@ -7,7 +7,7 @@ import {
   globalOptions,
   option,
   parseDurationArgument,
-  parseNonEmpty,
+  parseOutputPath,
   parseRegion,
   wholeNumberParser,
   yesOption,
@@ -77,7 +77,7 @@ export const rehearse = command({
     output: option(
       "-o, --output <FILE>",
       "a new file for the report (default: rehearsal-TIME.md)",
-      parseNonEmpty,
+      parseOutputPath,
     ),
   },
   async run(options) {

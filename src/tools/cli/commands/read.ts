@@ -6,6 +6,7 @@ import {
   globalOptions,
   logArgument,
   option,
+  parseOutputPath,
   parsePositionArgument,
   wholeNumberParser,
 } from "../command.ts";
@@ -15,7 +16,7 @@ import { exitOnBrokenPipe, type ProgressReporter, say, withProgress, writeOutput
 
 const PAGE_RECORDS = 10_000;
 
-export const outputOption = option("-o, --output <FILE>", "write to a file");
+export const outputOption = option("-o, --output <FILE>", "write to a file", parseOutputPath);
 
 const format = option(
   "--format <FORMAT>",
