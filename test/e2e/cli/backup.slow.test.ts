@@ -40,7 +40,10 @@ async function another(vars: Readonly<Record<string, string>> = {}) {
   return { url, client: new Timberline({ url }), at: ["--url", url] as const };
 }
 
-/** All lines that `export` writes, without a program of its own. */
+/** The lines of an export after its header. */
+const recordsIn = (file: string): string => readFileSync(file, "utf8").replace(/^.*\n/, "");
+
+/** The records that `export` writes, without a program of its own. */
 async function exported(log: string, url = cluster.url): Promise<string> {
   const connection = new Connection({ url });
   let lines = "";
@@ -73,7 +76,7 @@ test.each([
           expect((await program.pipe(read, "append", copy, "--format", "records")).code).toBe(0);
           expect(withoutPosition(await run("read", copy, "--json"))).toBe(lines);
           await run("export", log, "-o", file);
-          const whole = readFileSync(file, "utf8");
+          const whole = recordsIn(file);
           expect(
             whole.replaceAll(
               /,"producer":\{"id":"p","epoch":0,"seq":\d+(,"fingerprint":"[^"]+")?\}\}$/gm,
@@ -335,7 +338,7 @@ describe("an exported log", () => {
     await log.trim(1);
     await run("export", "source", "-o", path("source.ndjson"));
     await run("import", "target", path("source.ndjson"));
-    expect(await exported("target")).toBe(readFileSync(path("source.ndjson"), "utf8"));
+    expect(await exported("target")).toBe(recordsIn(path("source.ndjson")));
     expect(await client.log("target").append(both, { id: "both" })).toMatchObject({
       duplicate: true,
     });
@@ -344,6 +347,16 @@ describe("an exported log", () => {
     await expect(client.log("target").page({ from: "snapshot" })).rejects.toMatchObject({
       problem: { kind: "trimmed" },
     });
+  });
+
+  test("that was cut between two lines makes no log", async () => {
+    await client.log("uncut").append([{ data: "a" }, { data: "b" }]);
+    writeFileSync(path("cut"), (await run("export", "uncut")).replace(/.*\n$/, ""));
+    expect(await program.run("import", "cut", path("cut"))).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("has 1 of its 2 records"),
+    });
+    expect((await program.run("logs", "describe", "cut")).code).toBe(1);
   });
 
   test("has no hole: if records are trimmed before they are read, it fails and writes no file", async () => {
@@ -390,6 +403,10 @@ describe("an exported log", () => {
     await run("export", "hollow", "-o", path("hollow"));
     await run("import", "hollow-copy", path("hollow"));
     expect(await client.log("hollow-copy").append({ data: "first" })).toMatchObject({ start: 0 });
+    await client.log("hollow-copy").trim(1);
+    await run("export", "hollow-copy", "-o", path("hollow"));
+    await run("import", "trimmed-copy", path("hollow"));
+    expect(await client.log("trimmed-copy").append({ data: "second" })).toMatchObject({ start: 1 });
     for (const input of ["-", "/dev/stdin"])
       expect(await program.pipe('{"data":"a"}\n', "import", "piped", input)).toMatchObject({
         code: 1,
@@ -404,3 +421,14 @@ describe("an exported log", () => {
     expect((await program.run("logs", "describe", "wrong")).code).toBe(1);
   });
 });
+
+test.each(["backup", "backup --salvage", "export source -o", "read source -o", "rehearse -o"])(
+  "`%s -` is refused, so that no pipe waits for what goes to a file",
+  async (words) => {
+    expect(await program.run(...words.split(" "), "-")).toMatchObject({
+      code: 2,
+      stdout: "",
+      stderr: expect.stringContaining("must name a file"),
+    });
+  },
+);

@@ -26,6 +26,7 @@ import {
 import { formatCount } from "../../../wording/text.ts";
 import { connect } from "../connect.ts";
 import { CliError } from "../failure.ts";
+import { ExportCheck } from "../files/export-header.ts";
 import { assertRegularFile } from "../files/inputs.ts";
 import { type ImportFormat, jsonLines, type Line, splitLines, WRITTEN_BYTES_MAX } from "../files/records.ts";
 import { printOutput, runResumable, withProgress } from "../output.ts";
@@ -73,7 +74,7 @@ interface ImportTarget {
 /** The state that an imported log gets in the last step. */
 const plain = { closed: false, closedBy: null, fencingToken: null, writerSeq: null };
 
-/** Yields the restore steps for a file. Throws `CliError` for a line that is not a record. */
+/** Yields the restore steps for a file. Throws `CliError` for a wrong line or a missing one. */
 export async function* importSteps(path: string, target: ImportTarget): AsyncGenerator<RestoreCommand> {
   const { name, from, contentType } = target;
   const toCommand = (step: RestoreStep): RestoreCommand => ({ kind: "restore", name, from, step });
@@ -82,7 +83,8 @@ export async function* importSteps(path: string, target: ImportTarget): AsyncGen
   let start = toSeq(0);
   let tail = start;
   let timestamp: number | null = null;
-  for await (const batch of batchesIn(path, target)) {
+  const check = new ExportCheck();
+  for await (const batch of batchesIn(path, target, check)) {
     if (timestamp === null) {
       start = batch.start;
       yield begin(start, batch.timestamp);
@@ -91,7 +93,13 @@ export async function* importSteps(path: string, target: ImportTarget): AsyncGen
     tail = toSeq(batch.start + batch.count);
     yield toCommand(batch);
   }
-  if (timestamp === null) yield begin(start, target.now);
+  check.assertComplete();
+  if (timestamp === null) {
+    // `export > file` leaves an empty file if it fails at once. An empty log's export has a header.
+    if (check.from === null) throw new CliError(`${path} is empty, so there is nothing to import.`);
+    start = tail = toSeq(check.from);
+    yield begin(start, target.now);
+  }
   const last = { tail, timestamp: timestamp ?? target.now, producer: null, deleted: false };
   yield toCommand({ kind: "finish", state: { ...plain, earliest: start }, ...last });
 }
@@ -101,7 +109,7 @@ export async function* importSteps(path: string, target: ImportTarget): AsyncGen
  * producer share a batch if they have the same time, and fit into one. A producer's batch is never split,
  * because the log would refuse the second part for repeating the number of the first.
  */
-async function* batchesIn(path: string, target: ImportTarget): AsyncGenerator<BatchStep> {
+async function* batchesIn(path: string, target: ImportTarget, check: ExportCheck): AsyncGenerator<BatchStep> {
   let batch: ImportedRecord[] = [];
   let bytes = 0;
   let next: number | null = null;
@@ -110,7 +118,7 @@ async function* batchesIn(path: string, target: ImportTarget): AsyncGenerator<Ba
   // current time would push all later messages to the current time as well.
   let neighbourTime = target.format === "kafka" ? await firstKafkaTime(path) : undefined;
   for await (const lines of splitLines(createReadStream(path), WRITTEN_BYTES_MAX)) {
-    for (const line of jsonLines(lines)) {
+    for (const line of check.recordsIn(jsonLines(lines))) {
       const { timestamp = neighbourTime, ...rest } = parseImportedLine(line, target.format);
       if (target.format === "kafka") neighbourTime = timestamp;
       const imported = { ...rest, timestamp };

@@ -11,6 +11,7 @@ import {
 } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError } from "../failure.ts";
+import { withExportHeader } from "../files/export-header.ts";
 import { importFormats } from "../files/records.ts";
 import { outputOption, writePages } from "./read.ts";
 
@@ -54,7 +55,8 @@ export const exportLog = command({
   async run({ log, output }) {
     const { connection, timberline } = connect();
     const { restored } = await timberline.log(log).describe();
-    await writePages(readLines(connection, logPath(log, "export"), {}), { format: "json", output });
+    const pages = readLines(connection, logPath(log, "export"), {});
+    await writePages(withExportHeader(pages), { format: "json", output });
     if (restored?.whole === false)
       throw new CliError(
         `The export is missing records, because ${log} is incomplete. Run its restore or import again.`,

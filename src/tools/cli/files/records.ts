@@ -16,6 +16,7 @@ import {
   whitespaceEnd,
 } from "../../../protocol/http/json-scanner.ts";
 import { CliError } from "../failure.ts";
+import { ExportCheck } from "./export-header.ts";
 
 /**
  * What becomes a record: each line, each line as a JSON value, each line as `read --json` gives it, or a
@@ -75,10 +76,13 @@ export async function* inputRecords(
     return;
   }
   const encode = { lines: bytesRecord, json: jsonRecord, records: sameRecord }[format];
+  const check = new ExportCheck();
   for await (const lines of splitLines(chunks, format === "records" ? WRITTEN_BYTES_MAX : RECORD_BYTES_MAX))
     yield* collected<OutgoingRecord>((records) => {
-      for (const line of format === "lines" ? lines : jsonLines(lines)) records.push(encode(line));
+      const kept = format === "lines" ? lines : jsonLines(lines);
+      for (const line of format === "records" ? check.recordsIn(kept) : kept) records.push(encode(line));
     });
+  check.assertComplete();
 }
 
 /** Yields the items that `fill` adds. If it throws, the items that it has added come before the error. */

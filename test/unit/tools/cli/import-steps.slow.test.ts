@@ -1,11 +1,13 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { afterAll, expect, test } from "vitest";
 import { PRODUCER_MEMORY_MS } from "../../../../src/log/limits.ts";
 import type { RestoreStep } from "../../../../src/log/types.ts";
 import { importSteps } from "../../../../src/tools/cli/backup/import-log.ts";
-import type { ImportFormat } from "../../../../src/tools/cli/files/records.ts";
+import { withExportHeader } from "../../../../src/tools/cli/files/export-header.ts";
+import { type ImportFormat, inputRecords } from "../../../../src/tools/cli/files/records.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "timberline-import-"));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -128,3 +130,32 @@ test.each(["timestamp", "ts"])("a Kafka message without a %s takes its neighbour
   expect(await timesOf(-1, 10, -1, 20, null)).toEqual([10, 10, 10, 20, 20]);
   expect(await timesOf(-1)).toEqual([50]);
 });
+
+test.each([0, 1, 3])(
+  "an export of %d records is accepted whole, and refused if it is cut anywhere",
+  async (count) => {
+    const tail = 7 + count;
+    const pages = Array.from({ length: count }, (_, at) => ({
+      records: [line(7 + at).trim()],
+      next: 8 + at,
+      tail,
+    }));
+    const written = withExportHeader(Readable.from(count > 0 ? pages : [{ records: [], next: tail, tail }]));
+    const lines = (await Array.fromAsync(written)).flatMap(({ records }) => records);
+    // Users keep their exports, so later versions must still read this line.
+    expect(lines[0]).toBe(`{"timberline_export":1,"from":7,"until":${tail}}`);
+    const whole = lines.join("\n");
+    const appended = (text: string) =>
+      Array.fromAsync(inputRecords(Readable.from([Buffer.from(text)]), "records"));
+
+    expect((await stepsOf(whole)).at(-1)).toMatchObject({ tail, state: { earliest: 7 } });
+    expect((await appended(`${whole}\n${whole}`)).flat()).toHaveLength(2 * count);
+    await expect(stepsOf("")).rejects.toThrow("is empty");
+    for (let length = 1; length < whole.length; length += 1) {
+      const cut = whole.slice(0, length);
+      const reason = cut.trim().endsWith("}") ? `from 7 to ${tail - 1}` : "Line";
+      await expect(stepsOf(cut)).rejects.toThrow(reason);
+      for (const text of [cut, `${cut}\n${whole}`]) await expect(appended(text)).rejects.toThrow(reason);
+    }
+  },
+);
