@@ -17,8 +17,8 @@ async function runsOf(simulation: Simulation, seeds: readonly number[], readable
 
 /** If a change loses one of the cases, the test says which. A search prints what its seeds have reached. */
 const withRareCases = [
-  420030, 420392, 420413, 420860, 420905, 430114, 430188, 430221, 430237, 430295, 430323, 430358, 430391,
-  430439, 430444, 430493, 430655,
+  420030, 420392, 420413, 420860, 420905, 430028, 430114, 430119, 430134, 430135, 430142, 430152, 430154,
+  430188, 430221, 430237, 430295, 430323, 430358, 430391, 430439, 430444, 430493, 430655,
 ];
 
 const cases = [
