@@ -7,6 +7,7 @@ import type { Incarnation } from "../../../log/view.ts";
 import type { NewEntry, ProposeResult } from "../../../node/layer/layer.ts";
 import { mayHaveData } from "../../rules/admission.ts";
 import { gapLetter, type LetterChange, openLetterChange } from "../../rules/letters.ts";
+import { handlesLog } from "../../rules/plan.ts";
 import { cursorAfterLogEnd, firstUnseenSeq, type HandlerSource, isReadable } from "../../rules/position.ts";
 import { letterBaseFields, skipGap } from "../../rules/results.ts";
 import { changeDeadLetters } from "../metadata/letters.ts";
@@ -82,11 +83,15 @@ function keepPosition(cursors: Cursors, source: HandlerSource, earliest: number)
 /** Records and timers that expire get a dead letter. Those of a log that is deleted on purpose don't. */
 const endLog: Rule = (cursors, source) => {
   const { logs, host } = cursors.store.deps;
-  const { incarnation } = source;
+  const { incarnation, control } = source;
   const { id, name, state } = incarnation;
   const now = host.now();
   const letters: LetterChange[] = [];
-  const isOwed = cursors.reads(name) || (source.control.hasState && mayHaveData(source.control, name));
+  // Suppose that a leader stores a new handler or pattern, and is lost before the first pass. Its successor
+  // may expire a log before it begins that pass.
+  const { pattern, hasState } = control;
+  const isDeclared = pattern !== null && handlesLog({ pattern }, name);
+  const isOwed = cursors.reads(name) || isDeclared || (hasState && mayHaveData(control, name));
   if (isOwed && isReadable(incarnation) && isExpired(state, logs.tail(id), now)) {
     const place = letterBaseFields(incarnation, firstUnseenSeq(cursors.peek(source)), now);
     if (place.seq < source.tail) letters.push(openLetterChange(gapLetter(place, source.tail, "expired")));

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { LAYER_LOG } from "../../../../src/log/limits.ts";
 import type { Settings } from "../../../../src/log/settings.ts";
 import { createCommand, defaultSettings } from "../../../../src/log/state.ts";
 import { eagerStore } from "../../../simulation/scripted/world.ts";
@@ -9,7 +10,7 @@ import {
   minuteMs,
   Service,
 } from "../../../support/handlers/leader/handler-app.ts";
-import { forkOf } from "../../../support/node/database/fixture.ts";
+import { appendTo, forkOf } from "../../../support/node/database/fixture.ts";
 import { MemoryBucket } from "../../../support/node/memory-bucket.ts";
 import { doing } from "../../../support/node/splitting.ts";
 import { range } from "../../../support/range.ts";
@@ -120,6 +121,22 @@ describe("when the time to live of a log ends,", () => {
     await app.pass(100);
     expect(app.read()).toEqual([...range(0, seq), 3]);
     expect(app.letters()).toHaveLength(1);
+  });
+
+  it("a record leaves a dead letter even before its handler's first pass", async () => {
+    const app = await new HandlerApp().deploy();
+    // This is what remains if a leader is lost between storing the handler and storing its progress.
+    const [key = ""] = app.keys("progress ");
+    const expired = createCommand("in/a", {
+      settings: { ...defaultSettings, expiresAt: 1 },
+      batch: appendTo("in/a"),
+    });
+    app.do({ kind: "metadata", name: LAYER_LOG, key, value: null, expectedVersion: null });
+    app.restart();
+    app.cluster.until(() => app.cluster.leader() !== null);
+    app.ask({ kind: "commands", commands: [expired, { kind: "renew", name: "in/a", touch: false }] });
+    await app.pass(10_000);
+    expect(app.letters()).toMatchObject([{ seq: 0, error: expect.stringContaining("expired") }]);
   });
 
   it("a record that is still being retried leaves a dead letter", async () => {
