@@ -7,9 +7,10 @@ import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { filesOf } from "../../support/docs/page.ts";
 import { PATIENCE_MS } from "../../support/suite/patience.ts";
-import { withLog } from "../../support/worker/api/harness.ts";
+import { type Harness, withLog } from "../../support/worker/api/harness.ts";
 
-test("the guide's Python worker goes on with its next attempt after a 503", async () => {
+/** Runs the worker on two jobs. `isLost` gets the number of each write, and decides about its answer. */
+async function work(isLost: (write: number, api: Harness) => Promise<boolean>) {
   const api = await withLog();
   await api.append("a", '{"records":[{"json":0},{"json":1}]}', {}, "?close=true");
   const writes: number[] = [];
@@ -17,9 +18,8 @@ test("the guide's Python worker goes on with its next attempt after a 503", asyn
     const { method = "", url = "" } = request;
     const headers = request.headers as Record<string, string>;
     const answer = await api.send(method, url, { headers, body: (await text(request)) || null });
-    // The first lease, and the position after the first job, are stored. But the worker does not learn that.
-    const isLost = method === "PUT" && [1, 4].includes(writes.push(answer.status));
-    response.writeHead(isLost ? 503 : answer.status).end(answer.text);
+    const fails = method === "PUT" && (await isLost(writes.push(answer.status), api));
+    response.writeHead(fails ? 503 : answer.status).end(answer.text);
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => void server.close());
@@ -27,5 +27,20 @@ test("the guide's Python worker goes on with its next attempt after a 503", asyn
   const log = `http://127.0.0.1:${(server.address() as AddressInfo).port}/v1/logs/a`;
   const program = filesOf("consuming.md").get("work.py") ?? "";
   const { stdout } = await promisify(execFile)("python3", ["-c", program, log], { timeout: PATIENCE_MS });
-  expect([stdout, writes]).toEqual(["job 0\njob 1\n", Array(6).fill(200)]);
+  return [stdout, writes];
+}
+
+test("the guide's Python worker goes on with its next attempt after a 503", async () => {
+  // The first lease, and the position after the first job, are stored. But the worker does not learn that.
+  expect(await work(async (write) => [1, 5].includes(write))).toEqual(["job 0\njob 1\n", Array(7).fill(200)]);
+});
+
+test("it fails when its consumer is deleted, instead of repeating its jobs", async () => {
+  const working = work(async (write, api) => {
+    if (write !== 4) return false;
+    api.cluster.jumpClocks(60_000);
+    await api.send("DELETE", "/v1/logs/a/consumers/python");
+    return true;
+  });
+  await expect(working).rejects.toMatchObject({ stdout: "job 0\n", stderr: expect.stringContaining("404") });
 });
