@@ -2,6 +2,7 @@
 // Only timing depends on this file, not safety.
 
 import type { AppendEntries, Message } from "../raft/messages.ts";
+import { type Index, toIndex } from "../raft/types.ts";
 import type { NodeDeps } from "./host.ts";
 
 type Deps = Pick<NodeDeps, "raft" | "options" | "now">;
@@ -19,6 +20,7 @@ const STALL_TIMEOUTS = 0.25;
 export class LeaderContact {
   readonly #deps: Deps;
   #isBehind = false;
+  #heardCommitIndex = 0;
   /** Since when this node has waited for its leader, or null while it leads or sleeps. */
   #waitingSince: number | null = null;
   /** If the next cycle comes after this time, the node has stalled. */
@@ -34,6 +36,11 @@ export class LeaderContact {
   /** Whether a leader's last message showed that this node lacks a committed entry. It can't win then. */
   get isBehind(): boolean {
     return this.#isBehind;
+  }
+
+  /** The newest index that is known to be committed, even if this node is still catching up to it. */
+  get shardCommitIndex(): Index {
+    return toIndex(Math.max(this.#heardCommitIndex, this.#deps.raft.state.commitIndex));
   }
 
   /** When this node counts as cut off unless it gets news, or null if it expects none. */
@@ -62,6 +69,8 @@ export class LeaderContact {
   received(message: Message): void {
     if (message.type !== "AppendEntries" && message.type !== "InstallSnapshot") return;
     const { raft, now } = this.#deps;
+    if (message.type === "AppendEntries")
+      this.#heardCommitIndex = Math.max(this.#heardCommitIndex, message.commitIndex);
     // A chunk may be all that this node lacked. If its leader dies then, it must be able to take over.
     this.#isBehind = message.type === "AppendEntries" && this.#lacksCommitted(message);
     // Suppose that only this node's answers are lost. Heartbeats keep arriving, but entries never do.

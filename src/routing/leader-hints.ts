@@ -67,7 +67,7 @@ export class LeaderHints {
   commitIndex({ name, members }: Shard, now: number): Index | null {
     const commit = this.#commits.get(name);
     if (commit === undefined) return null;
-    // A lone node has no successor, and asking it first would double the time of an append.
+    // Asking a lone node first would double the time of an append, and it has no other region to go to.
     return members.length === 1 || Math.abs(now - commit.at) < COMMIT_INDEX_MS ? commit.index : null;
   }
 

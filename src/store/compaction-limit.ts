@@ -18,6 +18,7 @@ export interface LogPins {
   /** The other members. One that is too far behind needs a snapshot instead. */
   readonly members?: readonly MemberPin[];
   readonly vacuumWaitsFor?: VacuumWait;
+  readonly isAwake?: boolean;
 }
 
 /** The members for which a vacuum keeps the entries that they lack. It never keeps anything in the pages. */
@@ -32,6 +33,12 @@ export interface MemberPin {
 /** The share of `catchUpMax` that is kept although no member is known to need it, and its limit. */
 const TRAILING_SHARE = 1 / 32;
 const TRAILING_MAX: LogSize = { rows: 512, bytes: 2_097_152 };
+
+/**
+ * The limit on those bytes while appends may be in flight. Suppose that one large upload has just passed, and
+ * the leader fails. Its successor must still find the ids of the appends before it (decision 86).
+ */
+const TRAILING_BYTES_AWAKE_MAX = 16_777_216;
 
 /** Whether a part of the log has reached either limit of `max`. */
 export const reachesSizeLimit = (size: LogSize, max: LogSize): boolean =>
@@ -49,7 +56,7 @@ export class CompactionLimit {
   }
 
   /** The last entry that the pages have, and that nobody waits for. */
-  lastUnneeded({ copy, members = [], vacuumWaitsFor = "members-up" }: LogPins): Index {
+  lastUnneeded({ copy, members = [], vacuumWaitsFor = "members-up", isAwake = false }: LogPins): Index {
     const { complete } = this.#map.indexes;
     const vacuumEnd = this.#log.vacuumEnd ?? 0;
 
@@ -62,7 +69,7 @@ export class CompactionLimit {
     const slowest = Math.min(...awaited.map(({ index }) => index));
 
     // A vacuum drops the trailing entries too.
-    const trailingStart = Math.max(vacuumEnd, this.#trailingStart);
+    const trailingStart = Math.max(vacuumEnd, this.#trailingStart(isAwake));
     return toIndex(Math.min(complete, copy ?? complete, slowest, trailingStart));
   }
 
@@ -79,11 +86,11 @@ export class CompactionLimit {
    * kept none, and is elected while the third member lacks one entry. Nothing could commit until that member
    * had a whole snapshot.
    */
-  get #trailingStart(): Index {
+  #trailingStart(isAwake: boolean): Index {
     const { rows, bytes } = this.#options.catchUpMax;
     const size = {
       rows: Math.min(TRAILING_MAX.rows, Math.floor(rows * TRAILING_SHARE)),
-      bytes: Math.min(TRAILING_MAX.bytes, bytes * TRAILING_SHARE),
+      bytes: Math.min(isAwake ? TRAILING_BYTES_AWAKE_MAX : TRAILING_MAX.bytes, bytes * TRAILING_SHARE),
     };
     return this.#log.indexBefore(this.#map.indexes.complete, size);
   }

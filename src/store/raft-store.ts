@@ -283,7 +283,8 @@ export class RaftStore {
 
     const members = this.lagging.members(raft.state);
     const copy = toIndex(Math.min(this.#engine.appliedIndex, pinned));
-    const hasWorked = this.#engine.step({ copy, members, vacuumWaitsFor });
+    const isAwake = raft.state.sleepState === null;
+    const hasWorked = this.#engine.step({ copy, members, vacuumWaitsFor, isAwake });
     raft.compact(this.#engine.log.compacted.index);
     return hasWorked;
   }

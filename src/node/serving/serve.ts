@@ -82,11 +82,11 @@ function serveLeader(deps: ServeDeps, { suspects }: RequestHeader, pending: Pend
   }
   detector.needLeader(suspects);
   detector.afterPing(() => {
-    const { leader, commitIndex } = raft.state;
+    const { leader } = raft.state;
     pending.answer(
       leader === null || detector.isLeaderLost
         ? failureAnswer(deps, "not-leader")
-        : { kind: "leader", leader, commitIndex },
+        : { kind: "leader", leader, commitIndex: deps.contact.shardCommitIndex },
     );
   });
 }

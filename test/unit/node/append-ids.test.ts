@@ -113,6 +113,18 @@ test("a leader refuses an index beyond its log, and a deposed one leaves that to
   expect(cluster.ask(1, copy)).toMatchObject({ reason: "not-leader" });
 });
 
+test("a follower that is catching up names its leader's commit index, not its own", () => {
+  const cluster = withLog();
+  cluster.network.latencyMs = 10;
+  cluster.stop(3);
+  cluster.ask(1, copyOf(appendTo("a")));
+  cluster.compact(1, 2);
+  cluster.restart(3);
+  cluster.until(() => cluster.node(3).status()?.leader === 1);
+  expect(cluster.ask(3, { kind: "leader" })).toMatchObject({ commitIndex: 3 });
+  expect(cluster.node(3).status()?.commitIndex).toBeLessThan(3);
+});
+
 describe("the limits", () => {
   /** A leader with a log in memory. The entry at index 7 has the ids `7.0`, `7.1` and so on. */
   class Leader {

@@ -1,8 +1,10 @@
 /** The Worker's side of decision 86: when it repeats an append without a producer, and what it concludes. */
 
 import { beforeEach, expect, test } from "vitest";
+import { defaultStoreOptions } from "../../../src/base/store-options.ts";
 import { TransportError } from "../../../src/protocol/transport/transport-error.ts";
 import type { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
+import { appendTo } from "../../support/node/database/fixture.ts";
 import {
   isCommand,
   namesIn,
@@ -75,6 +77,19 @@ test.each([
   lose("after", meanwhile);
   expect(await append()).toMatchObject(unknown);
   expect(await tail()).toBe(2);
+});
+
+test("a large upload to another log does not push an append's id out of the log", async () => {
+  nodes = runningNodes({ options: { store: defaultStoreOptions, sleepAfterMs: 0 } });
+  api = newIsolate(nodes);
+  await append();
+  lose("after", () => {
+    for (let count = 0; count < 10; count += 1)
+      nodes.cluster.ask(1, { kind: "command", command: appendTo("big", { bytes: 1e6, creates: "untyped" }) });
+    nodes.cluster.pass(500);
+    nodes.cluster.makeLeader(2);
+  });
+  expect(await append()).toMatchObject({ status: 200, json: { start: 1 } });
 });
 
 test("a conditional append does not conflict with itself at the next leader", async () => {
