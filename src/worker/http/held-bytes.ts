@@ -20,8 +20,11 @@ const OWNER_BYTES_MIN = 8 * 1_048_576;
 /** What a tenant's small bodies may hold beyond that limit, so that its large ones can't lock them out. */
 const SMALL_RESERVE_BYTES = 4 * 1_048_576;
 
-/** The least that a body counts for. This bounds the number of permits. */
-const BODY_BYTES_MIN = 4_096;
+/** What a user's small bodies may hold, whatever that user's large requests do. */
+const USER_RESERVE_BYTES = 1_048_576;
+
+/** Permits grow in these steps. That bounds their number, and how often a body of tiny chunks needs room. */
+const STEP_BYTES = 8_192;
 
 /** While all tenants together hold no more than this, no rule can refuse anybody. */
 const UNCONTENDED_BYTES = HELD_BYTES_MAX / 2;
@@ -93,8 +96,8 @@ export class HeldBytes {
     permit.expiresAt = this.#clock.now() + STALL_MS_MAX;
     if (permit.shared !== null && bytes > 0) return true;
     // A larger response counts as the limit, because otherwise it would never be served.
-    const counted =
-      bytes <= SMALL_BYTES && !hasBody ? 0 : Math.min(Math.max(bytes, BODY_BYTES_MIN), HELD_BYTES_MAX);
+    const rounded = Math.max(1, Math.ceil(bytes / STEP_BYTES)) * STEP_BYTES;
+    const counted = bytes <= SMALL_BYTES && !hasBody ? 0 : Math.min(rounded, HELD_BYTES_MAX);
     if (counted > permit.bytes && !this.#makeRoom(permit, counted, null)) return false;
     this.#resize(permit, counted, null);
     return true;
@@ -116,8 +119,8 @@ export class HeldBytes {
 
   /**
    * The rule of `PermitPool`: a tenant never takes more than it leaves free. And a user or an address never
-   * takes more than it leaves to the rest of its tenant. A user's only permit is exempt, because the largest
-   * page is more than half of a tenant's share. A user's small and large permits count separately.
+   * takes more than it leaves to the rest of its tenant. A user's only large permit is exempt, because the
+   * largest page is more than half of a tenant's share. So are a few small ones.
    */
   #fits(permit: Reservation, bytes: number, shared: SharedBuffer | null): boolean {
     const all = [...this.#reservations].filter((other) => other !== permit);
@@ -126,10 +129,12 @@ export class HeldBytes {
     if (permit.tenant === "" && sumOf(ofTenant) <= OWNER_BYTES_MIN) return true;
     const ofAddress = ofTenant.filter(({ address }) => address !== undefined && address === permit.address);
     const isForSmall = isSmall({ bytes, shared });
-    const ofUser = ofSameUser(ofTenant, permit).filter((one) => isSmall(one) === isForSmall);
+    const ofUser = ofSameUser(ofTenant, permit);
+    const small = ofUser.filter(isSmall);
+    const isExempt = sumOf(small) <= USER_RESERVE_BYTES && (isForSmall || ofUser.length - small.length <= 1);
     const free = 2 * (HELD_BYTES_MAX + (isForSmall ? SMALL_RESERVE_BYTES : 0)) - sumOf(all);
     const leftToTenant = (free - sumOf(ofTenant)) / 2;
-    return sumOf(ofAddress) <= leftToTenant && (ofUser.length <= 1 || sumOf(ofUser) <= leftToTenant);
+    return sumOf(ofAddress) <= leftToTenant && (isExempt || sumOf(ofUser) <= leftToTenant);
   }
 
   #makeRoom(permit: Reservation, bytes: number, shared: SharedBuffer | null): boolean {

@@ -59,7 +59,7 @@ export const shareMutants: readonly TestedMutant[] = [
   {
     name: "user shares: a user can take all memory of the tenant",
     file: "src/worker/http/held-bytes.ts",
-    original: "ofUser.length <= 1",
+    original: "ofUser.length - small.length <= 1",
     fault: "true",
     tests: "test/unit/worker/http/held-bytes.slow.test.ts",
     named: "a user leaves half",

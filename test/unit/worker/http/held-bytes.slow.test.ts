@@ -187,10 +187,14 @@ test("even empty bodies fill a user's share, until their permits expire", () => 
   let now = 0;
   const held = new HeldBytes(() => now);
   const holds = (subject: string) => held.permit({ tenant: "a", subject }).hold(0, true);
-  for (let count = 0; holds("eve"); count += 1) expect(count).toBeLessThan(5_000);
-  expect(holds("anna")).toBe(true);
+  for (let count = 0; holds("eve"); count += 1) expect(count).toBeLessThan(2_500);
+  const holdsPage = (subject: string) => {
+    const permit = held.permit({ tenant: "a", subject });
+    return permit.hold(10 * MiB) && permit.hold(0);
+  };
+  expect([holdsPage("eve"), holdsPage("anna"), holds("anna")]).toEqual([false, true, true]);
   now += 30_000;
-  expect([holds("eve"), held.total]).toEqual([true, 4_096]);
+  expect([holds("eve"), held.total]).toEqual([true, 8_192]);
 });
 
 test("the admin's bodies take no room", async () => {
