@@ -87,8 +87,9 @@ function unmetCondition(
   command: AppendCommand,
   { incarnation: { state }, tail: { seq: tail } }: TargetLog,
 ): Refusal | null {
-  const { expectedSeq, fencingToken: token, writerSeq, contentType } = command;
+  const { expectedSeq, fencingToken: token, writerSeq, contentType, after } = command;
   const { fencingToken } = state;
+  if (after && epochBefore(state, after.seq) !== after.epoch) return { reason: "overtaken" };
   if (state.closed) return logClosed(state, tail);
   if (!acceptsType(state.contentType, contentType))
     return { reason: "content-type-mismatch", contentType: state.contentType };
@@ -341,7 +342,9 @@ const conditions = (Object.keys(defaultAppendOptions) as (keyof typeof defaultAp
  * Whether an append can share an entry with others: it has no producer, sender, or condition but its type.
  */
 export const canCoalesce = (command: AppendCommand): boolean =>
-  command.sender === undefined && conditions.every((key) => command[key] === defaultAppendOptions[key]);
+  command.sender === undefined &&
+  command.after === undefined &&
+  conditions.every((key) => command[key] === defaultAppendOptions[key]);
 
 /** Anything that carries an append command. */
 interface WithAppend {

@@ -75,7 +75,7 @@ export function isBeingRestored({ state: { restored } }: Pick<Incarnation, "stat
 
 type CreateOptions = Partial<Omit<CreateCommand, "kind" | "name">>;
 type AppendOptions = Partial<
-  Omit<AppendCommand, "kind" | "name" | "followsFirstBatch" | "sender" | keyof Batch>
+  Omit<AppendCommand, "kind" | "name" | "followsFirstBatch" | "after" | "sender" | keyof Batch>
 >;
 
 /** A command that creates a log unless it exists. Omitted options get their defaults. */

@@ -228,6 +228,8 @@ export interface AppendCommand extends Batch {
    * before the producer started over (see `predatesProducer`). Clients can't set this.
    */
   readonly followsFirstBatch?: true;
+  /** Where the previous batch of an upload has ended. A log without that batch refuses as `overtaken`. */
+  readonly after?: { readonly seq: Seq; readonly epoch: number | undefined };
   /**
    * If the layer sends this from another shard: that shard's commit index, and how far behind the source is.
    * The layer may refuse the append for either.

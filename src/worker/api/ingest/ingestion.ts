@@ -38,6 +38,8 @@ export class Ingestion {
   #contentType: string | null;
   /** How many batches are known to be stored. */
   #done = 0;
+  /** Ties the next batch to the log that has the previous one. */
+  #continuation: Pick<AppendCommand, "followsFirstBatch" | "after"> = {};
 
   constructor(ctx: RequestContext, upload: Upload) {
     this.#ctx = ctx;
@@ -56,6 +58,10 @@ export class Ingestion {
         const result = isRefused(outcome) ? outcome.refusal : outcome;
         if ("reason" in result && result.reason !== "batch-trimmed") throw this.#explain(result);
         if (outcome.kind === "appended" && !outcome.duplicate) added += spans.length;
+        this.#continuation =
+          outcome.kind === "appended" && outcome.producerSeq === null
+            ? { after: { seq: outcome.end, epoch: outcome.tailEpoch } }
+            : { followsFirstBatch: true };
         // A retry continues after the newest batch that the log has.
         this.#done = (result.producerSeq ?? this.#done) + 1;
       }
@@ -77,7 +83,7 @@ export class Ingestion {
       producer: producer && { ...producer, seq: this.#done },
       ...(mayCreate && { creates: "untyped" }),
     });
-    const outcome = await this.#send(this.#done === 0 ? command : { ...command, followsFirstBatch: true });
+    const outcome = await this.#send({ ...command, ...this.#continuation });
     if (!isRefused(outcome) || outcome.refusal.reason !== "content-type-mismatch") return outcome;
     // A log of text takes any lines, also if all of this body's happen to be JSON. And a log of JSON takes
     // any JSON, also with half an emoji.
@@ -85,7 +91,6 @@ export class Ingestion {
     return this.#contentType === contentType ? outcome : this.#append(spans);
   }
 
-  /** Each batch has the request's start time, so it can't end up in a log that was recreated since. */
   async #send(command: AppendCommand): Promise<OutcomeOf<AppendCommand>> {
     const { api, scope, shard } = this.#ctx;
     const deadline = api.world.now() + this.#upload.timeoutMs;

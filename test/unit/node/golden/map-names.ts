@@ -68,7 +68,7 @@ export type LeftOver = None<Exclude<Listed, Declared>>;
 const names = {
   altered: "duplicate kind state tail",
   answerHeader: "at commit id index leader region regions sick splitPoints voters",
-  append: `backlog closes contentType count creates epoch expectedSeq fencingToken fingerprint
+  append: `after backlog closes contentType count creates epoch expectedSeq fencingToken fingerprint
     followsFirstBatch id index kind name nonce pattern producer reader records schemas sender seq slot
     version writerSeq =typed =untyped`,
   appended: "closed created duplicate end index kind producerSeq start tail tailEpoch term timestamp",

@@ -169,6 +169,8 @@ test.each([{}, key])(
   async (headers) => {
     const resume = await stopAfter(1, headers);
     await recreate();
+    // By the clock alone, the rest of the body would now seem to be on time.
+    api.cluster.jumpClocks(-5_000);
     const detail = expect.stringContaining("At least 2000 records were stored.");
     expect(await resume()).toMatchObject(problem(409, "overtaken", { stored: 2_000, detail }));
     expect(await storedLines()).toEqual([]);
