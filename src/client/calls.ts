@@ -39,7 +39,7 @@ export interface CallOptions extends Signalled, Pick<AppendOptions, "create"> {
   /**
    * Starts the log again, from the initial state, if it was deleted, was erased or has expired. The old
    * log's settings and ids are gone, so pass the settings, or `true` for the defaults. A log under a new name
-   * gets them too. Creating a log needs `admin`. The client's own retries never start a log again.
+   * gets them too. This option needs `admin`. The client's own retries never start a log again.
    * @default false, so such a call throws `log-not-found`
    * @example await client.handler("limiter").call("hits/anna", { json: 1 }, { recreate: { ttlS: 3600 } });
    */

@@ -404,10 +404,7 @@ export interface SnapshotOptions extends Signalled {
 export interface SnapshotSaved {
   /** The position of the log's current snapshot. */
   readonly before: number;
-  /**
-   * False if the log kept an existing snapshot at the same or a later position. That may be your own, from an
-   * earlier attempt.
-   */
+  /** False if the log already had another snapshot at this position or later, and kept it. */
   readonly stored: boolean;
 }
 

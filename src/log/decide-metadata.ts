@@ -14,6 +14,7 @@ import {
   sizeRefusal,
   type TargetLog,
 } from "./decision.ts";
+import { fingerprintOf } from "./fingerprint.ts";
 import { forgottenEnd, forgottenUpTo } from "./forgotten.ts";
 import { ALIASES_LOG } from "./limits.ts";
 import {
@@ -87,8 +88,11 @@ export function decideAppSnapshot(command: AppSnapshotCommand, subject: TargetLo
   const { earliest, start, fork, restored } = incarnation.state;
   if (before > tail) return refuse({ reason: "beyond-tail", tail });
   const present = appSnapshotOf(incarnation.id, view);
-  if (present !== null && present.before >= before)
-    return answerWith({ kind: "snapshot", before: present.before, stored: false });
+  if (present !== null && present.before >= before) {
+    // Suppose that an answer is lost. The repeat meets its own snapshot, and must not report a failure.
+    const stored = present.before === before && fingerprintOf(present.value) === fingerprintOf(command.value);
+    return answerWith({ kind: "snapshot", before: present.before, stored });
+  }
   // Suppose that a client summarizes a log up to its tail, and the log is then deleted and created again. The
   // new log starts at that same position, but the snapshot describes the old log's records.
   const isOfEarlierIncarnation = before === start && start > 0 && fork === null && restored === null;

@@ -16,7 +16,7 @@ export type Outcome =
   | { readonly kind: "consumer"; readonly consumer: ConsumerOffset | null }
   /** `version` is the version to expect in the next write, or 0 if the key no longer has a value. */
   | { readonly kind: "metadata-set"; readonly version: number }
-  /** `before` belongs to the log's current snapshot. `stored` is false if an existing one was kept. */
+  /** `before` belongs to the log's current snapshot. `stored` is false if a different one was kept. */
   | { readonly kind: "snapshot"; readonly before: Seq; readonly stored: boolean }
   /** `tail` is the position of the log's next record. `whole` says that its restore is complete. */
   | { readonly kind: "restored"; readonly tail: Seq; readonly whole: boolean }

@@ -76,7 +76,7 @@ export const createStream = route({
     200: {
       description:
         "The stream already exists, with these settings. Without `read`, the response has none of these " +
-        "headers, and only `admin` gets the settings compared.",
+        "headers, and the settings are only compared with `admin`, a body or `Stream-Closed`.",
       headers: documentedHeaders(...end),
     },
     201: { description: "The stream was created.", headers: documentedHeaders(...end, "Location") },
@@ -109,8 +109,9 @@ export const createStream = route({
       asked === null ? { fork: null, first: [] } : await forked(ctx, contentType, asked);
     const settings = { ...defaultSettings, ...expiry, contentType };
     const batch = toOptionalBatch([...first, ...records]);
-    // Even a mismatch would show the stream's type, or whether it is closed.
-    const existing = mayRead || isAdmin ? "match" : "keep";
+    // Even a mismatch would show the stream's type, or whether it is closed. But a caller who may write can
+    // find that out anyway, and must not believe that an open stream is closed now.
+    const existing = mayRead || isAdmin || closed || batch !== null ? "match" : "keep";
     const command = createCommand(name, { settings, fork, closed, batch, existing, sets: [] });
     const { fresh, tail, state } = await executeCreation(ctx, grant, command, creationRefusal).catch(
       (error: unknown) => (mayRead ? explainExisting(ctx, command, error) : Promise.reject(error)),

@@ -37,5 +37,8 @@ export const erase = command({
 function deletionText(logs: number, log: string | undefined): string {
   if (logs > 0) return `Deleted ${formatCount(logs, "log")}, and removed the handlers' copies.`;
   const advice = log === undefined ? "Check the prefix" : `Check the name, or try \`--prefix ${log}/\``;
-  return `Found no log to delete. ${advice}. If you deleted it earlier, the handlers' copies are now gone.`;
+  return (
+    `Found no log to delete. ${advice}. The handlers' copies are gone, but only under exactly this ` +
+    "spelling. A family of logs escapes its ids with `encodeId`."
+  );
 }

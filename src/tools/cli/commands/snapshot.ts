@@ -53,6 +53,7 @@ export const snapshot = commandSet("Save or delete the snapshot of a log. `read 
       if (!saved.stored)
         throw new CliError(
           `${log} already has a snapshot before ${saved.before}, and keeps it. ` +
+            (trim ? `The records before ${before} are trimmed. ` : "") +
             "`timberline read --from snapshot` shows it.",
         );
       await printOutput(saved, () => `Saved the state of ${log} before ${before}.`);

@@ -44,7 +44,7 @@ const savedOutput = z
     before: z.int().min(0).describe("The position of the log's snapshot now."),
     stored: z
       .boolean()
-      .describe("False if the log already had a snapshot at this position or later, and kept it."),
+      .describe("False if the log already had another snapshot at this position or later, and kept it."),
   })
   .meta({ ...z.openApiName("SnapshotSaved"), example: { before: 1, stored: true } });
 

@@ -145,10 +145,14 @@ test.each([log, stream])("without `read`, PUT %s answers the same for any existi
   });
 });
 
-test("`admin` without `read` learns that a stream has other settings, but not which", async () => {
-  const api = new Harness(vars);
-  await api.send("PUT", stream, { headers: { ...admin, "Content-Type": "text/secret" } });
-  const answer = await api.send("PUT", stream, { headers: await bearer(["admin"]) });
-  expect(answer).toMatchObject(problem(409, "log-exists"));
-  expect(answer.text).not.toContain("secret");
-});
+test.each(["admin", "close"])(
+  "`%s` without `read` learns that a stream differs, but not how",
+  async (action) => {
+    const api = new Harness(vars);
+    await api.send("PUT", stream, { headers: { ...admin, "Content-Type": "text/secret" } });
+    const headers = { ...(await bearer(["create", action])), "Stream-Closed": `${action === "close"}` };
+    const answer = await api.send("PUT", stream, { headers });
+    expect(answer).toMatchObject(problem(409, "log-exists"));
+    expect(answer.text).not.toContain("secret");
+  },
+);

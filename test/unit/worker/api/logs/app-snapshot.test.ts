@@ -22,7 +22,8 @@ const seqs = (...all: readonly number[]) => all.map((seq) => ({ seq }));
 describe("a snapshot", () => {
   test("only moves forward, so a late or repeated request changes nothing", async () => {
     expect(await saved()).toBeNull();
-    expect((await save("before=2", "first")).json).toEqual({ before: 2, stored: true });
+    for (const _ of ["first attempt", "repeat"])
+      expect((await save("before=2", "first")).json).toEqual({ before: 2, stored: true });
     for (const before of [1, 2])
       expect((await save(`before=${before}`)).json).toEqual({ before: 2, stored: false });
     expect(await saved()).toEqual({ before: 2, timestamp: api.cluster.now, json: "first" });
