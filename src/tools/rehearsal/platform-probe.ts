@@ -6,16 +6,18 @@ import { DurableObject } from "cloudflare:workers";
 import { internalOriginOf, internalPathOf, refuseOutsider } from "../../protocol/transport/boundary.ts";
 import { linkToObject } from "../../protocol/transport/rpcs.ts";
 import { type Assumption, SLOW_RPCS } from "./assumptions.ts";
+import { measureMs, type TimedWrite } from "./protocol.ts";
+
+export type Program = Assumption | TimedWrite;
 
 export interface PlatformProbeEnv {
   readonly PLATFORM_PROBES: DurableObjectNamespace;
 }
 
 /** Runs a program in an object of its own, so that no other program's timers affect it. */
-export const runProgram = (env: PlatformProbeEnv, name: Assumption): Promise<Response> =>
-  rpc(env, name, name);
+export const runProgram = (env: PlatformProbeEnv, name: Program): Promise<Response> => rpc(env, name, name);
 
-function rpc(env: PlatformProbeEnv, object: string, op: Assumption | "echo" | "hold"): Promise<Response> {
+function rpc(env: PlatformProbeEnv, object: string, op: Program | "echo" | "hold"): Promise<Response> {
   const { stub, origin } = linkToObject(env.PLATFORM_PROBES, object);
   return stub.fetch(`${origin}/`, { method: "POST", body: op });
 }
@@ -31,7 +33,7 @@ export class PlatformProbe extends DurableObject<PlatformProbeEnv> {
   #openRpcs = 0;
   readonly #allRpcsOpen = Promise.withResolvers<void>();
 
-  readonly #programs: Readonly<Record<Assumption, () => unknown>> = {
+  readonly #programs: Readonly<Record<Program, () => unknown>> = {
     "clock: while code computes": () => {
       const start = Date.now();
       compute();
@@ -46,6 +48,10 @@ export class PlatformProbe extends DurableObject<PlatformProbeEnv> {
     "alarm: set to its own time": () => this.#setInAlarm(0, waitsMs.unexpected),
     "alarm: set to 1 ms later": () => this.#setInAlarm(1, waitsMs.expected),
     "slow calls that one object has open": () => this.#slowRpcs(),
+    "no write": () => this.#rpcAfter(() => {}),
+    "a row": () => this.#rpcAfter(() => this.ctx.storage.kv.put("row", Date.now())),
+    "an alarm": () => this.#rpcAfterAlarm({}),
+    "an unconfirmed alarm": () => this.#rpcAfterAlarm({ allowUnconfirmed: true }),
   };
 
   override async fetch(request: Request): Promise<Response> {
@@ -57,6 +63,22 @@ export class PlatformProbe extends DurableObject<PlatformProbeEnv> {
 
   override alarm(info?: AlarmInvocationInfo): void {
     this.#onAlarm(info?.scheduledTime);
+  }
+
+  /** The output gate holds the RPC until the write is durable (decision 87). */
+  async #rpcAfter(write: () => void): Promise<number> {
+    await this.ctx.storage.sync();
+    return measureMs(() => {
+      write();
+      return rpc(this.env, "peer", "echo");
+    });
+  }
+
+  async #rpcAfterAlarm(options: DurableObjectSetAlarmOptions): Promise<number> {
+    const { storage } = this.ctx;
+    const ms = await this.#rpcAfter(() => void storage.setAlarm(Date.now() + waitsMs.expected, options));
+    await storage.deleteAlarm();
+    return ms;
   }
 
   async #behindTimer(): Promise<string> {

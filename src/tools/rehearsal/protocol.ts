@@ -17,6 +17,11 @@ export const trialPaths = {
   order: "/rehearsal/order",
 } as const;
 
+/** Programs that return how many milliseconds an RPC takes right after this write. */
+export const timedWrites = ["no write", "a row", "an alarm", "an unconfirmed alarm"] as const;
+
+export type TimedWrite = (typeof timedWrites)[number];
+
 /** The log in which latencies are measured. */
 export const PROBED_LOG = "latency";
 

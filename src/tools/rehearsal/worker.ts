@@ -15,10 +15,9 @@ import { internalOriginOf, internalPathOf, refuseOutsider } from "../../protocol
 import { linkTo, linkToObject, nodePaths, requestAbort } from "../../protocol/transport/rpcs.ts";
 import type { NodeId } from "../../raft/types.ts";
 import plain, { TimberlineNode as PlainNode } from "../../worker.ts";
-import type { Assumption } from "./assumptions.ts";
 import { slowestOfBurst } from "./burst.ts";
 import { declareHandlers, holdRun, placeOrder } from "./handlers.ts";
-import { type PlatformProbeEnv, runProgram } from "./platform-probe.ts";
+import { type PlatformProbeEnv, type Program, runProgram } from "./platform-probe.ts";
 import {
   measureMs,
   type Outage,
@@ -55,7 +54,7 @@ export default {
     if (!env.TIMBERLINE_ADMIN_TOKEN || !(await timingSafeEqual(sent, `Bearer ${env.TIMBERLINE_ADMIN_TOKEN}`)))
       return new Response(null, { status: 401 });
     if (pathname === trialPaths.order) return Response.json(await measureMs(() => placeOrder(env)));
-    if (pathname === trialPaths.program) return runProgram(env, await request.json<Assumption>());
+    if (pathname === trialPaths.program) return runProgram(env, await request.json<Program>());
     if (pathname === trialPaths.reset) {
       await requestAbort(env.TIMBERLINE_NODES, addressOf(env, await request.json<number>()));
       return Response.json(null);

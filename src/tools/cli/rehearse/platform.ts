@@ -1,7 +1,7 @@
 /** Rehearsal steps that check what we assume about the platform, rather than what Timberline does. */
 import { type Assumption, assumptions } from "../../rehearsal/assumptions.ts";
-import { type ProbeRequest, trialPaths } from "../../rehearsal/protocol.ts";
-import { askTrial } from "./timings.ts";
+import { type ProbeRequest, timedWrites, trialPaths } from "../../rehearsal/protocol.ts";
+import { askTrial, medianOf } from "./timings.ts";
 import { checkedFinding, type Finding, measuredFinding, notRunFinding, type Trial } from "./trial.ts";
 
 /** Runs small programs on the platform, and compares their results with those of the strict runtime. */
@@ -10,6 +10,16 @@ export async function checkAssumptions(trial: Trial): Promise<readonly Finding[]
   for (const name of Object.keys(assumptions) as Assumption[])
     findings.push(assumptionFinding(name, await askTrial(trial, trialPaths.program, name)));
   return findings;
+}
+
+/** Measures for how long setting an alarm holds an object's output, beside the write of a row. */
+export async function measureWrites(trial: Trial): Promise<readonly Finding[]> {
+  const parts: string[] = [];
+  for (const write of timedWrites) {
+    const sample = async () => Number(await askTrial(trial, trialPaths.program, write));
+    parts.push(`${write} ${await medianOf(sample)}`);
+  }
+  return [measuredFinding("an RPC after a write", parts.join(", "))];
 }
 
 export function assumptionFinding(what: Assumption, observed: unknown): Finding {

@@ -15,7 +15,7 @@ import { checkCache } from "./cache.ts";
 import { measureCheckpointPause } from "./checkpoint.ts";
 import { deploymentUnderLoad, longRun, measureSlowHandlers } from "./handlers.ts";
 import { measureOutagePauses, measureSplitPause } from "./pauses.ts";
-import { checkAssumptions, checkDataCentres } from "./platform.ts";
+import { checkAssumptions, checkDataCentres, measureWrites } from "./platform.ts";
 import { measureProcessorTime } from "./processor.ts";
 import { billFindings, steadyAppends, steadyLoad, steadyWork } from "./steady-load.ts";
 import { runConformanceSuite } from "./suite.ts";
@@ -94,6 +94,7 @@ function stepsOf({ deployment, directory }: Context): Readonly<Record<string, St
     "writers and live readers": steadyLoad,
     billed: (trial) => bill(trial, deployment),
     "clocks, alarms and connections": checkAssumptions,
+    "an RPC after a write": measureWrites,
     "data centres": checkDataCentres,
     "round trips": measureRoundTrips,
     latency: measureLatencies,

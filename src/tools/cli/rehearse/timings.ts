@@ -232,5 +232,5 @@ export async function medianMs(sample: () => Promise<number>): Promise<number> {
   return timesMs.sort((a, b) => a - b)[(SAMPLES - 1) / 2] ?? Number.NaN;
 }
 
-const medianOf = async (sample: () => Promise<number>): Promise<string> =>
+export const medianOf = async (sample: () => Promise<number>): Promise<string> =>
   `${formatRounded(await medianMs(sample))} ms`;

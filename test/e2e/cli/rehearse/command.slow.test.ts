@@ -111,6 +111,7 @@ describe("timberline rehearse", () => {
     expect(await run.ended).toMatchObject({ code: 130 });
     expect(statuses).toEqual([401, 401, 401, 401, 401, 404]);
     expect(report()).toContain("| slow calls that one object has open | passed | 12 |");
+    expect(report()).toMatch(/an RPC after a write \| measured \|.* an alarm [\d.,]+ ms, an unconfirmed/);
     expect(report()).toContain("| data centre of enam | not run |");
     expect(report()).not.toContain("The strict runtime is wrong");
     expect(report()).toContain("| cache | passed |");
