@@ -251,6 +251,11 @@ const needsLeader = (request: Request): boolean =>
  */
 function serveTransfer(deps: ServeDeps, to: NodeId, pending: PendingRequest): void {
   const { raft, placement } = deps;
+  // Appends would pause until the transfer has timed out.
+  if (placement.isSilent(to)) {
+    pending.answer(failureAnswer(deps, "silent-peer"));
+    return;
+  }
   const begun = to === raft.state.id ? "begun" : placement.transfer(to, "request");
   pending.answer(begun === "begun" ? { kind: "transferring" } : failureAnswer(deps, begun));
 }

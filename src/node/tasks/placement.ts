@@ -108,6 +108,14 @@ export class Placement implements BackgroundTask {
     return begun;
   }
 
+  /** Whether the leader's last RPC to a voter has failed, or none was answered for an election timeout. */
+  isSilent(id: NodeId): boolean {
+    const { role, configuration, electionTimeoutMs } = this.#deps.raft.state;
+    const progress = role.name === "leader" ? role.peers.get(id) : undefined;
+    if (progress === undefined || !configuration.voters.includes(id)) return false;
+    return progress.isSilent || this.#deps.now() - progress.ackedAt >= electionTimeoutMs;
+  }
+
   /** The fraction of the last window's appends that came from near this member. */
   shareOf(id: NodeId): number {
     return this.#deps.raft.state.currentTerm === this.#term ? this.#writers.shareOf(id) : 0;

@@ -193,6 +193,14 @@ const table = {
   },
   /** The node is not a member, so it can't become the leader. */
   "no-such-peer": elsewhere,
+  /** The leader does not hear from the member that should take over. */
+  "silent-peer": {
+    ...elsewhere,
+    problem: "unavailable",
+    detail: "That node does not answer the leader, so it can't take over.",
+    retry: "no",
+    keepsHint: true,
+  },
   /** The log's slot belongs to another shard. */
   moved: {
     ...elsewhere,

@@ -27,6 +27,7 @@ test("every failure of a write counts, except a caller's own faults, and those o
       "unknown-ids",
       "out-of-order",
       "no-such-peer",
+      "silent-peer",
       "moved",
       "no-such-cluster",
     ]

@@ -61,7 +61,15 @@ async function transfer(ctx: RequestContext, to: NodeId): Promise<z.infer<typeof
   const { router, world } = api;
   const transferTimeoutMs = Number(scope.env.TIMBERLINE_ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS);
   for (let asked = 0; asked < ASKS_MAX && world.now() < scope.deadline; asked += 1) {
-    await router.toLeader(scope, shard, { kind: "transfer", to });
+    try {
+      await router.toLeader(scope, shard, { kind: "transfer", to });
+    } catch (error) {
+      const isSilent = error instanceof ProblemError && error.kind === "unavailable";
+      if (!isSilent || asked + 1 === ASKS_MAX) throw error;
+      // Suppose that the member has just come back. The leader learns that from its next heartbeat.
+      await world.sleep(Math.min(transferTimeoutMs / 4, remainingMs(ctx)));
+      continue;
+    }
     const term = await termLed(ctx, to, Math.min(world.now() + transferTimeoutMs, scope.deadline));
     if (term !== null) return { leader: to, term };
   }

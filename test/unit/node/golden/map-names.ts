@@ -124,8 +124,8 @@ const names = {
   failure: `at commit holder id index kind leader limit reason region regions retryAfterMs sick splitPoints
     voters =account-limit =appends-limit =archive-unavailable =busy =bytes-limit =calls-limit =duration
     =entry-too-large =logs-limit =moved =no-such-cluster =no-such-peer =not-leader =out-of-order
-    =outcome-unknown =overloaded =platform-overloaded =requests =rows-read =rows-written =spending
-    =storage-full =superseded =timeout =too-many-calls =too-many-readers =too-many-requests =undated
+    =outcome-unknown =overloaded =platform-overloaded =requests =rows-read =rows-written =silent-peer
+    =spending =storage-full =superseded =timeout =too-many-calls =too-many-readers =too-many-requests =undated
     =unknown-ids =unreadable =upgrade-in-progress =waits-for-checkpoint =waits-for-copy`,
   fence: "expected kind name token",
   finish: `afterAgeMs afterBytes ageMs archive bytes closed closedBy contentType deleted earliest epoch

@@ -416,7 +416,8 @@ describe("leadership", () => {
       messages.every(({ type }) => type !== "TimeoutNow");
     expect(await move('{"node":2}')).toMatchObject(problem(503, "unavailable"));
     expect(api.nodes.asked.map(({ request }) => request.kind)).toEqual(["transfer", "transfer", "transfer"]);
-    expect(api.elapsedMs).toBeCloseTo(3 * Number(ELECTION_TIMEOUT_MS));
+    // The lost RPCs have made the member silent, so the second request is refused, and costs one heartbeat.
+    expect(api.elapsedMs).toBeCloseTo(2.25 * Number(ELECTION_TIMEOUT_MS));
   });
 
   test("says at every place what is wrong with a body", async () => {
