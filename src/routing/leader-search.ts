@@ -25,6 +25,9 @@ const TURN_MS_MAX = 2_000;
 /** Failures that are older than this say nothing about the shard any more. */
 const FORGET_MS = 2 * TURN_MS_MAX;
 
+/** On the slowest platform of the fault model, an answer takes between these times. */
+const slowAnswerMs = { min: 1_000, max: 5_000 };
+
 /** What one isolate knows about the attempts to reach one shard's leader. All times are in milliseconds. */
 export class LeaderSearch {
   #failures = 0;
@@ -63,6 +66,15 @@ export class LeaderSearch {
     if (leader === null || this.#failures === 0 || this.#named.has(leader)) return false;
     this.#named.add(leader);
     return true;
+  }
+
+  /**
+   * Whether an answer shows that the leader was slow rather than gone, like a spurious timeout in TCP (RFC
+   * 5682). Suppose that round trips suddenly take two seconds. A slow start grows by round trips, so it would
+   * hold back most requests for a minute.
+   */
+  isSpurious(tookMs: number, now: number): boolean {
+    return tookMs > slowAnswerMs.min && now - this.#beganAt < slowAnswerMs.max;
   }
 
   /** Ends the search. `isReached` is false if the leader has only been named so far. */

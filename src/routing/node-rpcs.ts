@@ -106,7 +106,7 @@ export class NodeRpcs {
       if (provesLeader(request, answer))
         silent.served(node, now(), runsHandler ? null : now() - sentAt, hedgeMs);
       this.#noteTime(node, request, now() - sentAt, answer);
-      this.#noteTraffic(request, answer);
+      this.#noteTraffic(request, answer, now() - sentAt);
       if (members !== null) membership.learn(shard, members);
       const { splitPoints, sick, commit }: Answer = answer;
       if (commit) this.state.hints.heardCommit(shard, commit.index, now());
@@ -144,13 +144,13 @@ export class NodeRpcs {
   }
 
   /** Ends the search if an answer comes from a leader, or names a new one. */
-  #noteTraffic(request: Request, answer: Answer): void {
+  #noteTraffic(request: Request, answer: Answer, tookMs: number): void {
     const { search, limit } = this.traffic;
     const now = this.state.world.now();
     const isReached = provesLeader(request, answer);
     const named = answer.kind === "leader" || answer.kind === "failure" ? answer.leader : null;
     if (!isReached && !search.isNews(named)) return;
-    if (search.isOn(now)) limit.slowStart(now);
+    if (search.isOn(now) && !search.isSpurious(tookMs, now)) limit.slowStart(now);
     search.found(isReached);
     if (isReached && answer.kind !== "failure") limit.served();
   }

@@ -4,6 +4,9 @@
 // own queue. If every sample counted, an overload would look like a longer distance, the leader would admit
 // more, and the next sample would be longer still. So a sample may raise the estimate only if this node had
 // little work until its answer. Shedding leads to such a sample, because the isolates then hold back.
+//
+// A busier leader learns of a slowdown from its own writes, whose completions wait in the same queue. If a
+// write ends before an answer comes, that answer was still on its way when the write began (decision 87).
 
 import type { RateLimiter } from "../../isolate/rate-limiter.ts";
 import type { Progress } from "../../raft/progress.ts";
@@ -19,6 +22,9 @@ interface Deps extends Pick<NodeDeps, "raft" | "options" | "now"> {
 /** Estimated work of less than this share of the time leaves even a slow node time to spare. */
 const QUIET_SHARE = 0.2;
 
+/** With more work, not even its writes count. In local workerd, they end without waiting in any queue. */
+const BUSY_SHARE = 0.5;
+
 /** What a request costs even if it is refused. The rate limiter does not count that. */
 const ARRIVAL_MS = 0.3;
 
@@ -30,6 +36,8 @@ export class RoundTrips implements BackgroundTask {
   /** A peer has a new `Progress` in each term. */
   readonly #timings = new WeakMap<Progress, PeerTiming>();
   #requests = 0;
+  /** The entries that were not durable yet after the last cycle, and the time of that cycle. */
+  #write: { readonly index: number; readonly at: number } | null = null;
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -75,9 +83,16 @@ export class RoundTrips implements BackgroundTask {
   }
 
   afterCycle(): void {
-    const { role } = this.#deps.raft.state;
+    const { role, lastIndex } = this.#deps.raft.state;
+    const write = this.#write;
+    this.#write = null;
     if (role.name !== "leader") return;
-    for (const peer of role.peers.values()) this.#timingOf(peer).observe(peer, this.#workMs);
+    for (const peer of role.peers.values()) {
+      const timing = this.#timingOf(peer);
+      timing.observe(peer, this.#workMs);
+      if (write !== null && write.index <= role.durableIndex) timing.wasInTransit(write.at, this.#workMs);
+    }
+    if (role.durableIndex < lastIndex) this.#write = { index: lastIndex, at: this.#deps.now() };
   }
 }
 
@@ -105,6 +120,13 @@ class PeerTiming {
     return timed !== null && wasQuiet(timed, now, workMs) ? Math.max(this.#ms, now - timed.at) : this.#ms;
   }
 
+  /** Records that the answer to the timed message had not reached this node's queue by this time. */
+  wasInTransit(at: number, workMs: number): void {
+    const timed = this.#timed;
+    if (timed !== null && wasQuiet(timed, at, workMs, BUSY_SHARE))
+      this.#ms = Math.max(this.#ms, at - timed.at);
+  }
+
   observe(peer: Progress, workMs: number): void {
     const timed = this.#timed;
     if (timed !== null && hasAnswered(peer, timed)) {
@@ -121,8 +143,8 @@ class PeerTiming {
   }
 }
 
-const wasQuiet = (since: SentMessage, now: number, workMs: number): boolean =>
-  workMs - since.workMs < QUIET_SHARE * (now - since.at);
+const wasQuiet = (since: SentMessage, now: number, workMs: number, share = QUIET_SHARE): boolean =>
+  workMs - since.workMs < share * (now - since.at);
 
 const hasAnswered = ({ matchIndex, ackedRound }: Progress, { index, round }: SentMessage): boolean =>
   matchIndex >= index && ackedRound >= round;
