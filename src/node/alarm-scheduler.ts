@@ -4,8 +4,17 @@ import type { Term } from "../raft/types.ts";
 import type { NodeDeps } from "./host.ts";
 import type { LeaderContact } from "./leader-contact.ts";
 import type { BackgroundTask } from "./tasks/task.ts";
+import type { Timeouts } from "./timeouts.ts";
 
-type Deps = Pick<NodeDeps, "host" | "raft" | "options" | "now"> & { readonly contact: LeaderContact };
+type Deps = Pick<NodeDeps, "host" | "raft" | "options" | "now"> & {
+  readonly contact: LeaderContact;
+  readonly timeouts: Timeouts;
+  /** Does the work of an alarm. */
+  readonly tick: () => void;
+};
+
+/** Writes are slow if they take more than this share of `pingMs`. By default, that is 250 ms. */
+const SLOW_WRITE_SHARE = 0.5;
 
 /**
  * For how many election timeouts a node without a leader keeps campaigning: after its last leader or the last
@@ -28,6 +37,8 @@ export class AlarmScheduler {
   #sleepIndex: number;
   /** Cancels the timer that stands in for the alarm. Null unless the alarm is being deferred. */
   #cancelTimer: (() => void) | null = null;
+  /** Cancels the timer of `#withTimerIfSlow`. */
+  #cancelHeartbeat = (): void => {};
   /** A campaign that is due after this time, on Raft's clock, is put off. */
   #campaignsUntil = 0;
   #term: Term;
@@ -58,6 +69,7 @@ export class AlarmScheduler {
 
   #armForTicks(isAlarm: boolean): void {
     const { host, raft, options, now } = this.#deps;
+    this.#cancelHeartbeat();
     if (this.#defer()) {
       // Suppose that a record is acknowledged, and a deployment restarts all nodes before the layer has
       // run. The timers are gone, and if no further request arrives, only an alarm will get that record
@@ -71,8 +83,24 @@ export class AlarmScheduler {
     // task keeps the leader awake, that time lies in the past, and the alarm would fire in a tight loop.
     const isOverdue = this.isKeptAwake && role.name === "leader" && role.peers.size === 0;
     const dueAt = isOverdue ? now() + options.heartbeatMs : raft.wakeAt();
-    if (dueAt !== null) this.#tickAt(this.#withBackoff(dueAt));
+    if (dueAt !== null) this.#tickAt(this.#withTimerIfSlow(this.#withBackoff(dueAt)));
     for (const { tickAt = null } of this.#tasks) if (tickAt !== null) this.#tickAt(tickAt);
+  }
+
+  /**
+   * Lets a timer drive the ticks of a leader whose writes are slow, and returns the time for its alarm.
+   *
+   * Setting an alarm is a write. Suppose that writes take a second, and each heartbeat sets an alarm. The
+   * disk would never be free, so every entry, message and answer would first wait for an alarm's write. A
+   * later alarm remains, in case the object restarts or its clock lags (decision 87).
+   */
+  #withTimerIfSlow(dueAt: number): number {
+    const { host, raft, options, timeouts, tick, now } = this.#deps;
+    const { role, sleepState, electionTimeoutMs } = raft.state;
+    if (role.name !== "leader" || sleepState !== null) return dueAt;
+    if (timeouts.writeMs <= SLOW_WRITE_SHARE * options.pingMs) return dueAt;
+    this.#cancelHeartbeat = host.after(Math.max(0, dueAt - now()), tick);
+    return dueAt + electionTimeoutMs / 2;
   }
 
   /** Sets the alarm for a time on Raft's clock. */

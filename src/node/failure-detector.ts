@@ -20,6 +20,8 @@ type Deps = Pick<NodeDeps, "host" | "raft" | "options" | "counters" | "write" | 
   readonly sickness: SicknessMonitor;
   readonly timeouts: Timeouts;
   readonly peerRpcs: PeerRpcs;
+  /** Makes the current cycle write a row. */
+  readonly requireWrite: () => void;
 };
 
 /** While a request waits, a leader that has been silent for this fraction of `pingMs` gets a ping. */
@@ -140,7 +142,7 @@ export class FailureDetector {
 
   /** Pings the leader, unless a ping is already in flight. Must be called within a cycle. */
   ping(leader = this.#deps.raft.state.leader): void {
-    const { raft, sickness, now, write } = this.#deps;
+    const { host, raft, options, sickness, enter, now, write } = this.#deps;
     const { id, currentTerm: term } = raft.state;
     if (this.#ping !== null || leader === null || leader === id) return;
     // The target of a transfer still names the old leader, which has stepped down for it. If votes are slow,
@@ -152,9 +154,21 @@ export class FailureDetector {
     this.#ping = ping;
     this.#pinged = leader;
     sickness.doubtLeader();
-    this.#endWhenOverdue(ping);
+    this.#cancelTimer = host.after(options.pingMs / 2, () => enter(() => this.#atHalfTime(ping)));
     this.#send(ping);
     this.#probeIfSlow(leader);
+  }
+
+  /**
+   * Times a write while the leader is silent. Suppose that all disks have just become slow, and the leader's
+   * first slow write sets its alarm. That holds back its entries, so no follower writes, and the leader seems
+   * to be the only slow node. If this write is slow too, the ping gets more time.
+   */
+  #atHalfTime(ping: Ping): void {
+    const { raft, options, timeouts, requireWrite } = this.#deps;
+    const isSilent = this.#ping === ping && !ping.isHeard && raft.state.sleepState === null;
+    if (isSilent && timeouts.pingMs === options.pingMs) requireWrite();
+    this.#endWhenOverdue(ping);
   }
 
   /** The time limit can change while a ping waits, for example because this node's own write is slow. */
@@ -174,7 +188,8 @@ export class FailureDetector {
     this.#awaited ??= ping;
     const timeoutMs = this.#awaited === ping ? rpcTimeoutMs(options) : timeouts.pingMs;
     counters.calls += 1;
-    host.forward(leader, { kind: "leader", suspects: [leader] }, timeoutMs, (answer) => {
+    host.forward(leader, { kind: "leader", suspects: [leader] }, timeoutMs, (answer, isFlaky) => {
+      if (isFlaky && this.#ping === ping) return this.#send(ping);
       if (answer?.kind === "leader") timeouts.answered(leader, now() - ping.sentAt);
       enter(() => {
         if (this.#awaited === ping) this.#awaited = null;

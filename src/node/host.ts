@@ -50,7 +50,7 @@ export interface Host {
    * Sends a request to a peer. `answer` is called at most once, with null if the peer is unreachable or times
    * out.
    */
-  forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
+  forward(to: NodeId, request: Request, timeoutMs: number, answer: ForwardCallback): void;
   /**
    * Like `forward`, but for a node that is not a peer. The receiver may pass the request on to its leader.
    */
@@ -73,6 +73,9 @@ export interface Host {
    */
   after(ms: number, run: () => void): () => void;
 }
+
+/** `isFlaky` is set if the RPC has failed, but another one may well get through (see `flaky-links.ts`). */
+export type ForwardCallback = (answer: Answer | null, isFlaky?: boolean) => void;
 
 /** The RPC that `Host.send` has begun. */
 export interface PeerRpc {

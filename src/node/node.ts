@@ -371,6 +371,7 @@ export class Node {
   /** Handles the alarm, which may fire late, early or twice. */
   alarm(): void {
     this.#bootstrapping?.alarm();
+    if (this.#member !== null) this.#member.counters.alarms += 1;
     this.#member?.loop.alarm();
     this.#damaged?.alarm();
     if (this.#emptying !== null) this.#deleteRows(this.#emptying);

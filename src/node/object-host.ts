@@ -21,8 +21,9 @@ import type { NodeId } from "../raft/types.ts";
 import { Bucket } from "./archive/bucket.ts";
 import type { Ballast } from "./database/ballast.ts";
 import type { NodeTables } from "./database/node-tables.ts";
+import { FlakyLinks } from "./flaky-links.ts";
 import type { NodeHistory } from "./history.ts";
-import type { PeerRpc } from "./host.ts";
+import type { ForwardCallback, PeerRpc } from "./host.ts";
 import type { HostWithLayer, Layer } from "./layer/layer.ts";
 import type { ObjectCounters } from "./measures.ts";
 import type { Node } from "./node.ts";
@@ -60,6 +61,7 @@ export class ObjectHost implements HostWithLayer {
   readonly #deps: ObjectDeps;
   readonly #deadlines: Deadlines;
   readonly #links = new Map<NodeId, KeptLink>();
+  readonly #flaky: FlakyLinks;
   #isInAlarm = false;
 
   constructor(deps: ObjectDeps) {
@@ -68,6 +70,7 @@ export class ObjectHost implements HostWithLayer {
       () => clock.now(),
       () => deps.guard(() => deps.node().clockLags()),
     );
+    this.#flaky = new FlakyLinks(() => clock.now());
     this.storage = deps.storage;
     this.ballast = deps.ballast;
     this.archive = deps.bucket && this.#openBucket(deps.bucket, deps);
@@ -135,6 +138,7 @@ export class ObjectHost implements HostWithLayer {
       (answers) => {
         rpc.isOpen = false;
         const tookMs = this.now() - sentAt;
+        this.#flaky.answered(to);
         counters.answered(to, tookMs);
         node().answered(to, tookMs);
         guard(() => node().receive(answers, () => {}));
@@ -146,7 +150,7 @@ export class ObjectHost implements HostWithLayer {
         if (!wasCutShort && this.#links.get(to) === link) this.#links.delete(to);
         // A reused link breaks when the peer restarts, so the peer may well be healthy. Retry on a new link,
         // which is safe because Raft tolerates duplicate messages.
-        if (rpc.isOpen && isKept && error instanceof TransportError && error.linkBroke) {
+        if (rpc.isOpen && isBrokenLink(error) && (isKept || this.#flaky.takeRetry(to))) {
           node().linkBroke(to);
           this.#send(to, messages, rpc);
           return;
@@ -158,8 +162,11 @@ export class ObjectHost implements HostWithLayer {
     );
   }
 
-  forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
-    this.#ask(this.#linkTo(to), request, { timeoutMs, forwarded: true }, answer);
+  forward(to: NodeId, request: Request, timeoutMs: number, answer: ForwardCallback): void {
+    this.#ask(this.#linkTo(to), request, { timeoutMs, forwarded: true }, (given, error) => {
+      if (given !== null) this.#flaky.answered(to);
+      answer(given, isBrokenLink(error) && this.#flaky.takeRetry(to));
+    });
   }
 
   ask(to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
@@ -171,12 +178,12 @@ export class ObjectHost implements HostWithLayer {
     link: NodeLink,
     request: Request,
     terms: Pick<RequestEnvelope, "timeoutMs" | "forwarded">,
-    answer: (answer: Answer | null) => void,
+    answer: (answer: Answer | null, error?: unknown) => void,
   ): void {
     const { guard } = this.#deps;
     this.until(askNode(link, request, { ...terms, knownIndex: null })).then(
       (reply) => guard(() => answer(reply.answer)),
-      () => guard(() => answer(null)),
+      (error: unknown) => guard(() => answer(null, error)),
     );
   }
 
@@ -246,6 +253,8 @@ export class ObjectHost implements HostWithLayer {
     return identity.shard;
   }
 }
+
+const isBrokenLink = (error: unknown): boolean => error instanceof TransportError && error.linkBroke;
 
 /** Aborts an RPC by running its timeout early, so that it needs no second abort signal. */
 class MessageRpc implements PeerRpc {

@@ -60,6 +60,11 @@ export class Timeouts {
     return Math.max(this.#deps.options.pingMs, PING_ROUND_TRIPS * this.#roundTripMs);
   }
 
+  /** How long this node's writes take, including the one in flight. */
+  get writeMs(): number {
+    return Math.max(this.#writes.expectedMs, this.#writes.waitedMs);
+  }
+
   /** How long a leader waits for a peer that it can do without, when waiting costs money. */
   get optionalPeerMs(): number {
     const { raft, options } = this.#deps;
@@ -76,8 +81,7 @@ export class Timeouts {
 
   /** Renews the estimate, and gives Raft its election timeout. Called at the start of each cycle. */
   update(): void {
-    const { expectedMs, waitedMs } = this.#writes;
-    const ofWritesMs = WRITES_PER_ROUND_TRIP * Math.max(expectedMs, waitedMs);
+    const ofWritesMs = WRITES_PER_ROUND_TRIP * this.writeMs;
     this.#roundTripMs = this.#capped(Math.max(ofWritesMs, this.#majorityMs()));
     this.#deps.raft.setElectionTimeout(this.#electionTimeoutMs(this.#roundTripMs));
   }

@@ -68,11 +68,16 @@ export interface Member extends NodeDeps {
 }
 
 /** How the components reach the drive loop. It is created after them, so no constructor may use this. */
-type LoopAccess = Pick<NodeDeps, "enter" | "write">;
+type LoopAccess = Pick<NodeDeps, "enter" | "write"> & Readonly<Record<"tick" | "requireWrite", () => void>>;
 
 /** Creates a member from its stored state. */
 export function createMember(host: HostWithLayer, options: NodeOptions, boot: BootState): Member {
-  const access: LoopAccess = { enter: (input) => loop.enter(input), write: () => loop.takeReady() };
+  const access: LoopAccess = {
+    enter: (input) => loop.enter(input),
+    write: () => loop.takeReady(),
+    tick: () => loop.alarm(),
+    requireWrite: () => persistence.requireWrite(),
+  };
   const components = createComponents(host, options, boot, access);
   const { raft, storage, timeouts, now } = components;
   const persistence = new Persistence(components);

@@ -27,8 +27,7 @@ export class Background {
 
   /** Does the periodic work of an alarm. */
   tick(): void {
-    const { counters, storageLimit, tasks, splitter } = this.#deps;
-    counters.alarms += 1;
+    const { storageLimit, tasks, splitter } = this.#deps;
     storageLimit.alarm();
     for (const task of tasks) task.tick?.(false);
     splitter.review(true);

@@ -22,7 +22,7 @@ import type {
 import type { ReadRequester } from "../../raft/state.ts";
 import type { Index, Term } from "../../raft/types.ts";
 import type { FailureDetector } from "../failure-detector.ts";
-import type { NodeDeps } from "../host.ts";
+import type { ForwardCallback, NodeDeps } from "../host.ts";
 import type { ExpectedAnswer, PendingRequest, WaitingRequests } from "../requests/waiting.ts";
 import type { SicknessMonitor } from "../sickness/monitor.ts";
 import type { StorageLimit } from "../tasks/storage-limit.ts";
@@ -99,12 +99,13 @@ const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {
 export interface ForwardDeps
   extends Pick<NodeDeps, "host" | "raft" | "counters" | "write" | "enter" | "now"> {
   readonly detector: FailureDetector;
+  readonly sickness: SicknessMonitor;
   readonly waiting: WaitingRequests;
 }
 
 /**
- * Forwards a request to the leader, without retrying. The leader may send a provisional answer, which holds
- * only if a certain entry commits. This follower then waits for that commit itself (decision 32).
+ * Forwards a request to the leader. The leader may send a provisional answer, which holds only if a certain
+ * entry commits. This follower then waits for that commit itself (decision 32).
  */
 export function forward(
   deps: ForwardDeps,
@@ -123,32 +124,58 @@ export function forward(
   const lost = (): Failure => failureAnswer(deps, reason);
   const isRepeatable = request.kind === "read-index" || mode === "read" || "call" in request;
   const endWatch = detector.watch(() => context.pending.answer(lost()), isRepeatable);
+  let isResent = false;
   const give = (answer: Answer): void => {
     endWatch();
-    pending.answer(answer);
+    // Suppose that the first copy of an append was stored, and the leader sheds the second. If that failure
+    // reached the Worker, it would tell its client that nothing happened.
+    pending.answer(isResent && !isSuccess(answer) ? lost() : answer);
   };
   context.pending.ifLate = lost;
   context.pending.atEnd(endWatch);
   if ("call" in request) context.awaitsResult();
   const isWrite = request.kind === "command" || request.kind === "commands";
   const forwarded = isWrite ? { ...request, near: request.near ?? id, asker: { id, term } } : request;
-  deps.counters.calls += 1;
-  deps.host.forward(leader, forwarded, context.timeoutMs, (answer) => {
+  const deadline = deps.now() + context.timeoutMs;
+  const send = (timeoutMs: number): void => {
+    deps.counters.calls += 1;
+    deps.host.forward(leader, forwarded, timeoutMs, receive);
+  };
+  const receive: ForwardCallback = (answer, isFlaky) => {
+    if (isFlaky && mayResend(request) && !context.pending.isAnswered) {
+      isResent = true;
+      deps.sickness.doubtLeader();
+      return send(Math.max(0, deadline - deps.now()));
+    }
     if (answer === null) {
       deps.counters.lost(leader);
       deps.enter(() => detector.ping());
     }
     // The caller could not tell whether Cloudflare has refused the leader or this node.
-    if (answer?.kind === "failure" && failureRules[answer.reason].shrinksLimit === "at-leader")
+    if (answer?.kind === "failure" && failureRules[answer.reason].shrinksLimit === "at-leader") {
+      deps.sickness.doubtLeader();
       return give(failureAnswer(deps, "overloaded"));
+    }
     if (answer?.kind !== "provisional") return give(answer ?? lost());
     deps.enter(() => {
       raft.step(answer.durable, deps.now());
       deps.write();
       context.pending.atEnd(afterCommit(deps, { ...answer, term: answer.durable.term }, give, lost));
     });
-  });
+  };
+  send(context.timeoutMs);
 }
+
+/** Whether a second copy does no harm. The leader recognizes an append by its producer or its id. */
+function mayResend(request: LeaderRequest): boolean {
+  if (request.kind !== "command") return request.kind === "read-index";
+  const { command, call, afterIndex } = request;
+  if (command.kind !== "append" || call !== undefined) return false;
+  return command.producer !== null || afterIndex !== undefined;
+}
+
+const isSuccess = (answer: Answer): boolean =>
+  answer.kind === "read-index" || (answer.kind === "outcome" && answer.outcome.kind !== "refused");
 
 type CommitDeps = Pick<NodeDeps, "raft" | "now"> & { readonly waiting: WaitingRequests };
 

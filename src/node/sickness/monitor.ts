@@ -128,8 +128,8 @@ export class SicknessMonitor {
   }
 
   /**
-   * Called when this node has a reason to ping its leader. Suppose that only RPCs to the leader stall. Its
-   * own RPCs succeed, so it would never ask for probes by itself.
+   * Called when this node has a reason to doubt its leader. Suppose that only RPCs to the leader stall, or
+   * that Cloudflare refuses some as overloaded. Its own RPCs succeed, so it would never ask for probes.
    */
   doubtLeader(): void {
     const following = this.#following;

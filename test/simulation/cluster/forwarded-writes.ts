@@ -9,21 +9,26 @@ import { require } from "../checks/finding.ts";
  */
 export class ForwardedWrites {
   readonly #unanswered = new WeakSet<object>();
+  /** The writes of which a copy was lost. Only a success of the next copy ends that doubt. */
+  readonly #lost = new WeakSet<object>();
 
   watch(host: Host): void {
     const forward = host.forward.bind(host);
     host.forward = (to, request, timeoutMs, give) => {
       this.#unanswered.add(writeIn(request));
-      forward(to, request, timeoutMs, (answer) => {
+      forward(to, request, timeoutMs, (answer, isFlaky) => {
         if (answer !== null) this.#unanswered.delete(writeIn(request));
-        give(answer);
+        else this.#lost.add(writeIn(request));
+        give(answer, isFlaky);
       });
     };
   }
 
   /** Returns the check of an answer that is being given. */
   answered(request: Request, answer: Answer): () => void {
-    const isInDoubt = this.#unanswered.delete(writeIn(request));
+    const isSuccess = answer.kind === "outcome" && answer.outcome.kind !== "refused";
+    const wasLost = this.#lost.delete(writeIn(request));
+    const isInDoubt = this.#unanswered.delete(writeIn(request)) || (wasLost && !isSuccess);
     const admitsDoubt = answer.kind === "failure" && answer.reason === "outcome-unknown";
     return () => require(!isInDoubt || admitsDoubt, "a lost write is in doubt", () => JSON.stringify(answer));
   }
