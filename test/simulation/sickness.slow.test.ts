@@ -41,3 +41,7 @@ test.each(
 )("a slow majority meets its goals: %s", async (name) => {
   expect(await play(`slow: ${name}`, searchSize({ usual: 35_000, nightly: 120_000 }))).toBeGreaterThan(0);
 });
+
+test("a sudden slowdown under load is not taken for an overload", async () => {
+  expect(await play("slow: POSTs, sudden, ", searchSize({ usual: 4_000, nightly: 10_000 }))).toBe(2);
+});

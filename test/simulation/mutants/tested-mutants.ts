@@ -11,6 +11,7 @@ import { cursorMutants } from "./cursor-mutants.ts";
 import { deploymentMutants } from "./deployment-mutants.ts";
 import { diskMutants } from "./disk-mutants.ts";
 import { fairnessMutants } from "./fairness-mutants.ts";
+import { flakyMutants } from "./flaky-mutants.ts";
 import { testedCleanupMutants } from "./forgetting-mutants.ts";
 import { gapMutants } from "./gap-mutants.ts";
 import { ingestMutants } from "./ingest-mutants.ts";
@@ -38,6 +39,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...fairnessMutants,
   ...expiryMutants,
   ...sicknessMutants,
+  ...flakyMutants,
   ...quietMutants,
   ...platformMutants,
   ...comparisonMutants,

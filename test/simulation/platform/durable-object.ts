@@ -92,8 +92,9 @@ export abstract class SimulatedObject implements Place {
     const { stub } = call;
     if (!this.isUp || this.isHiddenFrom(stub.caller)) return;
     stub.generation ??= this.anyGeneration();
-    const isOverloaded = (stub.generation.instance?.queued ?? 0) >= this.queuedMax;
-    if (isOverloaded && this.queuedMax > 0) this.world.coverage.count("reached: a call met a full queue");
+    const isFull = (stub.generation.instance?.queued ?? 0) >= this.queuedMax;
+    if (isFull && this.queuedMax > 0) this.world.coverage.count("reached: a call met a full queue");
+    const isOverloaded = isFull || this.world.randomFor("overloads").chance(this.symptoms?.overloaded ?? 0);
     const error = isOverloaded
       ? platformError(failureMessages.overloaded, { overloaded: true })
       : stub.generation.error;

@@ -116,6 +116,7 @@ export abstract class StoredObject<Disk extends BaseDisk> extends SimulatedObjec
   }
 
   #setAlarm(at: number): void {
+    this.disk.database.addUnit();
     if (at !== this.#runningAlarm) this.alarm.set(at);
     else this.world.fail(new Finding("no alarm is lost", `${this.name}: ${refusalMessages.runningAlarm}`));
   }
@@ -129,6 +130,8 @@ export abstract class StoredObject<Disk extends BaseDisk> extends SimulatedObjec
       await handlers?.alarm?.({ scheduledTime, retryCount, isRetry: retryCount > 0 });
       instance.leave(() => {
         this.#alarmAttempts = 0;
+        // Unless the handler has set the next alarm, the runtime now deletes this one.
+        if (instance === this.instance && this.alarm.at === null) this.disk.database.addUnit();
       });
     });
   }

@@ -7,6 +7,8 @@ import type { Surroundings } from "./world.ts";
 export interface Symptoms {
   /** The share of its calls that fail, half of them after they were delivered. */
   readonly failing?: number;
+  /** The share of the calls to it that the platform refuses as overloaded, however little it has to do. */
+  readonly overloaded?: number;
   /** The share of its calls that stall, and for how long. */
   readonly stalling?: { readonly share: number; readonly ms: number };
   /** Whether its own calls neither fail nor stall. */
@@ -17,6 +19,8 @@ export interface Symptoms {
   readonly writeMs?: number;
   /** Whether these two times are only the longest, and most are much shorter: see `drawShare`. */
   readonly hasHeavyTail?: boolean;
+  /** Whether only its links to other sick machines are slow, and those to Workers are not. */
+  readonly isAmongSickOnly?: boolean;
   /** How long it takes to start. */
   readonly startMs?: number;
   readonly restartEveryMs?: number;
@@ -99,5 +103,8 @@ export function sickCall(
 }
 
 /** What slow links add to one way. */
-export const sickWayMs = (from: End | null, to: End | null): number =>
-  Math.max(from?.symptoms?.linkMs ?? 0, to?.symptoms?.linkMs ?? 0) / 2;
+export function sickWayMs(from: End | null, to: End | null): number {
+  const ends = [from?.symptoms, to?.symptoms];
+  const times = ends.map((end) => end?.linkMs ?? 0);
+  return (ends.some((end) => end?.isAmongSickOnly) ? Math.min(...times) : Math.max(...times)) / 2;
+}

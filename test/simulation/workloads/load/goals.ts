@@ -40,6 +40,9 @@ export function percentileMs(samples: readonly Sample[], fraction: number): numb
 const withOutcome = (samples: readonly Sample[], outcome: Sample["outcome"]): readonly Sample[] =>
   samples.filter((one) => one.outcome === outcome);
 
+export const failedPercent = (samples: readonly Sample[]): number =>
+  (100 * (samples.length - withOutcome(samples, "done").length)) / Math.max(1, samples.length);
+
 export function figuresOf({ capacity, faultMs }: Scenario, observed: Observations) {
   const { samples, faultAt, healedAt, calls, elections } = observed;
   const isInFault = (at: number): boolean => at >= faultAt && at < healedAt;

@@ -3,11 +3,11 @@
 import { ORDERS_PER_SECOND, producers } from "../../../../scripts/bench/reference/workload.ts";
 import type { Machine } from "../../cluster/machine.ts";
 import { sicken, sicknessesAt } from "../../world/sickness.ts";
-import { percentileMs } from "./goals.ts";
+import { failedPercent, percentileMs } from "./goals.ts";
 import { scenarios } from "./scenario.ts";
 import { type LoadScene, setDistances, withLoad } from "./simulate.ts";
 
-export const sicknesses = sicknessesAt(2_000);
+export const sicknesses = { ...sicknessesAt(2_000), "30 % overloaded": { overloaded: 0.3 } };
 
 export interface Incident {
   /** An overload is three times the capacity. */
@@ -87,7 +87,10 @@ async function observe(scene: LoadScene, incident: Incident, perSecond: number) 
     return { count: calls.length, p50: percentileMs(calls, 0.5), p99: percentileMs(calls, 0.99) };
   };
   const failed = during.filter(({ outcome }) => outcome === "failed").length;
-  return { appends: timesOf(true), reads: timesOf(false), failed, recoveryMs, ...seen };
+  const failedPosts = failedPercent(
+    traffic.posts.filter(({ sentAt }) => sentAt >= faultAt && sentAt < healedAt),
+  );
+  return { appends: timesOf(true), reads: timesOf(false), failed, failedPosts, recoveryMs, ...seen };
 }
 
 /** Watches the leaders and their diagnoses, from the very beginning of the fault. */

@@ -17,7 +17,8 @@ const USAGE = `Usage: npm run sim:sickness -- [options]
 
 Gives each region each sickness under open load, and compares that with the same run in which the region is dead.
 Then checks that nobody is blamed if all regions are healthy, equally sick or overloaded. The cases that begin with
-"slow:" compare a slow majority with one plain Durable Object. Exits with 1 if a goal is missed.
+"slow:" compare a slow or flaky majority with one plain Durable Object. "POSTs %" is the share of plain POSTs
+that fail if nobody retries them. Exits with 1 if a goal is missed.
 
   --only PATTERN  Only the cases whose names match this regular expression, such as "enam, slow"
   --seed SEED     The seed (default 1)
@@ -30,11 +31,14 @@ const faults = Object.keys(sicknesses) as (keyof typeof sicknesses)[];
 const overloadMs = 30_000;
 
 function report(name: string, figures: IncidentFigures, missed: readonly string[]): void {
-  const { appends, reads, failed, leaderChanges, unnoticedMs, recoveryMs, diagnoses } = figures;
+  const { appends, reads, failed, failedPosts, leaderChanges, unnoticedMs, recoveryMs, diagnoses } = figures;
   const seconds = [unnoticedMs, recoveryMs].map((ms) => (diagnoses.length > 0 ? Math.round(ms / 1_000) : ""));
   const times = [appends, reads].flatMap(timeCells);
   const notes = [...diagnoses, ...missed.map((goal) => `MISSED: ${goal}`)];
-  console.log(rowOf(name, [...times, failed, leaderChanges, ...seconds]), notes.join(", "));
+  console.log(
+    rowOf(name, [...times, failed, failedPosts.toFixed(1), leaderChanges, ...seconds]),
+    notes.join(", "),
+  );
   if (missed.length > 0) process.exitCode = 1;
 }
 
@@ -46,12 +50,27 @@ const rowOf = (name: string, cells: readonly unknown[]): string =>
 
 async function playSlowdowns(seed: number, isChosen: (name: string) => boolean, changes: object) {
   const chosen = Object.entries(slowdownCases).filter(([name]) => isChosen(`slow: ${name}`));
-  const titles = ["append ms", "p99", "object ms", "p99", "failed", "attempts", "leaders", "first ms"];
+  const titles = [
+    "append ms",
+    "p99",
+    "object ms",
+    "p99",
+    "failed",
+    "attempts",
+    "POSTs %",
+    "object %",
+    "leaders",
+    "terms/min",
+    "first ms",
+  ];
   if (chosen.length > 0) console.log(rowOf("", titles));
   for (const [name, slowdown] of chosen) {
     const { figures, missed } = await simulateSlowdown(seed, { ...slowdown, ...changes });
-    const { cluster, plain, failed, failedRequests, leaderChanges, resumedMs } = figures;
-    const cells = [...[cluster, plain].flatMap(timeCells), failed, failedRequests, leaderChanges, resumedMs];
+    const { cluster, plain, failed, failedRequests, failedPosts, leaderChanges, electionsPerMinute } =
+      figures;
+    const times = [cluster, plain].flatMap(timeCells);
+    const failures = [failed, failedRequests, failedPosts.cluster.toFixed(1), failedPosts.plain.toFixed(1)];
+    const cells = [...times, ...failures, leaderChanges, electionsPerMinute.toFixed(1), figures.resumedMs];
     console.log(rowOf(`slow: ${name}`, cells), missed.map((goal) => `MISSED: ${goal}`).join(", "));
     if (missed.length > 0) process.exitCode = 1;
   }
@@ -69,7 +88,9 @@ await runProgram(USAGE, async () => {
   const isChosen = (name: string): boolean => new RegExp(values.only).test(name);
   const play = (incident: Partial<Incident>) =>
     simulateIncident(seed, { ...usualIncident, ...JSON.parse(values.with), ...incident });
-  console.log(rowOf("", ["append ms", "p99", "read ms", "p99", "failed", "leaders", "found s", "well s"]));
+  console.log(
+    rowOf("", ["append ms", "p99", "read ms", "p99", "failed", "POSTs %", "leaders", "found s", "well s"]),
+  );
   for (const region of regions) {
     const chosen = faults.filter((fault) => isChosen(`${region}, ${fault}`));
     if (chosen.length === 0) continue;

@@ -150,5 +150,5 @@ async function runFault(world: ClusterWorld, cluster: Cluster, traffic: Traffic,
 
 const isLeader = ({ status }: Machine): boolean => status?.role === "leader";
 
-const termOf = ({ machines }: Cluster): number =>
+export const termOf = ({ machines }: Cluster): number =>
   Math.max(...machines.map(({ status }) => status?.currentTerm ?? 0));

@@ -1,12 +1,12 @@
-/** Plays a slowdown that no change of leader can cure, beside one plain object that suffers the same. */
+/** Plays a fault that no change of leader can cure, beside one plain object that suffers the same. */
 
 import { arrivals, ordersLog, producers } from "../../../../scripts/bench/reference/workload.ts";
-import { type Symptoms, slowdowns } from "../../world/sickness.ts";
-import { percentileMs } from "./goals.ts";
+import { type Symptoms, sicken, slowdowns } from "../../world/sickness.ts";
+import { failedPercent, percentileMs } from "./goals.ts";
 import { beforeMs, leaderIn, reads, settleMs, watch } from "./incident.ts";
 import { PlainObject } from "./plain-object.ts";
 import { scenarios } from "./scenario.ts";
-import { type LoadScene, setDistances, withLoad } from "./simulate.ts";
+import { type LoadScene, setDistances, termOf, withLoad } from "./simulate.ts";
 import type { Sample } from "./traffic.ts";
 
 export interface Slowdown {
@@ -15,6 +15,9 @@ export interface Slowdown {
   readonly losesLeader?: true;
   /** Whether there is only one request in 30 s, and each finds new isolates and evicted objects. */
   readonly isQuiet?: true;
+  /** If this is set, all appends are plain POSTs, and at most this percentage of them may fail. */
+  readonly failedPostsMax?: number;
+  readonly isolates: number;
   readonly perSecond: number;
   readonly faultMs: number;
   readonly plan: "free" | "paid";
@@ -27,29 +30,48 @@ const goals = {
   "no retry": ({ failedRequests }) => failedRequests === 0,
   "same leader": ({ leaderChanges }) => leaderChanges === 0,
   "one election": ({ leaderChanges }) => leaderChanges <= 1,
+  "3 elections a minute": ({ electionsPerMinute }) => electionsPerMinute <= 3,
   "served in 20 s": ({ resumedMs }) => resumedMs <= 20_000,
 } satisfies Record<string, (figures: Figures) => boolean>;
 
 interface Figures {
-  /** Of the appends from 30 s into the fault. */
+  /** Of the appends from 30 s into the fault, or of all if they are plain POSTs. */
   readonly cluster: Times;
   readonly plain: Times;
   /** The calls of the client that failed although it retried for a minute. */
   readonly failed: number;
   /** What a client without retries would have lost. */
   readonly failedRequests: number;
+  /** The percentage of plain POSTs that failed. */
+  readonly failedPosts: { readonly cluster: number; readonly plain: number };
   readonly leaderChanges: number;
+  readonly electionsPerMinute: number;
   /** When the first append that was sent in the fault was acknowledged. */
   readonly resumedMs: number;
 }
 
 type Times = ReturnType<typeof timesOf>;
 
-const usual = { perSecond: 4, faultMs: 120_000, plan: "paid", goals: ["no retry", "same leader"] } as const;
+const usual = {
+  isolates: producers.length,
+  perSecond: 4,
+  faultMs: 120_000,
+  plan: "paid",
+  goals: ["no retry", "same leader"],
+} as const;
 const quiet = { ...usual, isQuiet: true, faultMs: 600_000 } as const;
 /** At this rate, enough requests wait at the leader to look like an overload. */
 const busy = { ...usual, perSecond: 30, faultMs: 40_000, goals: ["same leader", "99th percentile"] } as const;
 const failover = { ...usual, losesLeader: true, goals: ["served in 20 s"] } as const;
+const posts = { ...usual, perSecond: 6, failedPostsMax: 0, goals: [] } as const;
+const sudden = { ...posts, symptoms: slowdowns.links, perSecond: 120, faultMs: 10_000, failedPostsMax: 5 };
+
+/** Only the callee counts. Otherwise an RPC between two nodes would fail more often than that share. */
+const failingRpcs = (failing: number): Slowdown => ({
+  ...posts,
+  symptoms: { failing, isInboundOnly: true },
+  goals: ["3 elections a minute"],
+});
 
 const slowWrites = (writeMs: number): Slowdown => ({
   ...usual,
@@ -71,11 +93,18 @@ export const slowdownCases: Readonly<Record<string, Slowdown>> = {
   "heavy tails": { ...usual, symptoms: slowdowns["heavy tails"], goals: ["one election", "99th percentile"] },
   "failover, links 2.5 s": { ...failover, symptoms: { linkMs: 2_500 } },
   "failover, writes 2.5 s": { ...failover, symptoms: { writeMs: 2_500 } },
+  "POSTs, 30 % fail": failingRpcs(0.3),
+  "POSTs, 60 % fail": { ...failingRpcs(0.6), failedPostsMax: 2 },
+  "POSTs, resets": { ...posts, symptoms: { restartEveryMs: 10_000 } },
+  "POSTs, writes 1 s": { ...posts, symptoms: slowdowns.writes },
+  "POSTs, sudden 2 s": sudden,
+  "POSTs, sudden, 1 isolate": { ...sudden, isolates: 1 },
+  "POSTs, sudden, peers": { ...sudden, symptoms: { ...slowdowns.links, isAmongSickOnly: true } },
 };
 
 /** Returns the figures, and the goals that they miss. Throws if a check of safety fails. */
 export async function simulateSlowdown(seed: number, slowdown: Slowdown) {
-  const scenario = { ...scenarios.outage, isolates: producers.length, retryForMs: 60_000 };
+  const scenario = { ...scenarios.outage, isolates: slowdown.isolates, retryForMs: 60_000 };
   const vars = { TIMBERLINE_PLAN: slowdown.plan };
   const observed: Figures[] = [];
   const { finding } = await withLoad({ seed, scenario, readable: false, vars }, async (scene) => {
@@ -86,6 +115,7 @@ export async function simulateSlowdown(seed: number, slowdown: Slowdown) {
   const missed: string[] = slowdown.goals.filter((goal) => !goals[goal](figures));
   if (figures.cluster.count === 0) missed.push("the load ran");
   if (figures.failed > 0) missed.push("no failure");
+  if (figures.failedPosts.cluster > (slowdown.failedPostsMax ?? 100)) missed.push("plain POSTs");
   return { figures, missed };
 }
 
@@ -94,31 +124,37 @@ async function observe(scene: LoadScene, slowdown: Slowdown): Promise<Figures> {
   const { symptoms, perSecond, faultMs } = slowdown;
   const plain = new PlainObject(cluster, "enam");
   setDistances(cluster, 1);
-  await traffic.send(perSecond, beforeMs, reads);
+  const hasOnlyPosts = slowdown.failedPostsMax !== undefined;
+  if (hasOnlyPosts) traffic.keys = ["none"];
+  await traffic.send(perSecond, Math.min(beforeMs, faultMs / 2), reads);
   if (slowdown.losesLeader) await loseLeader(scene, slowdown);
-  else cluster.slowDown(symptoms);
-  plain.symptoms = symptoms;
+  else for (const object of [...cluster.machines, plain]) sicken(world, object, symptoms);
 
-  const faultAt = world.scheduler.now;
+  const [faultAt, termBefore] = [world.scheduler.now, termOf(cluster)];
   const [{ leaderChanges }, plainAppends] = await Promise.all([
     watch(scene, faultMs),
     slowdown.losesLeader ? [] : appendTo(plain, slowdown),
     slowdown.isQuiet ? sendRarely(scene, faultMs) : traffic.send(perSecond, faultMs, reads),
   ]);
+  const electionsPerMinute = ((termOf(cluster) - termBefore) * 60_000) / faultMs;
   // The fault outlasts all retries, or its end would rescue the last minute's requests.
   await traffic.drain();
   cluster.network.heal();
   cluster.slowDown(null);
+  plain.symptoms = null;
 
   const during = (samples: readonly Sample[]) => samples.filter(({ sentAt }) => sentAt >= faultAt);
   const failuresIn = (samples: readonly Sample[]) => during(samples).filter((one) => one.outcome !== "done");
   const acknowledged = during(traffic.samples).filter((one) => one.isAppend && one.outcome === "done");
+  const timedFrom = hasOnlyPosts ? faultAt : faultAt + settleMs;
   return {
-    cluster: timesOf(traffic.clientCalls, faultAt + settleMs),
-    plain: timesOf(plainAppends, faultAt + settleMs),
+    cluster: timesOf(hasOnlyPosts ? traffic.posts : traffic.clientCalls, timedFrom),
+    plain: timesOf(plainAppends, timedFrom),
     failed: failuresIn(traffic.clientCalls).length,
     failedRequests: failuresIn(traffic.samples).length,
+    failedPosts: { cluster: failedPercent(during(traffic.posts)), plain: failedPercent(plainAppends) },
     leaderChanges,
+    electionsPerMinute,
     resumedMs: Math.round(Math.min(...acknowledged.map(({ endedAt }) => endedAt)) - faultAt),
   };
 }
@@ -150,8 +186,11 @@ function appendTo(plain: PlainObject, slowdown: Slowdown): Promise<readonly Samp
     Array.from(schedule, async ({ atMs, producer }, order): Promise<Sample> => {
       await world.sleep(slowdown.isQuiet ? order * QUIET_PAUSE_MS : atMs);
       const sentAt = world.scheduler.now;
-      await plain.append(producer.region);
-      return { isAppend: true, sentAt, endedAt: world.scheduler.now, outcome: "done" };
+      const outcome = await plain.append(producer.region).then(
+        () => "done" as const,
+        () => "failed" as const,
+      );
+      return { isAppend: true, sentAt, endedAt: world.scheduler.now, outcome };
     }),
   );
 }

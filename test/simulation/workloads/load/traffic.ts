@@ -22,7 +22,7 @@ export interface Sample {
 }
 
 /** What a log can recognize a repeated append by. */
-const keys = ["id", "producer", "none"] as const;
+type Key = "id" | "producer" | "none";
 
 /** The final checks list the logs by this prefix. */
 const listed = (log: string): string => `${listQuery.prefix}/${log}`;
@@ -35,6 +35,10 @@ export class Traffic {
   readonly samples: Sample[] = [];
   /** The calls of the client library, each with all its retries. */
   readonly clientCalls: Sample[] = [];
+  /** The appends without a key. Nobody retries them. */
+  readonly posts: Sample[] = [];
+  /** Each append draws one of these. */
+  keys: readonly Key[] = ["id", "producer", "none"];
   readonly #scene: Scene;
   readonly #scenario: Scenario;
   readonly #callers: readonly { client: Timberline; connection: Connection }[];
@@ -46,7 +50,7 @@ export class Traffic {
     this.#callers = edges.map((edge) => {
       const fetch = (url: string, init: RequestInit) => this.#fetch(edge, url, init);
       const options = { ...edge.clientOptions, fetch, retryForMs: scenario.retryForMs };
-      return { client: new Timberline(options), connection: new Connection(options) };
+      return { client: new Timberline(options), connection: new Connection({ ...options, retryForMs: 0 }) };
     });
   }
 
@@ -63,7 +67,7 @@ export class Traffic {
   }
 
   /** Starts an append. */
-  append(isolate: number, orders: string, key = this.#scene.world.random.pick(keys)): void {
+  append(isolate: number, orders: string, key = this.#scene.world.random.pick(this.keys)): void {
     const { checker, unique } = this.#scene;
     const { client, connection } = this.#callerIn(isolate);
     const log = listed(orders);
@@ -76,7 +80,7 @@ export class Traffic {
       none: () => connection.ask<Appended>("POST", logPath(log, "records"), { json }),
     };
     const call = checker.write(appending(log, [record]), calls[key]);
-    this.#start(key === "none" ? call : this.#timed(true, call));
+    this.#start(this.#timed(true, call, key === "none" ? this.posts : this.clientCalls));
   }
 
   /** Waits until all calls so far have returned. */
@@ -89,14 +93,14 @@ export class Traffic {
     const log = listed(orders);
     const read = () => this.#callerIn(isolate).client.log(log).page({ from: 0, limit: 2 });
     const call = this.#scene.checker.read(log, read, (page, version) => isPageOf(page, version, 0));
-    this.#start(this.#timed(false, call));
+    this.#start(this.#timed(false, call, this.clientCalls));
   }
 
-  async #timed(isAppend: boolean, call: Promise<object | null>): Promise<void> {
+  async #timed(isAppend: boolean, call: Promise<object | null>, samples: Sample[]): Promise<void> {
     const { scheduler } = this.#scene.world;
     const sentAt = scheduler.now;
     const outcome = (await call) === null ? "failed" : "done";
-    this.clientCalls.push({ isAppend, sentAt, endedAt: scheduler.now, outcome });
+    samples.push({ isAppend, sentAt, endedAt: scheduler.now, outcome });
   }
 
   #callerIn(isolate: number) {

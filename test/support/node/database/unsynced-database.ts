@@ -46,6 +46,13 @@ export class UnsyncedDatabase extends NodeDatabase {
     this.markDurable(this.#written);
   }
 
+  /** Adds a unit for a write to the platform's own tables, such as that of the alarm. */
+  addUnit(): void {
+    super.exec(`SAVEPOINT unit_${this.#savepoints}`, []);
+    this.#written += 1;
+    this.#savepoints += 1;
+  }
+
   forgetReads(): void {
     this.#reads.clear();
   }

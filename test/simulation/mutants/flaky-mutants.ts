@@ -1,0 +1,79 @@
+import { foundBy, type TestedMutant } from "./mutant.ts";
+
+/** Known faults in the rules of decision 87. */
+export const flakyMutants: readonly TestedMutant[] = [
+  ...foundBy("test/simulation/flaky-platform.slow.test.ts", [
+    {
+      name: "flaky: one failed ping starts a campaign",
+      file: "src/node/failure-detector.ts",
+      original: "isFlaky && this.#ping === ping",
+      fault: "false",
+      named: "half of all",
+    },
+    {
+      name: "flaky: one failed RPC pauses a peer",
+      file: "src/node/object-host.ts",
+      original: "isKept || this.#flaky.takeRetry(to)",
+      fault: "isKept",
+      named: "entries to a flaky peer",
+    },
+    {
+      name: "flaky: a second copy's failure says that nothing happened",
+      file: "src/node/serving/context.ts",
+      original: "isResent && !isSuccess(answer)",
+      fault: "false",
+      named: "sent an append twice",
+    },
+    {
+      name: "flaky: a dead peer gets retries",
+      file: "src/node/flaky-links.ts",
+      original: "count < FAILURES_MAX && ",
+      fault: "",
+      named: "dies amid",
+    },
+    {
+      name: "flaky: each heartbeat sets an alarm on a slow disk",
+      file: "src/node/alarm-scheduler.ts",
+      original: "timeouts.writeMs <= SLOW_WRITE_SHARE * options.pingMs",
+      fault: "true",
+      named: "few alarms",
+    },
+    {
+      name: "flaky: a follower does not time its own disk",
+      file: "src/node/failure-detector.ts",
+      original: "isSilent && timeouts.pingMs === options.pingMs",
+      fault: "false",
+      named: "first write of a slowdown",
+    },
+    {
+      name: "flaky: a leader that Cloudflare refuses stays",
+      file: "src/node/serving/context.ts",
+      original: "deps.sickness.doubtLeader();\n      return give(",
+      fault: "return give(",
+      named: "calls it overloaded",
+    },
+    {
+      name: "flaky: a transfer to a silent peer begins",
+      file: "src/node/serving/serve.ts",
+      original: "placement.isSilent(to)",
+      fault: "false",
+      named: "silent peer",
+    },
+  ]),
+  ...foundBy("test/simulation/sickness.slow.test.ts", [
+    {
+      name: "flaky: a slowdown is shed as overload",
+      file: "src/node/requests/round-trips.ts",
+      original: "write !== null && write.index <= role.durableIndex",
+      fault: "false",
+      named: "sudden",
+    },
+    {
+      name: "flaky: a slowdown causes a slow start",
+      file: "src/routing/node-rpcs.ts",
+      original: " && !search.isSpurious(tookMs, now)",
+      fault: "",
+      named: "sudden",
+    },
+  ]),
+];
