@@ -136,12 +136,16 @@ export class Attempts {
    *
    * Suppose that a commit takes six of the ten seconds. Ever shorter attempts would all fail, so each gets at
    * least twice the time that its node is expected to need.
+   *
+   * `isPatient` gives it the larger share in any case. Suppose that all disks become slow just as a plain
+   * append leaves. Neither half of its time would be enough, and its client can't safely retry.
    */
-  attemptMs(node: NodeAddress, mayRepeat: boolean, waitMs: number): number {
+  attemptMs(node: NodeAddress, mayRepeat: boolean, waitMs: number, isPatient = false): number {
     const leftMs = this.leftMs();
     if (leftMs <= 0) throw this.problem();
     if (!mayRepeat) return leftMs;
-    const shareMs = (leftMs - waitMs) * (this.#silent.isUnmeasured(node) ? UNMEASURED_SHARE : 0.5);
+    const shareMs =
+      (leftMs - waitMs) * (isPatient || this.#silent.isUnmeasured(node) ? UNMEASURED_SHARE : 0.5);
     return Math.min(leftMs, waitMs + Math.max(shareMs, 2 * this.#silent.expectedMs(node), ATTEMPT_MS_MIN));
   }
 

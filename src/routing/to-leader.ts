@@ -345,7 +345,12 @@ export class RequestToLeader<R extends RoutedRequest> {
     const sent = isWrite
       ? { ...request, ...this.#identity, beganAt: this.#beganAt, ...this.#nearest() }
       : request;
-    const timeoutMs = this.#attempts.attemptMs(target.node, this.#isRepeatable, waitMsOf(request));
+    const timeoutMs = this.#attempts.attemptMs(
+      target.node,
+      this.#isRepeatable,
+      waitMsOf(request),
+      needsId(request),
+    );
     return this.#rpcs.ask(target, sent, timeoutMs, onSlow);
   }
 
