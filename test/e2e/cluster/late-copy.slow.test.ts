@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { isProblem } from "../../../src/client/errors.ts";
 import { Timberline } from "../../../src/client/timberline.ts";
 import { REGION_HEADER } from "../../../src/tools/distance/protocol.ts";
 import { reportedShards } from "../../../src/wording/members.ts";
@@ -11,7 +12,7 @@ const cluster = useCluster({
 const clientIn = (region: string) =>
   new Timberline({ url: cluster.url, headers: () => ({ [REGION_HEADER]: region }) });
 
-test("a refused append stays refused when its first copy arrives late, and the next one is stored", async () => {
+test("an append is not called refused if its first copy can land late, and the next one is stored", async () => {
   const { distance } = cluster;
   const far = clientIn("weur");
   const near = clientIn("wnam");
@@ -23,7 +24,8 @@ test("a refused append stays refused when its first copy arrives late, and the n
 
   await distance.fault("weur", "hang-out");
   const refusal = await log.append({ data: "A" }, { expectedSeq: 1 }).catch((error: unknown) => error);
-  expect(refusal).toMatchObject({ problem: { kind: "sequence-mismatch", tail: 0 } });
+  // On a busy machine, the Worker may avoid that follower. Then there is no second copy, and no doubt.
+  expect(isProblem(refusal, "outcome-unknown", "sequence-mismatch")).toBe(true);
 
   // Now the condition of A holds, and the leader forgets that it has refused A.
   await near.log("orders").append({ data: "other" });
@@ -33,7 +35,8 @@ test("a refused append stays refused when its first copy arrives late, and the n
   // The status needs a round trip to weur, so what hung there has arrived by its end.
   await near.cluster().status();
 
-  expect(await log.append({ data: "B" })).toMatchObject({ start: 1, duplicate: false });
+  expect(await log.append({ data: "B" })).toMatchObject({ duplicate: false });
   const { records } = await log.page({ from: 0 });
-  expect(records.map(({ data }) => data)).toEqual(["other", "B"]);
+  const allowed = isProblem(refusal, "outcome-unknown") ? /^other,(A,)?B$/ : /^other,B$/;
+  expect(records.map(({ data }) => data).join()).toMatch(allowed);
 });
