@@ -142,7 +142,7 @@ export function forward(
     deps.host.forward(leader, forwarded, timeoutMs, receive);
   };
   const receive: ForwardCallback = (answer, isFlaky) => {
-    if (isFlaky && mayResend(request) && !context.pending.isAnswered) {
+    if (isFlaky && mayResend(request) && raft.state.currentTerm === term && !context.pending.isAnswered) {
       isResent = true;
       deps.sickness.doubtLeader();
       return send(Math.max(0, deadline - deps.now()));
