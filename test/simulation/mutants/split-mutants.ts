@@ -10,7 +10,7 @@ export const splitMutants: readonly PlatformMutant[] = [
     needs: all("message late", "sick node", "slow start"),
     file: "src/node/serving/serve.ts",
     original: "deps.appendIds.find(id, after)",
-    fault: '"absent"',
+    fault: "deps.appendIds.find(crypto.randomUUID(), after)",
   },
   {
     name: "split: pulled entries may be uncommitted",
