@@ -54,10 +54,9 @@ export class VerdictOracle {
 
   /** Checks the status and both probes. `when` describes the moment, for a finding. */
   async check(when: string, truth: Truth): Promise<void> {
-    const [status, isReady] = await Promise.all([
-      new Timberline(this.#edge.clientOptions).cluster().status({ timeoutMs: 3_000 }),
-      this.#isOk("readyz"),
-    ]);
+    // The probe comes second. It makes a node whose writes throw crash, which would break the status's RPC.
+    const status = await new Timberline(this.#edge.clientOptions).cluster().status({ timeoutMs: 3_000 });
+    const isReady = await this.#isOk("readyz");
     const said = (): string => `${when}, the status says: ${healthOf(status).text}`;
     this.#world.say(said);
     this.#checkVerdicts(status, truth, said);
