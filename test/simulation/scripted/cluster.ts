@@ -106,7 +106,13 @@ export class ScriptedCluster {
   /** Transfers the leadership of its shard to this node. */
   makeLeader(name: NodeName): void {
     const { shard, id } = this.machine(name);
-    this.ask(`${shard}/${this.leader(shard)}`, { kind: "transfer", to: id });
+    const transfer = () => this.ask(`${shard}/${this.leader(shard)}`, { kind: "transfer", to: id });
+    const answer = transfer();
+    // An RPC from before a partition has just timed out. The Worker asks again too.
+    if (answer.kind === "failure" && answer.reason === "silent-peer") {
+      this.pass(1_000);
+      transfer();
+    }
     this.until(() => this.leader(shard) === id);
     this.pass(0);
   }
