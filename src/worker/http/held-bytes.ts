@@ -127,6 +127,8 @@ export class HeldBytes {
     all.push({ ...permit, bytes, shared });
     const ofTenant = all.filter(({ tenant }) => tenant === permit.tenant);
     if (permit.tenant === "" && sumOf(ofTenant) <= OWNER_BYTES_MIN) return true;
+    // Suppose that twenty tenants declare bodies, and never send them. The others must still append.
+    if (sumOf(ofTenant) <= SMALL_BYTES) return true;
     const ofAddress = ofTenant.filter(({ address }) => address !== undefined && address === permit.address);
     const isForSmall = isSmall({ bytes, shared });
     const ofUser = ofSameUser(ofTenant, permit);

@@ -197,6 +197,14 @@ test("even empty bodies fill a user's share, until their permits expire", () => 
   expect([holds("eve"), held.total]).toEqual([true, 8_192]);
 });
 
+test("no number of tenants can keep another from holding a small body", () => {
+  const held = new HeldBytes(() => 0);
+  const holds = (tenant: string, bytes: number) => held.permit({ tenant }).hold(bytes, true);
+  for (let tenant = 0; tenant < 25; tenant += 1)
+    for (const bytes of [65_536, 0]) while (holds(`eve-${tenant}`, bytes));
+  expect([holds("anna", 300), holds("anna", 300)]).toEqual([true, true]);
+});
+
 test("the admin's bodies take no room", async () => {
   const api = await withStreams();
   const cut = await stall(api, [...wholeQuota, ...wholeQuota], admin);
