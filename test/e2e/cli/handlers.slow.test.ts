@@ -88,7 +88,8 @@ test("an erasure removes dead letters, names a fork, and keeps a timer for anoth
   await orders.append([{ json: { price: 1_000 } }, { json: "invalid" }]);
   await orders.fork("copy");
   await shop.client.handlersIdle();
-  expect(await shop.run("erase", "orders", "--yes")).toMatch(/^Found no log .+--prefix orders\//);
+  expect(await shop.refusal("erase", "orders", "--yes")).toContain("use `--prefix orders/`");
+  expect(await shop.run("erase", "nobody", "--yes")).toMatch(/^Found no log /);
   expect(await shop.refusal("erase", "--prefix", "orders/a&b/", "--yes")).toContain("encodeId");
   await shop.client.log("users/a:3Ab/cart").create();
   expect(await shop.refusal("erase", "--prefix", "users/a:b/", "--yes")).toContain("users/a:3Ab/");

@@ -17,12 +17,15 @@ export const erase = command({
     if ((log === undefined) === (prefix === undefined)) throw usageError("Pass either a log or --prefix.");
     const what = log ?? `all logs under ${prefix}`;
     await askToConfirm(`This erases ${what} for good, including state, dead letters and timers.`, yes);
-    const erased = await connect().timberline.erase({ log, prefix });
+    const { timberline } = connect();
+    const erased = await timberline.erase({ log, prefix });
     const { logs, keptOutputs, forks, escaped } = erased;
+    const below = log !== undefined && logs === 0 && (await timberline.logs({ prefix: `${log}/` }).next());
     const kept =
       keptOutputs === 0 ? "" : ` Kept ${formatCount(keptOutputs, "waiting output")} for other logs.`;
     await printOutput(erased, () => `${deletionText(logs, log)}${kept}`);
     const left = [
+      below !== false && !below.done && `Logs stay under ${log}/. To erase them, use \`--prefix ${log}/\`.`,
       forks.length > 0 &&
         `Records stay in the ${formatList("fork", forks)}. Erase each fork, and run this again.`,
       escaped.length > 0 &&
@@ -36,7 +39,7 @@ export const erase = command({
 /** A repeated erasure finds no log, so that is no error. But a wrong name must not read like a success. */
 function deletionText(logs: number, log: string | undefined): string {
   if (logs > 0) return `Deleted ${formatCount(logs, "log")}, and removed the handlers' copies.`;
-  const advice = log === undefined ? "Check the prefix" : `Check the name, or try \`--prefix ${log}/\``;
+  const advice = log === undefined ? "Check the prefix" : "Check the name";
   return (
     `Found no log to delete. ${advice}. The handlers' copies are gone, but only under exactly this ` +
     "spelling. A family of logs escapes its ids with `encodeId`."

@@ -21,7 +21,7 @@ export const purge = command({
     const purged = await cluster.purge(name);
     if (purged.nodes + purged.segments === 0)
       throw new CliError(
-        `Nothing was erased: there is no cluster ${name}, or it was purged before.`,
+        `Nothing was left to erase: there is no cluster ${name}, or an earlier attempt has purged it.`,
         exitCodes.refused,
       );
     await printOutput(
