@@ -162,7 +162,8 @@ function Totals({ of: total }: { readonly of: ListingRow }) {
 function NoLogs({ search, total }: Found) {
   const { allows } = useSession();
   if (search !== "") return <p class="card empty">No logs match your search.</p>;
-  if (!allows("append", total.name)) return <p class="card empty">There are no logs yet.</p>;
+  if (!allows("append", total.name) || !allows("create", total.name))
+    return <p class="card empty">There are no logs yet.</p>;
   const target = `--url ${apiUrl.href.replace(/\/$/, "")}`;
   return (
     <div class="card stack empty">
