@@ -215,7 +215,7 @@ export class Node {
   }
 
   /**
-   * Reports a failed RPC that the host repeats by itself. Clients' requests can't be repeated like that, so
+   * Reports a failed RPC that the host repeats by itself. Not every request can be repeated like that, so
    * a peer whose links keep breaking while the shard is awake counts as sick.
    */
   linkBroke(peer: NodeId): void {

@@ -226,7 +226,7 @@ export class ObjectHost implements HostWithLayer {
    * Peers send RPCs back and forth. With a new link each time, every RPC would extend the chain of
    * RPCs that led to it, and Cloudflare rejects the 16th RPC in a chain. A reused link stays at its depth,
    * but fails if the peer has restarted in the meantime. Raft messages can simply be resent then. A request
-   * would be left with an unknown outcome, so requests always get a new link.
+   * might be left with an unknown outcome, so requests always get a new link.
    *
    * Suppose that RPCs keep timing out while a follower forwards requests. Each replacement of a link is
    * opened during such a request, so it is two RPCs deeper than the last. Once a link has reached the limit,

@@ -22,10 +22,11 @@ import type { RequestScope, World } from "./world.ts";
 const ATTEMPT_MS_MIN = 500;
 
 /**
- * The share of its time that a request gives to an attempt at a node whose speed is unknown. On a slow
- * platform, only that attempt can succeed. On a healthy one, the rest is enough for another.
+ * The share of its time that a request gives to a patient attempt, or to one at a node whose speed is
+ * unknown. On a slow platform, only that attempt can succeed. On a healthy one, the rest is enough for
+ * another.
  */
-const UNMEASURED_SHARE = 0.75;
+const PATIENT_SHARE = 0.75;
 
 /**
  * The problem for a shard whose members have all lost their storage. Its `cause` distinguishes it from a
@@ -144,8 +145,7 @@ export class Attempts {
     const leftMs = this.leftMs();
     if (leftMs <= 0) throw this.problem();
     if (!mayRepeat) return leftMs;
-    const shareMs =
-      (leftMs - waitMs) * (isPatient || this.#silent.isUnmeasured(node) ? UNMEASURED_SHARE : 0.5);
+    const shareMs = (leftMs - waitMs) * (isPatient || this.#silent.isUnmeasured(node) ? PATIENT_SHARE : 0.5);
     return Math.min(leftMs, waitMs + Math.max(shareMs, 2 * this.#silent.expectedMs(node), ATTEMPT_MS_MIN));
   }
 

@@ -180,7 +180,7 @@ const table = {
    */
   undated: elsewhere,
   /** The leader does not know all ids after the append's `afterIndex`, so it has not run this copy. */
-  "unknown-ids": { ...elsewhere, keepsHint: true },
+  "unknown-ids": elsewhere,
   /** The request of a session that should precede this one is not in the leader's log. */
   "out-of-order": { ...elsewhere, repeatedBy: "session" },
   /** The proposal may be committed, now or later. */

@@ -2,6 +2,7 @@
 
 import { beforeEach, expect, test } from "vitest";
 import { defaultStoreOptions } from "../../../src/base/store-options.ts";
+import { locations } from "../../../src/protocol/platform/regions.ts";
 import { TransportError } from "../../../src/protocol/transport/transport-error.ts";
 import type { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
 import { appendTo } from "../../support/node/database/fixture.ts";
@@ -104,4 +105,12 @@ test.each([
 ])("a refusal settles a lost copy only if that can never succeed: %s", async (query, expected) => {
   lose("before", () => {});
   expect(await append(api, query)).toMatchObject(expected);
+});
+
+test("a conditional append with a producer still goes through the nearest follower", async () => {
+  const headers = { "Content-Type": "text/plain", "Idempotency-Key": "k" };
+  const init = { headers, body: "x", cf: locations.weur };
+  const before = nodes.asked.length;
+  expect((await api.send("POST", `/v1/logs/${log}/records?expected_seq=1`, init)).status).toBe(200);
+  expect(nodes.asked.slice(before).map(({ node }) => node)).toEqual([3]);
 });

@@ -60,6 +60,7 @@ export async function simulateIncident(seed: number, incident: Incident): Promis
 async function observe(scene: LoadScene, incident: Incident, perSecond: number) {
   const { world, cluster, traffic } = scene;
   const { fault, region, faultMs } = incident;
+  traffic.retriesRefusals = fault === "overload";
   setDistances(cluster, incident.detour);
   const to = world.plan.regions.indexOf(incident.leader) + 1;
   leaderIn(scene)?.request({ kind: "transfer", to }, world.timeoutMs, false);

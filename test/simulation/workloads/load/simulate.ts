@@ -96,6 +96,7 @@ export function setDistances({ network, world }: Cluster, detour: number, worker
 }
 
 async function observe({ world, cluster, traffic }: LoadScene, scenario: Scenario): Promise<Observations> {
+  traffic.retriesRefusals = true;
   await traffic.send(scenario.perSecond, beforeMs, reads);
   if (scenario.isLone) await traffic.drain();
   const [faultAt, termBefore] = [world.scheduler.now, termOf(cluster)];

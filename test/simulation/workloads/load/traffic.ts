@@ -35,10 +35,12 @@ export class Traffic {
   readonly samples: Sample[] = [];
   /** The calls of the client library, each with all its retries. */
   readonly clientCalls: Sample[] = [];
-  /** The appends without a key. Nobody retries them. */
+  /** The appends without a key. Nobody retries them, unless `retriesRefusals` is set. */
   readonly posts: Sample[] = [];
   /** Each append draws one of these. */
   keys: readonly Key[] = ["id", "producer", "none"];
+  /** Whether an append without a key is sent again after a refusal, as in a storm of retries. */
+  retriesRefusals = false;
   readonly #scene: Scene;
   readonly #scenario: Scenario;
   readonly #callers: readonly { client: Timberline; connection: Connection }[];
@@ -50,7 +52,7 @@ export class Traffic {
     this.#callers = edges.map((edge) => {
       const fetch = (url: string, init: RequestInit) => this.#fetch(edge, url, init);
       const options = { ...edge.clientOptions, fetch, retryForMs: scenario.retryForMs };
-      return { client: new Timberline(options), connection: new Connection({ ...options, retryForMs: 0 }) };
+      return { client: new Timberline(options), connection: new Connection(options) };
     });
   }
 
@@ -71,13 +73,14 @@ export class Traffic {
     const { checker, unique } = this.#scene;
     const { client, connection } = this.#callerIn(isolate);
     const log = listed(orders);
+    const retryForMs = this.retriesRefusals ? undefined : 0;
     const record = unique();
     const bytes = bytesOf(record);
     const json = { records: [{ base64: toBase64(bytes) }] };
     const calls = {
       id: () => client.log(log).append([{ bytes }], { id: `id-${record}` }),
       producer: () => client.log(log).append([{ bytes }]),
-      none: () => connection.ask<Appended>("POST", logPath(log, "records"), { json }),
+      none: () => connection.ask<Appended>("POST", logPath(log, "records"), { json, retryForMs }),
     };
     const call = checker.write(appending(log, [record]), calls[key]);
     this.#start(this.#timed(true, call, key === "none" ? this.posts : this.clientCalls));
