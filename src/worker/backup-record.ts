@@ -7,6 +7,8 @@ import { startPlainTimer } from "../isolate/timers.ts";
 
 /** Times are in ms since the epoch. */
 interface BackupRecord {
+  /** The schedule of the trigger that wrote it. */
+  readonly cron: string;
   /** When the next run must have begun. */
   readonly dueAt: number;
   /** When the run began that has not ended yet, if any. */
@@ -63,10 +65,13 @@ export async function runAndRecordBackup(
     console.error("the record of the scheduled backups is out of reach:", error);
     return null;
   };
-  const write = (record: BackupRecord) => writeRecord(bucket, cluster, record).catch(logged);
+  const read = () => readRecord(bucket, cluster).catch(logged);
   const now = Date.now();
-  const last = await readRecord(bucket, cluster).catch(logged);
-  const known = { dueAt: now + longestGapMs(cron), succeededAt: last?.succeededAt ?? null };
+  const write = async (record: BackupRecord): Promise<void> => {
+    if (!hidesTrouble(record, await read(), now)) await writeRecord(bucket, cluster, record).catch(logged);
+  };
+  const last = await read();
+  const known = { cron, dueAt: now + longestGapMs(cron), succeededAt: last?.succeededAt ?? null };
   // A run that is killed can't say so. Its successor must not reset its clock, or hide an earlier failure.
   await write({ ...known, runningSince: last?.runningSince ?? now, error: last?.error ?? null });
   try {
@@ -76,6 +81,18 @@ export async function runAndRecordBackup(
     throw error;
   }
   await write({ ...known, runningSince: null, error: null, succeededAt: now });
+}
+
+/**
+ * Suppose that the nightly backup fails, and another trigger succeeds five minutes later. The nightly run's
+ * record must stay until its next run is overdue. Only the failure of a trigger that is no more frequent
+ * replaces it, and any failure replaces a run that has not ended.
+ */
+function hidesTrouble(record: BackupRecord, stored: BackupRecord | null, now: number): boolean {
+  if (stored === null || stored.cron === record.cron || now > stored.dueAt + RUN_MS_MAX) return false;
+  const hasFailed = record.runningSince === null && record.error !== null;
+  if (stored.error === null) return stored.runningSince !== null && !hasFailed;
+  return !hasFailed || record.dueAt < stored.dueAt;
 }
 
 /** An upper bound of the time between two runs, from the coarsest field that the schedule restricts. */
@@ -109,7 +126,7 @@ export async function backupStatus(bucket: R2Bucket, cluster: string, now: numbe
  * the first status does. It can't know the schedule, and allows a week.
  */
 async function expectFirst(bucket: R2Bucket, cluster: string, now: number): Promise<BackupRecord> {
-  const record = { dueAt: now + 7 * DAY_MS, runningSince: null, error: null, succeededAt: null };
+  const record = { cron: "", dueAt: now + 7 * DAY_MS, runningSince: null, error: null, succeededAt: null };
   const onlyIf = new Headers({ "If-None-Match": "*" });
   await bucket.put(recordKey(cluster), JSON.stringify(record), { onlyIf });
   return record;

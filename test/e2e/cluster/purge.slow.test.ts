@@ -63,7 +63,7 @@ test("`purge` erases an old cluster with a lost majority and its archive, and no
   });
   expect(await program.run("purge", "main", "--confirm", "main")).toMatchObject({
     code: 3,
-    stderr: expect.stringContaining("Nothing was erased"),
+    stderr: expect.stringContaining("Nothing was left to erase"),
   });
 
   // The local bucket removes its files after it has answered.

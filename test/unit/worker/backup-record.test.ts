@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { backupStatus, runAndRecordBackup } from "../../../src/worker/backup-record.ts";
 
 test("a backup has not failed just because R2 refused its record once", async () => {
@@ -15,3 +15,35 @@ test("a backup has not failed just because R2 refused its record once", async ()
   await runAndRecordBackup(bucket, "main", "0 3 * * *", async () => {});
   expect(await backupStatus(bucket, "main", Date.now() + 3_600_000)).toMatchObject({ state: "ok" });
 });
+
+test.each([
+  ["fails", () => Promise.reject(new Error("full")), "full"],
+  ["is killed", () => new Promise<void>(() => {}), "0 3"],
+])(
+  "if the nightly backup %s, another trigger hides that only after the nightly one is gone",
+  async (_, run, written) => {
+    let stored = "";
+    const bucket = {
+      get: async () => (stored === "" ? null : new Response(stored)),
+      async put(_: string, value: string) {
+        stored = value;
+      },
+    } as unknown as R2Bucket;
+    runAndRecordBackup(bucket, "main", "0 3 * * *", run).catch(() => {});
+    await expect.poll(() => stored).toContain(written);
+
+    const start = Date.now();
+    const clock = vi.spyOn(Date, "now");
+    onTestFinished(() => clock.mockRestore());
+    const stateAfter = async (hours: number) => {
+      clock.mockReturnValue(start + hours * 3_600_000);
+      await runAndRecordBackup(bucket, "main", "*/5 * * * *", async () => {});
+      return (await backupStatus(bucket, "main", Date.now())).state;
+    };
+    expect([await stateAfter(1), await stateAfter(23), await stateAfter(25)]).toEqual([
+      "failed",
+      "failed",
+      "ok",
+    ]);
+  },
+);

@@ -21,7 +21,7 @@ export const names = {
   control: "control-6.txt",
   rpcs: "rpcs-2.txt",
   maps: "maps-4.txt",
-  kept: "kept-3.txt",
+  kept: "kept-4.txt",
   clients: "clients-1.txt",
 } as const;
 
