@@ -39,7 +39,7 @@ export const appendIdMutants: readonly TestedMutant[] = [
       name: "append ids: a repeat is answered before the commit",
       file: serve,
       original: "found.index <= commitIndex",
-      fault: "true",
+      fault: "found.index <= lastIndex",
       named: "waits for the commit",
     },
     {
