@@ -197,18 +197,26 @@ function addressesOf(shard: string, configuration: Configuration): readonly Node
     .map((id) => ({ shard, id, region: configuration.regions[id] ?? "" }));
 }
 
+/** The most that the second attempt adds, after a node was reset during the first. */
+const AFTER_RESET_MS = 1_000;
+
 /** A node's status, if it answers within `timeoutMs`. */
 export async function fetchNodeStatus(
   nodes: Nodes,
   member: NodeAddress,
   timeoutMs: number,
   failed?: (error: TransportError) => void,
+  mayRetry = true,
 ): Promise<StatusAnswer> {
   const late = (): TransportError =>
     new TransportError(`node ${member.shard}/${member.id} did not answer in time`);
   try {
     return (await awaitWithTimeout(timeoutMs, nodes.status(member), late)) ?? "absent";
   } catch (error) {
+    // Suppose that a node keeps crashing, and does so during this RPC. It would count as down, and the
+    // operator would be told to replace it. Its next instance can say what is wrong.
+    if (mayRetry && error instanceof TransportError && error.wasReset)
+      return fetchNodeStatus(nodes, member, Math.min(timeoutMs, AFTER_RESET_MS), failed, false);
     if (error instanceof UnusableStorageError) failed?.(new TransportError(error.message, { cause: error }));
     else if (error instanceof TransportError) failed?.(error);
     else throw error;

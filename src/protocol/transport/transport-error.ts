@@ -35,6 +35,11 @@ export class TransportError extends Error {
     this.linkBroke = linkBroke;
     this.limit = accountLimitIn(options.cause);
   }
+
+  /** Whether the link broke because the object was reset, for example by its own crash. */
+  get wasReset(): boolean {
+    return (this.cause as StubError | undefined)?.durableObjectReset === true;
+  }
 }
 
 /** A `catch` callback that turns a `TransportError` into null, and rethrows anything else. */
