@@ -50,8 +50,15 @@ const sick = (reason: string): Expected => ({ kinds: ["node-sick"], reason });
 
 const throwing: Expected = { kinds: ["node-crashing"], says: "before the write" };
 
+/**
+ * The simulator lets an alarm fire before the write that sets it is durable. If that took time, the alarm
+ * that a status restores could crash the node while the status still waits at the output gate.
+ */
 function failWrites(machines: readonly Machine[]): void {
-  for (const { faults } of machines) faults.fill(Infinity);
+  for (const { faults, world } of machines) {
+    faults.fill(Infinity);
+    Object.assign(world.plan.disk, { syncMsMin: 0, syncMsMax: 0 });
+  }
 }
 
 const eachOf = (machines: readonly Machine[], shard: string, kind: VerdictKind): readonly Expected[] =>
