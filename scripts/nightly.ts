@@ -42,6 +42,7 @@ export const stepsOf = (seed: number): readonly Step[] => [
   step("handlers", `npm run sim -- --handlers --from ${seed} --seeds 10000`),
   step("states", `npm run sim -- --states --from ${seed} --seeds 10000`),
   step("consumers", `npm run sim -- --consumers --from ${seed} --seeds 10000`),
+  step("changes", `npm run sim -- --changes --from ${seed} --seeds 5000`),
   step("snapshots", `npm run sim -- --snapshots --from ${seed} --seeds 10000`),
   step("sick-regions", "npm run sim:sickness"),
   step("known-faults", "npm run sim:mutants"),

@@ -7,6 +7,7 @@ export type { Retention } from "../log/settings.ts";
 export type { Appended, AppendOptions } from "./appending.ts";
 export type { RecordPosition } from "./backlog.ts";
 export type { CallOptions, DeclaredHandler, StateAtPosition } from "./calls.ts";
+export type { Change, ChangesOptions } from "./changes.ts";
 export type {
   Cluster,
   InShard,

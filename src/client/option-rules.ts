@@ -100,6 +100,18 @@ export const consumerChangeRules = { position: aConsumerPosition, lease: anObjec
 export const logsRules = { prefix: aString, contains: aString, forksOf: aName, signal: aSignal };
 export const logsPageRules = { ...logsRules, ...queryRules, limit: aCount, cursor: aString };
 
+const anIterable = [
+  "a Map, or an array of pairs",
+  (value: unknown) => typeof value === "object" && Symbol.iterator in Object(value),
+] as const;
+export const changesRules = {
+  prefix: aString,
+  cursor: aString,
+  positions: anIterable,
+  follow: aBoolean,
+  signal: aSignal,
+};
+
 export const shardRules = { shard: aPathSegment, signal: aSignal };
 export const membersChangeRules = { add: anArray, remove: anArray, expectedIndex: aCount };
 

@@ -5,6 +5,7 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { ProducerPool } from "./appending.ts";
 import { ArgumentError, aCount, aSchema, aSignal, checkedOptions } from "./arguments.ts";
 import type { TypesOf } from "./calls.ts";
+import { type Change, ChangeReader, type ChangesOptions } from "./changes.ts";
 import { Cluster } from "./cluster.ts";
 import { Connection, type QueryParameters } from "./connection.ts";
 import { type Erased, type EraseOptions, runErasure } from "./erasure.ts";
@@ -13,9 +14,9 @@ import type { HandlerActivity, HandlerStatus } from "./handler-status.ts";
 import { Log } from "./log.ts";
 import { type LogDefinition, toLogDefinition } from "./log-definition.ts";
 import type { LogDescription } from "./log-description.ts";
-import { checkedSignal, clientRules, logsPageRules, logsRules } from "./option-rules.ts";
+import { changesRules, checkedSignal, clientRules, logsPageRules, logsRules } from "./option-rules.ts";
 import type { Signalled, TimberlineOptions } from "./options.ts";
-import { consistencyParameters, type ReadOptions } from "./reading.ts";
+import { consistencyParameters, type ReadOptions, Records } from "./reading.ts";
 
 export interface LogsOptions extends Signalled {
   /** Only logs whose names begin with this. @default all logs that the token allows */
@@ -160,6 +161,25 @@ export class Timberline {
     const { signal, limit, cursor, consistency } = checkedOptions(options, logsPageRules);
     const query = { ...logsQuery(options), ...consistencyParameters(this.#connection(), consistency) };
     return this.#connection().ask("GET", "logs", { query: { ...query, limit, cursor }, signal });
+  }
+
+  /**
+   * Follows all logs under a prefix, including new ones. It yields their records, and tells of trims,
+   * deletions and restores: see `Change`. Records are in order only within each log. After its first page,
+   * the loop retries through any outage. This needs `read` on the prefix.
+   *
+   * This API may change before 1.0.
+   * @example
+   * for await (const change of client.changes({ prefix: "orders/" }))
+   *   if (change.kind === "records") console.log(change.log, change.records);
+   */
+  changes<Json = unknown>(options: ChangesOptions = {}): AsyncIterable<Change<Json>> {
+    const { signal, positions = [] } = checkedOptions(options, changesRules);
+    const [connection, saved] = [this.#connection(), [...positions]];
+    return new Records(async function* (stop) {
+      const reader = new ChangeReader<Json>(connection, { ...options, positions: saved, signal: stop });
+      for await (const change of reader.changes()) yield [change];
+    }, signal);
   }
 
   /**

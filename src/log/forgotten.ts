@@ -1,6 +1,6 @@
 /**
- * What remains of tombstones once they are gone (decision 46): a digest and an end for each name, and
- * one time for late commands. All of it is metadata of `FORGOTTEN_LOG`.
+ * What remains of tombstones once they are gone (decision 46): a digest and an end for each name, one
+ * time for late commands, and one index for old cursors. All of it is metadata of `FORGOTTEN_LOG`.
  *
  * The digests form a trie of bins. A digest goes into the first bin on its path that has room, and stays
  * there. So adding one changes a single bin, and a lookup ends at the first bin that isn't full.
@@ -8,7 +8,8 @@
 
 import { sha256 } from "@noble/hashes/sha2.js";
 import { concat, dataViewOf } from "../base/bytes.ts";
-import { CodecError, pack, toBytes, toList, toNatural, unpack } from "../base/packed.ts";
+import { CodecError, pack, toBytes, toList, toNatural, toRaftIndex, unpack } from "../base/packed.ts";
+import { type Index, toIndex } from "../raft/types.ts";
 import { FORGOTTEN_LOG, LAYER_LOG, LAYER_PREFIX, systemLogs } from "./limits.ts";
 import { toPosition } from "./position-codec.ts";
 import { slotOf } from "./slot.ts";
@@ -150,6 +151,15 @@ export function forgottenUpTo(view: LogView): number {
   return value === undefined ? 0 : toNatural(unpack(value)[0]);
 }
 
-/** The write, if any, that raises `forgottenUpTo` to `time`. */
-export const forgottenTimeWrites = (time: number, view: LogView): readonly KeyWrite[] =>
-  time > forgottenUpTo(view) ? [[TIME_KEY, pack([time])]] : [];
+/** The latest entry that deleted a log whose tombstone is gone, or 0 if there is none. */
+export function forgottenIndex(view: LogView): Index {
+  const value = forgottenValue(TIME_KEY, view);
+  return value === undefined ? toIndex(0) : toRaftIndex(unpack(value)[1]);
+}
+
+/** The write, if any, that raises `forgottenUpTo` to `time`, and `forgottenIndex` to `index`. */
+export function forgottenTimeWrites(time: number, index: number, view: LogView): readonly KeyWrite[] {
+  const [oldTime, oldIndex] = [forgottenUpTo(view), forgottenIndex(view)];
+  const value = pack([Math.max(time, oldTime), Math.max(index, oldIndex)]);
+  return time > oldTime || index > oldIndex ? [[TIME_KEY, value]] : [];
+}

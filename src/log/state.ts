@@ -141,3 +141,6 @@ export function forkSourceOf(command: Command): string | undefined {
  */
 export const incarnationTag = (id: number, { changedAt }: LogState): string =>
   `${id}-${changedAt.incarnation}`;
+
+/** Like `incarnationTag`, but a restore keeps it. The time alone would not do, because a clock can stop. */
+export const lastingIncarnationTag = ({ createdAt, start }: LogState): string => `${createdAt}-${start}`;

@@ -17,8 +17,8 @@ async function runsOf(simulation: Simulation, seeds: readonly number[], readable
 
 /** If a change loses one of the cases, the test says which. A search prints what its seeds have reached. */
 const withRareCases = [
-  420030, 420392, 420413, 420860, 420905, 430028, 430114, 430119, 430134, 430135, 430142, 430152, 430154,
-  430188, 430221, 430237, 430295, 430323, 430358, 430391, 430439, 430444, 430493, 430655,
+  900001, 900004, 900016, 900054, 900095, 900119, 900137, 900142, 900145, 900160, 900200, 900208, 900220,
+  900222, 900225, 900231, 900240, 900310, 900375, 900378, 900388, 900396, 900459, 900488, 900489,
 ];
 
 const cases = [
@@ -35,6 +35,11 @@ const cases = [
   "bank: retention trimmed an account",
   "bank: set, done",
   "bank: set, state-changed",
+  "changes: a cursor expired",
+  "changes: deleted",
+  "changes: history-changed",
+  "changes: trimmed",
+  "changes: vanished",
   "client: a loop got a record",
   "client: record, batch-mismatch",
   "client: record, done",
@@ -97,7 +102,7 @@ const cases = [
 test("fixed seeds find nothing, meet every fault, and reach the rare cases", async () => {
   const runs = [
     ...(await runsOf("mixed", [...seedsFrom(1, 8), ...withRareCases])),
-    ...(await runsOf("splits", [36])),
+    ...(await runsOf("splits", [13])),
   ];
   const reached = new Set(runs.flatMap(({ coverage }) => [...coverage.keys()]));
   const expected = [...cases, ...Object.keys(faults).map((fault) => `fault: ${fault}`)];

@@ -8,6 +8,7 @@ export const simulations = {
   handlers: 1_000,
   states: 2_000,
   consumers: 3_000,
+  changes: 1_500,
 };
 
 export type Simulation = keyof typeof simulations;

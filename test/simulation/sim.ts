@@ -20,6 +20,7 @@ struck. Exits with 1 if a check fails, and prints the command that replays the s
   --handlers     The same, but only handlers: a chain over customers' logs, and a bank
   --states       The same, but only readers of states, and named timers
   --consumers    The same, but only workers that compete for a consumer
+  --changes      The same, but only followers of prefixes
   --snapshots    Simulates Raft on the store alone, with members that need snapshots of the map
   --seeds N      The number of seeds (default ${SEEDS})
   --from SEED    The first seed (default 1)
@@ -40,6 +41,7 @@ await runProgram(USAGE, async () => {
       handlers: { type: "boolean", default: false },
       states: { type: "boolean", default: false },
       consumers: { type: "boolean", default: false },
+      changes: { type: "boolean", default: false },
       snapshots: { type: "boolean", default: false },
       seeds: { type: "string", default: SEEDS },
       from: { type: "string", default: "1" },

@@ -23,9 +23,11 @@ export function withBookkeeping(entry: LogEntry, id: EntryId, latest: MapView, l
   invariant(log !== null, "an entry has no log");
 
   const isIndexed = entry.kind === "metadata" && log.name === LAYER_LOG;
+  const isFirstLog = entry.kind === "create" && schema.origin().get(latest) === null;
   const changes = [
+    ...(isFirstLog ? [schema.origin().put(entry.state.changedAt.incarnation)] : []),
     ...(isIndexed ? layer.indexChanges(entry, latest) : []),
-    ...usageChanges(entry, log, before, after, layer),
+    ...usageChanges(entry, id.index, log, before, after, layer),
     ...sweepChanges(entry, log, before, after),
   ];
   return changes.length === 0 ? entry : { ...entry, derived: [...(entry.derived ?? []), ...changes] };

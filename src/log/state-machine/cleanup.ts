@@ -53,6 +53,8 @@ export class CleanupStep {
   /** What must be stored in place of the tombstones that go: their names, and the latest of their times. */
   readonly names: ForgottenName[] = [];
   time = 0;
+  /** The latest of the entries that deleted those logs. */
+  index = 0;
   /** Entries that bring the times of idle logs up to date. After them, the same step frees more. */
   readonly touches = new Map<LogId, AlterEntry>();
   readonly #frees: KeyRange[] = [];
@@ -140,6 +142,7 @@ export class CleanupStep {
       this.names.push({ digest: nameDigest(name, source), end: toSeq(nextRestoreAt(state.restored)) });
     }
     this.time = Math.max(this.time, time);
+    this.index = Math.max(this.index, this.#usage.get(name).changed);
     this.#frees.push(keyRanges.log(id), schema.names().at(name).range);
     this.#refund(log, ITEM_BYTES);
   }

@@ -5,7 +5,7 @@ import { decodeLogEntry } from "../entry-codec.ts";
 import { isBeingRestored } from "../state.ts";
 import type { LogEntry, LogId, LogState } from "../types.ts";
 import { logOfEntry, tailOfEntry } from "./apply.ts";
-import { ownerOfKey } from "./schema.ts";
+import { ownerOfKey, schema } from "./schema.ts";
 
 export class EntryEffects {
   /** The incarnations whose readers may see a change. */
@@ -14,6 +14,8 @@ export class EntryEffects {
   readonly freed = new Set<LogId>();
   /** The names that were given to a new log or to an alias, or whose restore may have ended. */
   readonly claimed: string[] = [];
+  /** The names whose usage keys were written. These include all logs whose readers may see a change. */
+  readonly names = new Set<string>();
   readonly #bytes = new Map<LogId, number>();
   readonly #metadataLogs: LogId[] = [];
   readonly #derivedKeys: string[] = [];
@@ -44,6 +46,7 @@ export class EntryEffects {
 
   #note(entry: LogEntry, log: LogId, aliases: LogId | null): void {
     const { kind } = entry;
+    for (const [name] of schema.usage().changedBy(entry.derived ?? [])) this.names.add(name);
     this.#bytes.set(log, tailOfEntry(entry).bytes);
     if (kind !== "metadata" && kind !== "archive") this.touched.add(log);
     if (kind === "delete" || kind === "archive" || (kind === "alter" && entry.trims)) this.freed.add(log);

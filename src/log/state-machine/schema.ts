@@ -38,6 +38,11 @@ import {
 
 /** The keys, in their order. `layer-keys.ts` lists the prefixes that are left to the layer. */
 export const schema = {
+  /**
+   * When the shard's first log was created, in ms since the epoch. A split copies this, but a restore does
+   * not. So two shards with the same origin count the same Raft log.
+   */
+  origin: () => new TypedKey("c/", time),
   /** The metadata entries that come due, by `dueId`. Those of a deleted log stay until `cleanup.ts` runs. */
   due: () => new KeyFamily("d/", escapedText, dueTarget),
   /** The names whose logs exist. A listing reads these, and so passes over no deleted log. */
@@ -120,6 +125,8 @@ export interface NameUsage {
   readonly keys: number;
   /** Its keys in `LAYER_LOG`, which outlive its log. */
   readonly layer: number;
+  /** The last entry that changed its log's records or state, or 0 if it never had a log. */
+  readonly changed: Index;
 }
 
 const timeAndLog: KeyPart<readonly [time: number, log: LogId]> = {
@@ -150,6 +157,7 @@ const usage = tuple<NameUsage>({
   records: toNatural,
   keys: toNatural,
   layer: toNatural,
+  changed: toRaftIndex,
 });
 
 const incarnation = tuple<Incarnation>({

@@ -7,6 +7,7 @@
 
 import type { MapChange } from "../../base/map-change.ts";
 import { checkedSubtract } from "../../base/soft-invariant.ts";
+import { type Index, toIndex } from "../../raft/types.ts";
 import type { MapView } from "../../store/map/keys.ts";
 import { appendedTotals } from "../entry-codec.ts";
 import { isLayerKey } from "../forgotten.ts";
@@ -23,7 +24,7 @@ import { type NameUsage, ownerOfKey, schema } from "./schema.ts";
 /** What a key of the layer is charged besides its own length and its value's. It covers the indexes. */
 export const LAYER_KEY_BYTES = 300;
 
-const unused = { logs: 0, records: 0, keys: 0, layer: 0 };
+const unused = { logs: 0, records: 0, keys: 0, layer: 0, changed: toIndex(0) };
 
 export const chargedBytes = ({ records, keys, layer }: NameUsage): number => records + keys + layer;
 
@@ -63,9 +64,10 @@ export class UsageChanges {
   }
 }
 
-/** The counters that an entry changes. `log` is as the entry leaves it. */
+/** The counters that the entry at `index` changes. `log` is as the entry leaves it. */
 export function usageChanges(
   entry: LogEntry,
+  index: Index,
   log: Incarnation,
   before: MapReads,
   after: MapReads,
@@ -76,6 +78,7 @@ export function usageChanges(
   if (entry.kind === "metadata") chargeMetadata(usage, entry, name, before, layer);
   if (entry.kind === "metadata" || systemLogs.includes(name)) return usage.changes;
 
+  if (entry.kind !== "archive") usage.set(name, { changed: index });
   if (entry.kind === "create" || entry.kind === "delete")
     usage.set(name, { slot: slotOfLog(log), logs: Number(!log.deleted), records: 0, keys: ITEM_BYTES });
   usage.add(name, "records", appendedTotals(entry).bytes);

@@ -201,13 +201,14 @@ function page(): GoldenRow {
     ] as const;
   const batch = { index, term: 1, start, count: 2, timestamp: 3 };
   const items = [
+    item(schema.origin(), 1),
     item(schema.due().at("due"), { log, key: "key" }),
     item(schema.batches(log).at(100), { ...batch, bytes: 4, producer, records: data }),
     item(schema.tail(log), { seq: start, bytes: 1, timestamp: 2 }),
     item(schema.incarnation(log), { id: log, name: "name", deleted: true, index, state }),
     item(schema.metadata(log).at("key"), { version: index, timestamp: 1, due: "due", value: data }),
     item(schema.producers(log).at(["p", 100]), { ...batch, ...producer }),
-    item(schema.usage().at("name"), { slot: 1, logs: 2, records: 3, keys: 4, layer: 5 }),
+    item(schema.usage().at("name"), { slot: 1, logs: 2, records: 3, keys: 4, layer: 5, changed: index }),
   ];
   const rowOf = (values: readonly PageItem[]) =>
     encodeWithChecksum(pageCodec, MapPage.of("a", "z", values).stored);

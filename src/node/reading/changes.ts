@@ -3,12 +3,13 @@
 import type { EntryEffects } from "../../log/state-machine/effects.ts";
 import type { LogId } from "../../log/types.ts";
 import { MISSING_LOG } from "../../protocol/transport/answers.ts";
+import { PREFIX_WILDCARD } from "../../protocol/transport/changes.ts";
 import type { Index } from "../../raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 
 type Deps = Pick<NodeDeps, "splits" | "storage">;
 
-/** What a reader waits on: its log's incarnation, or the name while there is no log yet. */
+/** What a reader waits on: its log's incarnation, the name while there is no log yet, or a prefix. */
 export type WatchKey = LogId | string;
 
 export const watchKeyOf = ({ log, name }: { readonly log: LogId; readonly name: string }): WatchKey =>
@@ -21,6 +22,15 @@ export const watchKeyOf = ({ log, name }: { readonly log: LogId; readonly name: 
 export function logsChangedAfter(deps: Deps, after: Index): readonly WatchKey[] | null {
   const effects = effectsIn(deps, after);
   return effects && [...effects.touched, ...effects.claimed];
+}
+
+/** The keys of the prefixes that those entries may have changed. None if `logsChangedAfter` gives null. */
+export function prefixesChangedAfter(deps: Deps, after: Index): ReadonlySet<WatchKey> {
+  const keys = new Set<WatchKey>();
+  for (const name of effectsIn(deps, after)?.names ?? [])
+    for (let length = 0; length <= name.length; length += 1)
+      keys.add(name.slice(0, length) + PREFIX_WILDCARD);
+  return keys;
 }
 
 /** Like `logsChangedAfter`, for the readers of states. An append alone is no news to them. */

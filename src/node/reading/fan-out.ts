@@ -23,6 +23,7 @@ import { type LogId, toSeq } from "../../log/types.ts";
 import type { Grant } from "../../protocol/auth/grant.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
 import { isEndOfClosedLog, isMissingLogPage, MISSING_LOG } from "../../protocol/transport/answers.ts";
+import { PREFIX_WILDCARD } from "../../protocol/transport/changes.ts";
 import type { PageResult, PageStart, QueryResult } from "../../protocol/transport/requests.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import { BlocksMissing } from "../archive/reading.ts";
@@ -69,6 +70,8 @@ export class FanOut {
   readonly #states = new FollowedStates();
   /** Readers whose log does not exist yet. */
   readonly #awaitingLog = new Set<LogSubscriber>();
+  /** Watches of a prefix. They get no records, and end at the first change. */
+  readonly #ofPrefix = new Set<LogSubscriber>();
   /** The due readers, in the order in which they are served. */
   readonly #due = new Set<LogSubscriber>();
   /** Due readers that wait for a turn in the rate limiter: a queue for each tenant and each busy user. */
@@ -115,7 +118,8 @@ export class FanOut {
 
   #watchLog(reader: LogSubscriber): void {
     const log = watchKeyOf(reader.position);
-    if (reader.position.log === MISSING_LOG) this.#awaitingLog.add(reader);
+    if (reader.position.name.endsWith(PREFIX_WILDCARD)) this.#ofPrefix.add(reader);
+    else if (reader.position.log === MISSING_LOG) this.#awaitingLog.add(reader);
     const others = this.#byLog.get(log) ?? new Set();
     this.#byLog.set(log, others.add(reader));
   }
@@ -129,6 +133,7 @@ export class FanOut {
     this.#due.delete(reader);
     this.#queueOf.get(reader)?.delete(reader);
     this.#awaitingLog.delete(reader);
+    this.#ofPrefix.delete(reader);
     this.#ahead.delete(reader);
     this.#fetching.delete(reader);
   }
@@ -155,6 +160,9 @@ export class FanOut {
   #wake(replica: Replica, index: Index): void {
     for (const log of replica.changed(this.#notifiedIndex) ?? this.#byLog.keys())
       this.#markDue(this.#byLog.get(log) ?? []);
+    if (this.#ofPrefix.size > 0)
+      for (const key of replica.changedPrefixes(this.#notifiedIndex))
+        this.#markDue(this.#byLog.get(key) ?? []);
     this.#markDue(this.#states.concerned(replica, this.#notifiedIndex, index));
     for (const reader of this.#ahead) this.#due.add(reader);
     this.#ahead.clear();
@@ -209,6 +217,7 @@ export class FanOut {
   #serve(reader: LogSubscriber, replica: Replica, index: Index, sent: Sent): void {
     const { bytes } = sent;
     if (followsState(reader)) this.#serveState(reader, replica, index, sent);
+    else if (this.#ofPrefix.has(reader)) this.#servePrefix(reader, replica, index, sent);
     else if (this.#mayRead(reader, replica, index)) {
       const page = this.#page(reader, replica);
       if (page instanceof BlocksMissing) this.#fetch(reader, replica, page);
@@ -220,6 +229,15 @@ export class FanOut {
     const ms = costMs.item + (sent.bytes - bytes) * costMs.byteSent;
     sent.costMs += ms;
     replica.limiter.charge(reader, ms);
+  }
+
+  #servePrefix(reader: LogSubscriber, replica: Replica, index: Index, sent: Sent): void {
+    const { workMs } = replica.limiter;
+    if (index < reader.position.minIndex) this.#ahead.add(reader);
+    else if (replica.hasChangeUnder(reader)) this.#end(reader, { kind: "dropped" });
+    // A long search fills the round as many pages would.
+    sent.pages += 1 + (replica.limiter.workMs - workMs) / costMs.item;
+    sent.costMs += replica.limiter.workMs - workMs;
   }
 
   #serveState(reader: StateSubscriber, replica: Replica, index: Index, sent: Sent): void {

@@ -20,6 +20,7 @@ import { type LogId, type Seq, type StoredBatch, toSeq } from "../../log/types.t
 import { firstReadableSeq, type Incarnation, isNeededByFork, type LogView } from "../../log/view.ts";
 import { MISSING_LOG } from "../../protocol/transport/answers.ts";
 import type { ArchivedQuery, ArchivedResult, BackupQuery } from "../../protocol/transport/backup.ts";
+import type { ChangedLogsQuery } from "../../protocol/transport/changes.ts";
 import type {
   Description,
   ExportedBatch,
@@ -66,7 +67,7 @@ export function tryEvaluateQuery(...args: Parameters<typeof evaluateQuery>): Que
 
 /** Like `tryEvaluateQuery`, but throws `BlocksMissing` instead of returning it. */
 export function evaluateQuery(
-  query: Exclude<Query, PullQuery | BackupQuery>,
+  query: Exclude<Query, PullQuery | BackupQuery | ChangedLogsQuery>,
   view: MapReads,
   cache = emptyCache,
   slots = allSlots,

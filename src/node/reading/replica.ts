@@ -21,10 +21,12 @@ import type { BlocksMissing } from "../archive/reading.ts";
 import { backupPart } from "../backup.ts";
 import type { NodeDeps } from "../host.ts";
 import { BackupRate } from "./backup-rate.ts";
-import { logsChangedAfter, statesChangedAfter, type WatchKey } from "./changes.ts";
+import { changedLogs } from "./changed-logs.ts";
+import { logsChangedAfter, prefixesChangedAfter, statesChangedAfter, type WatchKey } from "./changes.ts";
 import type { LayerStates } from "./layer-states.ts";
 import { answerPull } from "./pulls.ts";
 import { tryEvaluateQuery } from "./queries.ts";
+import { resultCostMs } from "./result-cost.ts";
 
 type Deps = Pick<NodeDeps, "now" | "raft" | "storage" | "splits" | "options">;
 
@@ -83,6 +85,29 @@ export class Replica {
     return logsChangedAfter(this.#deps, after);
   }
 
+  /** See `prefixesChangedAfter`. */
+  changedPrefixes(after: Index): Iterable<WatchKey> {
+    return prefixesChangedAfter(this.#deps, after);
+  }
+
+  /**
+   * For the watch of a prefix: whether a log under it may have changed or moved since the watch's index. The
+   * reader pays for the search.
+   */
+  hasChangeUnder(reader: LogSubscriber): boolean {
+    const { name, minIndex: since } = reader.position;
+    const { splits, storage } = this.#deps;
+    const range = { prefix: name.slice(0, -1), after: null, limit: 1, since, bytesMax: 0 };
+    const result = this.result({ kind: "changed-logs", ...range });
+    if (result === null || !("work" in result)) return true;
+    this.limiter.charge(reader, resultCostMs(result));
+    return (
+      result.next !== null ||
+      result.upTo < storage.appliedIndex ||
+      splits.changeIn(since, storage.appliedIndex)
+    );
+  }
+
   /**
    * For a reader whose log does not exist yet: whether a split may have moved the name to another shard. The
    * log would then be created there, and the reader would wait here forever. If an alias led the reader here,
@@ -128,6 +153,7 @@ export class Replica {
       return part && { kind: "backup", ...part, slots: this.slots, storedBytes: storage.size() };
     }
     try {
+      if (query.kind === "changed-logs") return changedLogs(query, this.#deps.storage, this.slots);
       return tryEvaluateQuery(query, this.#deps.storage.committed, this.#cache, this.slots);
     } catch (error) {
       if (!isFault(error, "unreadable")) throw error;

@@ -25,6 +25,10 @@ export function resultCostMs(result: QueryResult): number {
     case "logs":
       // A search looks through many names, even if it finds none.
       return Math.max(result.logs.length, 50) * 2 * costMs.row;
+    case "changed-logs": {
+      const { keys, rows, bytes } = result.work;
+      return keys * 3 * costMs.value + rows * costMs.row + bytes * costMs.byteSent;
+    }
     case "names":
       return result.names.length * costMs.row;
     case "ends":

@@ -118,6 +118,11 @@ function answerNow(deps: QueryDeps, request: ReadRequest, pending: PendingReques
     pending.answer(failureAnswer(deps, "moved"));
     return;
   }
+  // The reader would take this node's silence for a quiet prefix, and come back here.
+  if (query.kind === "changed-logs" && deps.contact.isCutOff) {
+    pending.answer(failureAnswer(deps, "not-leader"));
+    return;
+  }
   const result = deps.replica.result(query);
   if (result instanceof BlocksMissing) {
     pending.ifLate = () => failureAnswer(deps, "archive-unavailable");

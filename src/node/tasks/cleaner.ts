@@ -114,7 +114,7 @@ export class Cleaner implements BackgroundTask {
   }
 
   /** Returns false if Raft accepts no entry right now. */
-  #write({ names, time, changes }: CleanupStep, progress: Progress): boolean {
+  #write({ names, time, index, changes }: CleanupStep, progress: Progress): boolean {
     const { storage, host, propose, transaction } = this.#deps;
     const [name, view, now] = [FORGOTTEN_LOG, storage.latest, host.now()];
     return transaction(() => {
@@ -123,7 +123,10 @@ export class Cleaner implements BackgroundTask {
       const incarnation = view.incarnation(name);
       invariant(incarnation !== null, "the log of forgotten names is missing");
       const subject = { incarnation, tail: view.tail(incarnation.id), view, now };
-      for (const [key, value] of [...forgottenNameWrites(names, view), ...forgottenTimeWrites(time, view)])
+      for (const [key, value] of [
+        ...forgottenNameWrites(names, view),
+        ...forgottenTimeWrites(time, index, view),
+      ])
         propose({ by: "task", name, entry: metadataChange(subject, key, value), continues: true });
       const last = metadataChange(subject, CLEANUP_KEY, pack(progressCodec.write(progress)));
       propose({ by: "task", name, entry: { ...last, derived: changes } });

@@ -234,6 +234,14 @@ export const logProblems = {
       "The position follows a record that is no longer part of the log, usually because an older backup " +
       "was restored. Discard what you have read from this log, and read it again.",
   },
+  "cursor-expired": {
+    status: 410,
+    title: "The cursor has expired",
+    description:
+      "The cursor of `/v1/changes` belongs to another cluster, or is older than a deletion that is " +
+      "forgotten by now. Start again without a cursor, and keep your positions. A log that is not listed " +
+      "by the first `complete` page is gone, or not restored yet.",
+  },
   "sequence-mismatch": {
     status: 412,
     title: "The log's tail is not the expected one",

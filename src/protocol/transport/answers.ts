@@ -48,6 +48,7 @@ const resultKinds = {
   ends: ["ends"],
   names: ["names"],
   logs: ["logs"],
+  "changed-logs": ["changed-logs"],
   "metadata-list": ["metadata-list", "log-not-found", "log-gone", "moved"],
   usage: ["usage"],
   quotas: ["quotas"],

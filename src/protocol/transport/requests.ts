@@ -32,6 +32,7 @@ import type {
   SalvageAnswer,
   SalvageRequest,
 } from "./backup.ts";
+import type { ChangedLogsQuery, ChangedLogsResult } from "./changes.ts";
 import type { EraseAnswer, EraseRequest } from "./erasure.ts";
 import type { FailureReason } from "./failures.ts";
 import type { CallOutcome, CallTerms, LayerAnswer, LayerRequest } from "./layer.ts";
@@ -246,6 +247,7 @@ export type Query =
   | { readonly kind: "ends"; readonly names: readonly string[] }
   | ({ readonly kind: "names" } & Listing)
   | LogsQuery
+  | ChangedLogsQuery
   | MetadataQuery
   | BackupQuery
   | PullQuery
@@ -466,6 +468,7 @@ export type QueryResult =
   | { readonly kind: "ends"; readonly ends: readonly LogEnds[] }
   | NamesResult
   | LogsResult
+  | ChangedLogsResult
   | MetadataList
   | BackupResult
   | PullResult

@@ -4,7 +4,7 @@
 import { pack, unpack } from "../../base/packed.ts";
 
 /** Read docs/development/formats.md before you change this. Earlier formats were never released. */
-export const WIRE_FORMAT = 7;
+export const WIRE_FORMAT = 8;
 
 export const packWire = (fields: readonly unknown[], packer = pack): Uint8Array =>
   packer(fields, WIRE_FORMAT);

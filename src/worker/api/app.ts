@@ -13,6 +13,7 @@ import type { AppEnv } from "../http/request-context.ts";
 import * as backup from "./backup/backup.ts";
 import * as backupHold from "./backup/backup-hold.ts";
 import * as restore from "./backup/restore.ts";
+import { listChanges } from "./changes/route.ts";
 import * as comparison from "./cluster/comparison.ts";
 import * as leadership from "./cluster/leadership.ts";
 import * as members from "./cluster/members.ts";
@@ -56,6 +57,7 @@ const modules = (layer: LayerApi) => [
   moduleRoutes({ appendRecords }, "records", { appendRecords: `post ${LOG}/records` }),
   moduleRoutes({ ingestRecords }, "records", { ingestRecords: `post ${LOG}/ingest` }),
   moduleRoutes({ readRecords }, "records", { readRecords: `get ${LOG}/records` }),
+  moduleRoutes({ listChanges }, "records", { listChanges: "get /v1/changes" }),
   moduleRoutes(exporting, "records", { exportRecords: `get ${LOG}/export` }),
   moduleRoutes(openSession, "records", { openSession: "get /v1/sessions" }),
   moduleRoutes(consumers, "consumers", {

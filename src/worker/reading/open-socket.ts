@@ -2,6 +2,7 @@
 
 import { startInterval, startPlainTimer } from "../../isolate/timers.ts";
 import { clusterNameOf } from "../../log/slot.ts";
+import { toSeq } from "../../log/types.ts";
 import { secretIdOf } from "../../protocol/auth/secrets.ts";
 import { nullIfProblem } from "../../protocol/http/problem.ts";
 import { basePathOf } from "../../protocol/platform/env.ts";
@@ -10,10 +11,13 @@ import {
   closeCodes,
   encodeOpening,
   initialReaderPosition,
+  type ReaderPosition,
   type SocketOpening,
 } from "../../protocol/sessions/protocol.ts";
-import type { FoundPage } from "../../protocol/transport/answers.ts";
+import { type FoundPage, MISSING_LOG } from "../../protocol/transport/answers.ts";
+import { PREFIX_WILDCARD } from "../../protocol/transport/changes.ts";
 import type { RequestHeader } from "../../protocol/transport/requests.ts";
+import type { Index } from "../../raft/types.ts";
 import type { RequestContext } from "../../routing/context.ts";
 import { keepAliveMsOf } from "../../routing/hedging.ts";
 import type { Watch } from "./page-reader.ts";
@@ -47,15 +51,26 @@ export async function openNearestSocket(
  * Opens a watch: a live reader that delivers no records, and only signals that the log has changed since the
  * page `after`. Its socket hibernates, so the node is not billed while it waits. Null if no node accepts it.
  */
-export async function openWatch(ctx: RequestContext, log: string, after: FoundPage): Promise<Watch | null> {
+export const openWatch = (ctx: RequestContext, log: string, after: FoundPage): Promise<Watch | null> =>
+  openWatchAt(ctx, initialReaderPosition(log, after, 1));
+
+/** Like `openWatch`, for any change after an index in the shard's logs with a prefix. */
+export function openPrefixWatch(ctx: RequestContext, prefix: string, after: Index): Promise<Watch | null> {
+  const name = prefix + PREFIX_WILDCARD;
+  return openWatchAt(ctx, {
+    name,
+    log: MISSING_LOG,
+    next: toSeq(0),
+    credit: 1,
+    minIndex: after,
+    stalledAt: null,
+  });
+}
+
+async function openWatchAt(ctx: RequestContext, position: ReaderPosition): Promise<Watch | null> {
   // The Worker ends the wait when the token expires. Ending it at the node would cost an alarm.
-  const grant = { actions: [], prefix: log, expiresAt: null };
-  const opening = {
-    kind: "watch",
-    grant,
-    protocol: null,
-    position: initialReaderPosition(log, after, 1),
-  } as const;
+  const grant = { actions: [], prefix: position.name, expiresAt: null };
+  const opening = { kind: "watch", grant, protocol: null, position } as const;
   const socket = (await openNearestSocket(ctx, opening).catch(nullIfProblem))?.webSocket ?? null;
   if (socket === null) return null;
   const firing = new AbortController();

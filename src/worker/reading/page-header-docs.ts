@@ -14,6 +14,7 @@ export const pageHeaderDocs = {
     "integer",
     "The epoch of the record before `Timberline-Next`, if there is one. Continue with `from=NEXT@EPOCH`.",
   ),
+  "Timberline-Incarnation": headerDoc("string", "The log's `incarnation`, as `/v1/changes` lists it."),
   "Timberline-Tail": headerDoc("integer", "The log's next sequence number."),
   "Timberline-Complete": headerDoc("boolean", "False if a limit cut the page short."),
   "Timberline-Closed": headerDoc("boolean", "True if the log is closed and this page reaches its end."),

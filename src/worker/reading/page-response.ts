@@ -3,7 +3,7 @@
 
 import { toReadableStream } from "../../client/stream-of.ts";
 import { epochBefore } from "../../log/epochs.ts";
-import { incarnationTag } from "../../log/state.ts";
+import { incarnationTag, lastingIncarnationTag } from "../../log/state.ts";
 import { toSeq } from "../../log/types.ts";
 import { mediaTypes, type PageFormat } from "../../protocol/http/media-type.ts";
 import {
@@ -49,6 +49,7 @@ export function pageHeaders(page: PageResult, index: number): HeaderValues {
     "Timberline-Index": String(index),
     "Timberline-Next": String(page.next),
     ...(epoch !== undefined && { "Timberline-Epoch": String(epoch) }),
+    "Timberline-Incarnation": lastingIncarnationTag(page.state),
     "Timberline-Tail": String(page.tail),
     "Timberline-Complete": String(page.complete),
     "Timberline-Closed": String(isEndOfClosedLog(page)),

@@ -295,6 +295,22 @@ describe("append and read", () => {
     expect(await run.ended).toMatchObject({ code: 0, stderr: expect.stringContaining("closed") });
   });
 
+  test("tail --prefix shows the last records of each log, and follows new logs", async () => {
+    await program.pipe(numbers(30), "append", "many/a");
+    await program.pipe('{"n":1.0}\n', "append", "many/b", "--format", "json");
+    const shown = await program.run("tail", "--prefix", "many/", "-n", "2");
+    expect(shown.stdout).toBe('many/a  28\nmany/a  29\nmany/b  {"n":1.0}\n');
+    const run = program.start("tail", "--prefix", "many/", "-f", "-n", "1", "--json");
+    await run.until("stdout", /{"log":"many\/b","seq":0,.+"json":{"n":1.0}}\n/);
+    await program.pipe(numbers(25), "append", "many/c");
+    await run.until("stdout", /"many\/c","seq":0,.+"many\/c","seq":24,/s);
+    await program.run("logs", "rm", "many/c", "--yes");
+    await run.until("stderr", /many\/c: deleted/);
+    await run.kill();
+    for (const wrong of [[], ["a", "--prefix", "a"], ["--prefix", "a", "--from", "3"]])
+      expect((await program.run("tail", ...wrong)).code).toBe(2);
+  });
+
   test("tail --allow-missing waits for its log", async () => {
     const run = program.start("tail", "late", "-f", "--allow-missing");
     expect(await program.run("tail", "late", "--allow-missing")).toMatchObject({ code: 0, stdout: "" });

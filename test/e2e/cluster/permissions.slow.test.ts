@@ -55,6 +55,7 @@ const table: readonly (readonly [operation: string, needs: readonly string[], At
         http(`GET logs/LOG${path}`),
       ),
       http("GET logs?prefix=LOG"),
+      http("GET changes?prefix=LOG"),
       http("GET logs/LOG/records", undefined, { Accept: "text/event-stream" }),
       http("GET stream/LOG"),
       http("HEAD stream/LOG"),
@@ -161,7 +162,7 @@ test.each(table)("%s needs %j, and the log's prefix", async (_, needs, attempts)
 /** Taken from the API's document, so that a new route can't be forgotten. The table above has the others. */
 const operatorRoutes = Object.entries(openApi.paths)
   .flatMap(([path, methods]) => Object.keys(methods).map((method) => `${method.toUpperCase()} ..${path}`))
-  .filter((route) => /\.\.\/(metrics|v1\/(?!logs|stream|sessions))/.test(route))
+  .filter((route) => /\.\.\/(metrics|v1\/(?!logs|changes|stream|sessions))/.test(route))
   .filter((route) => !/\/calls$|^GET .*\/state$/.test(route));
 
 /** Looking needs `read`, and changing needs `admin`. A backup and a new state need both. */

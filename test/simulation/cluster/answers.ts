@@ -79,7 +79,8 @@ export function checkAnswer(
 }
 
 function checkResult(node: string, query: Query, result: QueryResult, index: number, ledger: Ledger): void {
-  if (query.kind === "pull" || query.kind === "backup") return;
+  // The model of `workloads/changes/` checks what a follower makes of its pages.
+  if (query.kind === "pull" || query.kind === "backup" || query.kind === "changed-logs") return;
   const [given, due] = [gist(result), gistDue(query, result, index, ledger)];
   require(isDeepStrictEqual(given, due), "same answers", () =>
     `${node} answers ${JSON.stringify(query)} at ${index} with ${JSON.stringify(given)}, not ${JSON.stringify(due)}`);

@@ -7,7 +7,7 @@ import { type Fault, type FaultName, faults } from "./faults.ts";
 
 export const regions = ["wnam", "enam", "weur", "eeur", "apac"] as const;
 
-export type WorkloadName = "log" | "splits" | "handlers" | "states" | "consumers";
+export type WorkloadName = "log" | "splits" | "handlers" | "states" | "consumers" | "changes";
 
 /** What a seed decides before its run on the simulated platform begins. */
 export interface ClusterPlan extends MachinePlan {
@@ -30,6 +30,9 @@ export interface ClusterPlan extends MachinePlan {
   readonly restores: boolean;
 }
 
+export const hasHandlers = (workloads: readonly WorkloadName[]): boolean =>
+  workloads.includes("handlers") || workloads.includes("states");
+
 function drawRate(seed: number, name: string, fault: Fault): number {
   const random = streamOf(seed, `rate of ${name}`);
   if (!random.chance(fault.share)) return 0;
@@ -49,7 +52,7 @@ export function drawClusterPlan(seed: number, workloads: readonly WorkloadName[]
   // A real client's batch alone could fill the smallest pin, or need hundreds of chunks.
   const store = { ...options.store, chunkBytes: 8 * options.store.chunkBytes };
   const isExact = rates["clock drift"] + rates["clock jump"] === 0;
-  const restores = random.chance(0.25) && workloads.some((one) => one === "handlers" || one === "states");
+  const restores = random.chance(0.25) && (hasHandlers(workloads) || workloads.includes("changes"));
   const pace = random.pick([0.1, 1, 1, 1, 1, 1, 1, 1, 10, 100]);
   return {
     seed,

@@ -13,6 +13,7 @@ import type { Edge } from "./edge.ts";
 import { drainMs, FinalPhase } from "./final-phase.ts";
 import { startFaults } from "./nemesis.ts";
 import { Operator } from "./operator.ts";
+import { hasHandlers } from "./plan.ts";
 import { AlertMonitor } from "./promises/alert.ts";
 import { checkProgress } from "./promises/progress.ts";
 import { SleepMonitor } from "./promises/sleep.ts";
@@ -67,7 +68,8 @@ async function play(world: ClusterWorld, events: number): Promise<void> {
 
 async function backUp({ world, oracle }: Cluster, edge: Edge, parts: readonly Workload[]): Promise<Backup> {
   // The ids of records depend on a secret, which a backup lacks until the shard knows the handlers.
-  while (oracle.ledgers.some((ledger) => progressIn(ledger).length === 0)) await world.sleep(1_000);
+  const isEarly = () => oracle.ledgers.some((ledger) => progressIn(ledger).length === 0);
+  while (hasHandlers(world.plan.workloads) && isEarly()) await world.sleep(1_000);
   const prepared = Promise.all(parts.map((part) => part.beforeBackup?.()));
   world.spawn(prepared);
   await world.sleep(world.random.float() * 5_000);

@@ -1,5 +1,6 @@
 import type { Simulation } from "../replay-command.ts";
 import { bankMutants } from "./bank-mutants.ts";
+import { changesMutants } from "./changes-mutants.ts";
 import { mutants as chaosMutants, processMutants } from "./chaos-mutants.ts";
 import { clusterMutants } from "./cluster-mutants.ts";
 import { consumerMutants } from "./consumer-mutants.ts";
@@ -24,6 +25,7 @@ export const simulatedMutants: Readonly<Record<Simulation, readonly Mutant[]>> =
   handlers: [...handlerMutants, ...bankMutants, ...handlerVerdictMutants],
   states: stateMutants,
   consumers: consumerMutants,
+  changes: changesMutants,
   mixed: mixedMutants,
 };
 

@@ -5,6 +5,7 @@ import { blobMutants } from "./blob-mutants.ts";
 import { callRateMutants } from "./call-rate-mutants.ts";
 import { callerMutants } from "./caller-mutants.ts";
 import { catchUpMutants } from "./catch-up-mutants.ts";
+import { testedChangesMutants } from "./changes-mutants.ts";
 import { comparisonMutants } from "./comparison-mutants.ts";
 import { controlFlowMutants } from "./control-flow-mutants.ts";
 import { cursorMutants } from "./cursor-mutants.ts";
@@ -34,6 +35,7 @@ import { storeMutants } from "./store-mutants.ts";
 import { waitingMutants } from "./waiting-mutants.ts";
 
 export const testedMutants: readonly TestedMutant[] = [
+  ...testedChangesMutants,
   ...cursorMutants,
   ...controlFlowMutants,
   ...fairnessMutants,

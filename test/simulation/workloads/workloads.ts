@@ -6,6 +6,7 @@ import type { Deployments } from "../cluster/deployments.ts";
 import type { Operator } from "../cluster/operator.ts";
 import { type ClusterPlan, drawClusterPlan, type WorkloadName } from "../cluster/plan.ts";
 import { streamOf } from "../world/random.ts";
+import { ChangesWorkload, planForChanges } from "./changes/workload.ts";
 import { ConsumerWorkload } from "./consumers/workload.ts";
 import { planForHandlers } from "./handlers/plan.ts";
 import { HandlerWorkload } from "./handlers/workload.ts";
@@ -47,6 +48,7 @@ interface WorkloadKind {
 export const workloads: Readonly<Record<WorkloadName, WorkloadKind>> = {
   splits: { adjust: planForSplits, create: (setting) => new SplitWorkload(setting) },
   consumers: { adjust: (plan) => plan, create: (setting) => new ConsumerWorkload(setting) },
+  changes: { adjust: planForChanges, create: (setting) => new ChangesWorkload(setting) },
   states: { adjust: planForStates, create: (setting) => new StateWorkload(setting) },
   log: { adjust: planForLog, create: (setting) => new LogWorkload(setting) },
   handlers: { adjust: planForHandlers, create: (setting) => new HandlerWorkload(setting) },

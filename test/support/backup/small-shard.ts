@@ -84,7 +84,7 @@ export class SmallShard extends Machine {
   }
 
   ask<Q extends Query>(query: Q, slots = allSlots): ResultOf<Q> {
-    if (query.kind === "pull") throw new Error("nothing splits here");
+    if (query.kind === "pull" || query.kind === "changed-logs") throw new Error("only backups ask here");
     if (query.kind === "backup")
       return { kind: "backup", ...this.#part(query), slots, storedBytes: 0 } as ResultOf<Q>;
     for (;;) {

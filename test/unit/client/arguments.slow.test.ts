@@ -147,6 +147,11 @@ const methods: [string, Call, Record<string, Allowed>][] = [
   ["Timberline.log", (o) => client.log("a", o), { schema: none }],
   ["Timberline.logs", (o) => client.logs(o), filter],
   ["Timberline.logsPage", (o) => client.logsPage(o), { ...filter, ...query, limit: count, cursor: string }],
+  [
+    "Timberline.changes",
+    (o) => client.changes(o),
+    { ...signalled, prefix: string, cursor: string, follow: flag, positions: ["array", "map"] },
+  ],
   ["Timberline.erase", (o) => client.erase(o), { ...ofLog, prefix: name }],
   ["Timberline.handlers", (o) => client.handlers(o), signalled],
   ["Timberline.handlersIdle", (o) => client.handlersIdle(o), signalled],

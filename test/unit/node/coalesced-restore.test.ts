@@ -69,7 +69,7 @@ function stored({ machine }: Leader) {
     return {
       state,
       tail,
-      usage: schema.usage().at(name).get(view.map),
+      usage: { ...schema.usage().at(name).get(view.map), changed: 0 },
       batches: Array.from(schema.batches(id).values(view.map), (batch) => {
         return { ...batch, index: 0, records: batch.records.join() };
       }),

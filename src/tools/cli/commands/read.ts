@@ -2,6 +2,7 @@ import { Connection, logPath } from "../../../client/connection.ts";
 import { readLines } from "../../../client/read-pages.ts";
 import { fetchLinesPage, type LinesPage, positionAfter, type Start } from "../../../client/reading.ts";
 import {
+  argument,
   command,
   globalOptions,
   logArgument,
@@ -11,8 +12,10 @@ import {
   wholeNumberParser,
 } from "../command.ts";
 import { connect } from "../connect.ts";
+import { usageError } from "../failure.ts";
 import { formatRecordLines, type OutputFormat, outputFormats, writeOut } from "../files/write-out.ts";
 import { exitOnBrokenPipe, type ProgressReporter, say, withProgress, writeOutput } from "../output.ts";
+import { tailPrefix } from "./tail-prefix.ts";
 
 const PAGE_RECORDS = 10_000;
 
@@ -71,9 +74,11 @@ export function writePages(
 
 export const tail = command({
   about: "Show the newest records of a log. With -f, follow it until it is closed.",
+  notes: "With --prefix, each record follows the name of its log, and -f also follows new logs.",
   example: "orders -f",
   takes: {
-    log: logArgument,
+    log: argument("[log]", "the name of the log"),
+    prefix: option("--prefix <PREFIX>", "show all logs whose names begin with this"),
     lines: option("-n, --lines <N>", "the number of records to show", wholeNumberParser(), "10"),
     follow: option("-f, --follow", "keep printing new records"),
     allowMissing: option("--allow-missing", "treat a log that doesn't exist yet as empty"),
@@ -84,12 +89,15 @@ export const tail = command({
     ),
     format,
   },
-  async run({ log, lines, follow, allowMissing, start, format }) {
-    const { connection } = connect();
-    const path = logPath(log, "records");
+  async run({ log, prefix, lines, follow, allowMissing, start, format }) {
     const from = start ?? (lines === 0 ? "tail" : { last: lines });
+    if ((log === undefined) === (prefix === undefined)) throw usageError("Pass either a log or --prefix.");
+    const { connection } = connect();
     if (follow) exitOnBrokenPipe();
     const chosen = globalOptions.json ? "json" : format;
+    if (log === undefined)
+      return tailPrefix(connection, { prefix, follow: follow === true, last: lastOf(from), format: chosen });
+    const path = logPath(log, "records");
     const pages = follow
       ? followLines(connection, path, from, allowMissing)
       : readLines(connection, path, { from, allowMissing });
@@ -99,6 +107,13 @@ export const tail = command({
     }
   },
 });
+
+/** How many records of each log a start shows. Throws for a position that only fits one log. */
+function lastOf(from: Start): number {
+  if (typeof from === "object" && "last" in from) return from.last;
+  if (from === "earliest" || from === "tail") return from === "tail" ? 0 : Number.POSITIVE_INFINITY;
+  throw usageError("With --prefix, --from must be earliest, tail or -N.");
+}
 
 /** The timeout of each long poll. */
 const WAIT_MS = 30_000;

@@ -19,6 +19,7 @@ const {
   "Timberline-Closed": __,
   "Timberline-TTL": ___,
   "Timberline-Epoch": ____,
+  "Timberline-Incarnation": _____,
   ...headers
 } = pageHeaderDocs;
 

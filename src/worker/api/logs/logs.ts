@@ -287,7 +287,7 @@ async function listedIn(
 }
 
 /** Without a prefix, the list shows all logs that the token covers. */
-async function authorizeList(c: Context<AppEnv>): Promise<Grant> {
+export async function authorizeList(c: Context<AppEnv>): Promise<Grant> {
   const grant = await authenticate(c, credentialInHeader(c));
   assertAllowed(grant, "read", c.req.query("prefix") || grant.prefix);
   return grant;

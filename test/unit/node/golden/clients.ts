@@ -12,6 +12,8 @@ import { formatPosition, parsePosition } from "../../../../src/protocol/http/pos
 import { formatOffset, parseOffset } from "../../../../src/protocol/http/stream-offset.ts";
 import type * as z from "../../../../src/protocol/http/zod.ts";
 import { closeCodes, SESSION_PROTOCOL } from "../../../../src/protocol/sessions/protocol.ts";
+import { toIndex } from "../../../../src/raft/types.ts";
+import { decodeCursor, encodeCursor } from "../../../../src/worker/api/changes/cursor.ts";
 import { encodePositionsCursor } from "../../../../src/worker/api/cluster/steps.ts";
 import { ScriptedNodes } from "../../../simulation/scripted/nodes.ts";
 import { HandlerApp } from "../../../support/handlers/leader/handler-app.ts";
@@ -73,6 +75,12 @@ async function* cursors(api: Harness): AsyncGenerator<string> {
     deepStrictEqual(await items(`cursor=${cursor}`), [(await items("limit=2"))[1]]);
     yield jsonLine(`cursor ${list}`, withoutNumbers(Buffer.from(cursor, "base64url").toString()));
   }
+  const shards = [{ slot: 0, origin: 1, since: toIndex(2), began: toIndex(3), seen: toIndex(4) }];
+  const ofChanges = encodeCursor({ after: "in/a", shards }, "in/");
+  deepStrictEqual(decodeCursor(ofChanges, "in/"), { after: "in/a", shards });
+  yield `cursor changes ${ofChanges}`;
+  const [{ incarnation, positions }] = (await api.send("GET", "/v1/changes?prefix=in/")).json.logs;
+  yield withoutNumbers(`position changes ${incarnation}/${positions.tail}`);
   const cursor = encodePositionsCursor([[0, { round: 1, pass: "logs", after: "", nonce: null }]]);
   deepStrictEqual((await api.sendJson("POST", "/v1/erase", { prefix: "gone/", cursor })).status, 200);
   yield `cursor erase ${cursor}`;

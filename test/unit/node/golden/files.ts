@@ -20,9 +20,9 @@ export const names = {
   // a new `WIRE_FORMAT`, which older nodes would refuse.
   control: "control-6.txt",
   rpcs: "rpcs-2.txt",
-  maps: "maps-4.txt",
+  maps: "maps-5.txt",
   kept: "kept-4.txt",
-  clients: "clients-1.txt",
+  clients: "clients-2.txt",
 } as const;
 
 export type Kind = keyof typeof names;

@@ -84,6 +84,8 @@ const names = {
     shards sick splitPoints state timestamp upTo voters =abandoned =absent =damaged =initialized =pulling
     =storage-lost`,
   calls: "incarnation kind log seqs",
+  "changed-logs": `after batches bytes bytesMax count deleted forgottenIndex from keys kind limit logs name
+    next origin prefix records rows since slots start state tail timestamp until upTo work`,
   changes: "data from index key kind to",
   chunk: "asOf base checksum chunk configuration data index kind next start term",
   close: "epoch fingerprint id kind name nonce producer seq",

@@ -138,6 +138,19 @@ const queries: Exchanges<Query, QueryResult> = {
     { ...listing, contains: "c", forksOf: name },
     { kind: "logs", logs: [description], next: name },
   ],
+  "changed-logs": [
+    { ...listing, since: index, bytesMax: 9 },
+    {
+      kind: "changed-logs",
+      logs: [{ name, state, deleted: false, tail, batches: [batch] }],
+      next: name,
+      slots: { from: 0, until: 1 },
+      upTo: index,
+      origin: 2,
+      forgottenIndex: index,
+      work: { keys: 3, rows: 4, bytes: 5 },
+    },
+  ],
   "metadata-list": [
     { ...listing, name },
     { kind: "metadata-list", log, entries: [{ key: "k", value: data, version: index, timestamp }] },

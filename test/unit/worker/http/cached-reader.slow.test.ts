@@ -398,7 +398,7 @@ describe("on a local cluster", () => {
     const options = { pageRecords: 1, pageBytes: 1, roundBytes: 1, stallMs: 1 };
     const fanOut = new FanOut(() => node.replica, { now: () => 0, after: () => () => {} }, options);
     for (let at = 0; at < CROWDED_READERS_MIN / 2; at += 1)
-      fanOut.join({ position: { log: result.log } } as LogSubscriber);
+      fanOut.join({ position: { name: "a", log: result.log } } as LogSubscriber);
     fanOut.settled();
     for (let at = 1; at < CROWDED_READERS_MIN / 2; at += 1) wait();
     expect(await hintOf("a")).toBe(null);

@@ -107,6 +107,7 @@ describe("the OpenAPI document", () => {
       "post /v1/handlers/{handler}/dead-letters/dismiss",
       "get /v1/handlers/{handler}/timers",
       "post /v1/handlers/{handler}/timers/fire",
+      "get /v1/changes",
       "get /v1/cluster",
       "get /v1/cluster/tenants",
       "get /v1/cluster/tenants/{prefix}",

@@ -1,0 +1,121 @@
+// One page of a pass over the changed logs, from all shards (decision 89).
+//
+// A pass goes through the names in order, and lists those that have changed after the reader's position in
+// their shard. It may list a log that the reader already knows, but it never leaves one out.
+
+import { firstSlotOf, SLOTS } from "../../../log/slot.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
+import type { ChangedLog, ChangedLogsResult } from "../../../protocol/transport/changes.ts";
+import { type Index, type NodeId, toIndex } from "../../../raft/types.ts";
+import { type Freshness, queryShard, type RequestContext } from "../../../routing/context.ts";
+import type { Shard } from "../../../routing/shard.ts";
+import type { ChangesCursor, ShardPosition } from "./cursor.ts";
+
+/** How many bytes of batches all shards together read for one page's inline records. */
+const INLINE_BYTES = 1_048_576;
+
+/** The share of local reads that go to any node, and not to the nearest: see `anyNode`. */
+const ANY_NODE_SHARE = 1 / 8;
+
+export interface ChangesRequest {
+  readonly prefix: string;
+  readonly limit: number;
+  readonly cursor: ChangesCursor;
+}
+
+export interface ShardAnswer extends ChangedLogsResult {
+  readonly shard: Shard;
+  readonly node: NodeId;
+  readonly index: Index;
+}
+
+export interface ChangesPage {
+  readonly logs: readonly ChangedLog[];
+  readonly cursor: ChangesCursor;
+  /** False if the pass goes on, or has only covered the older entries of a shard. */
+  readonly complete: boolean;
+  /** The answers that the page is made of. They cover each slot once. */
+  readonly answers: readonly ShardAnswer[];
+}
+
+/**
+ * A new shard inherits the position of the shard that had its slots. That position lies before the split,
+ * where both have the same Raft log.
+ */
+const positionAt = ({ shards }: ChangesCursor, slot: number): ShardPosition | undefined =>
+  shards.findLast((position) => position.slot <= slot);
+
+/** Asks the context's shard for its part of a page. Throws the problems of `queryShard`. */
+export async function askShard(
+  ctx: RequestContext,
+  { prefix, limit, cursor }: ChangesRequest,
+  consistency: Freshness["consistency"],
+): Promise<ShardAnswer> {
+  const { api, scope, shard } = ctx;
+  const { since = toIndex(0), seen = 0 } = positionAt(cursor, firstSlotOf(shard.name)) ?? {};
+  const shards = api.membership.shards(shard)?.length ?? 1;
+  // Names are not spread evenly over the shards. Ask each for some extra, so that most pages are full.
+  const share = Math.min(limit, Math.ceil((1.5 * limit) / shards) + 10);
+  const bytesMax = Math.floor(INLINE_BYTES / shards);
+  const query = { kind: "changed-logs", prefix, after: cursor.after, limit: share, since, bytesMax } as const;
+  const goesAnywhere = consistency === "local" && api.world.random() < ANY_NODE_SHARE;
+  const preferred = scope.preferred ?? (goesAnywhere ? anyNode(ctx) : undefined);
+  const at = { ...ctx, scope: { ...scope, preferred } };
+  // Suppose that the last page has shown a deletion, and this node lags. It would bring the log back.
+  const { result, index, node } = await queryShard(at, query, { consistency, min_index: seen });
+  const batches = result.logs.flatMap((log) => log.batches);
+  scope.workingSet?.add(batches.reduce((sum, { records }) => sum + records.length, 0));
+  // Without an origin, nothing could tell this index from another cluster's.
+  const empty = result.origin === 0 && { index: toIndex(0), upTo: toIndex(0) };
+  return { ...result, shard, node, index, ...empty };
+}
+
+/**
+ * A random member. Suppose that the nearest node is cut off in its sleep. It never learns that the others
+ * have woken, so a reader that only asked there would miss this shard's changes for as long as that lasts.
+ */
+export function anyNode({ api, shard }: RequestContext, except?: NodeId): NodeId | undefined {
+  const members = api.membership.present(shard).members.filter(({ id }) => id !== except);
+  return members[Math.floor(api.world.random() * members.length)]?.id;
+}
+
+/** Merges the answers of all shards, which come in slot order. Throws the problem `cursor-expired`. */
+export function mergeAnswers(all: readonly ShardAnswer[], { limit, cursor }: ChangesRequest): ChangesPage {
+  // A node that has not heard of a split yet still answers for the new shard's slots. If both answers
+  // counted, a log could be listed twice, and the older state last.
+  const answers: ShardAnswer[] = [];
+  for (const answer of all)
+    if (answer.slots.from === (answers.at(-1)?.slots.until ?? 0)) answers.push(answer);
+  if (answers.at(-1)?.slots.until !== SLOTS) throw new Error("the shards' answers leave out some slots");
+  for (const answer of answers) assertFits(cursor, answer);
+
+  // Suppose that one shard's list stops at "f" and another's at "m". If the next page began after "m", it
+  // would skip the first shard's log "g".
+  const found = answers.flatMap(({ logs }) => logs).sort((a, b) => (a.name < b.name ? -1 : 1));
+  const ends = answers.flatMap(({ next }) => next ?? []);
+  const [after = null] = ends.concat(found.length > limit ? (found[limit - 1]?.name ?? []) : []).sort();
+  const logs = found.filter(({ name }) => after === null || name <= after);
+
+  const shards = answers.map(({ slots: { from: slot }, origin, index, upTo }): ShardPosition => {
+    const position = positionAt(cursor, slot);
+    // A log that this pass has left behind may change before the pass ends. So the next pass must list all
+    // that has changed since this one began.
+    const began = toIndex(Math.min(position?.began ?? upTo, upTo));
+    if (after === null) return { slot, origin, since: began, began: null, seen: index };
+    return { slot, origin, since: position?.since ?? toIndex(0), began, seen: index };
+  });
+  const complete = after === null && answers.every(({ upTo, index }) => upTo === index);
+  return { logs, cursor: { after, shards }, complete, answers };
+}
+
+function assertFits(cursor: ChangesCursor, { slots, origin, forgottenIndex }: ShardAnswer): void {
+  const position = positionAt(cursor, slots.from);
+  if (position === undefined) return;
+  // A restored cluster may have the same name, but its indexes start again. And shards never merge.
+  const isSameHistory = position.origin === 0 || position.origin === origin;
+  if (!isSameHistory || positionAt(cursor, slots.until - 1) !== position)
+    throw new ProblemError("cursor-expired", "The cursor belongs to another cluster.");
+  // In its first pass, a reader knows of no log that was deleted before the pass began.
+  if ((position.since || (position.began ?? 0)) < forgottenIndex)
+    throw new ProblemError("cursor-expired", "The cursor is older than a deletion that is forgotten by now.");
+}
