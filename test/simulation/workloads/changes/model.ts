@@ -11,8 +11,8 @@ interface Copy {
   /** The numbers of its records, by their sequence numbers. */
   readonly records: Map<number, number>;
   hasVanished?: boolean;
-  /** When its log was created, if that was in an earlier cluster. */
-  createdAt?: number | undefined;
+  /** Its log's creation time and its position, when the cluster was replaced. */
+  old?: { readonly createdAt: number | undefined; readonly next: number };
 }
 
 /** It stands for the follower's database, so it outlives the follower's crashes. */
@@ -39,7 +39,8 @@ export class FollowerModel {
     // The backup may bring back a log that the follower has dropped, and its records then arrive again.
     this.#arrived.clear();
     for (const [log, copy] of this.#copies) {
-      copy.createdAt = this.#history(log).findLast(({ deleted }) => !deleted)?.state.createdAt;
+      const { createdAt } = this.#history(log).findLast(({ deleted }) => !deleted)?.state ?? {};
+      copy.old = { createdAt, next: copy.next };
       for (const record of copy.records.values()) this.#arrived.add(`${log} ${record}`);
     }
     this.#oracle = oracle;
@@ -127,9 +128,11 @@ export class FollowerModel {
     const hasEnded = (version: Version): boolean =>
       version.deleted || history.some((later) => later.log > version.log);
     const ended = history.filter(hasEnded);
-    const continues = (version: Version): boolean =>
-      !hasEnded(version) && version.state.createdAt === copy.createdAt && isPartOf(copy, version);
-    const isUndone = copy.createdAt !== undefined && !history.some(continues);
+    const { old } = copy;
+    const restored = history.find(({ state, deleted }) => state.restored?.denseFrom === null && !deleted);
+    const isKept =
+      restored?.state.createdAt === old?.createdAt && (old?.next ?? 0) <= (restored?.records.length ?? 0);
+    const isUndone = old !== undefined && !isKept;
     const isTrue = isUndone || (kind === "deleted" && ended.some((version) => isPartOf(copy, version)));
     this.#require(isTrue, "only what is gone is announced", change);
     this.#noteGone(log, Math.max(0, ...ended.map(({ records }) => records.length)));
