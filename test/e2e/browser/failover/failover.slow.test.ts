@@ -24,6 +24,20 @@ const logNamed = (name: string) => new Timberline({ url: cluster.url, retryForMs
 /** About as long as a commit takes, so each sender nearly always has a request in flight. */
 const WORD_MS = 100;
 
+let nextWord: Promise<void> | null = null;
+
+/**
+ * Waits for the next word, and for an answer from the Worker that needs no node. Several senders never wait
+ * for their own answers. On a busy machine they would overload the cluster, which then rightly refuses them.
+ */
+function pace(): Promise<void> {
+  const probe = () => fetch(`${cluster.url}/healthz`).then((response) => response.text());
+  nextWord ??= Promise.all([setTimeout(WORD_MS), probe()]).then(() => {
+    nextWord = null;
+  });
+  return nextWord;
+}
+
 /** The readers that got an empty stream instead of an error, by their URLs. */
 const putOff = new Set<string>();
 
@@ -79,7 +93,7 @@ function start(name: string, { run, mayReorder }: Client, isOver: () => boolean)
     for (let left = 3; left > 0; left -= Number(isOver())) {
       const word = `<${sent.length}>`;
       if (sent.push(word) === 4) underWay.resolve();
-      const due = setTimeout(WORD_MS);
+      const due = pace();
       yield word;
       await due;
     }
