@@ -94,8 +94,9 @@ export class FollowerModel {
   /** A record that has neither arrived, nor been announced as gone. */
   #missed(log: string): number | undefined {
     if (this.mayMissLogs && (this.#copies.get(log)?.hasVanished ?? true)) return undefined;
+    // Our numbers begin at 1. A restored batch has zeros in place of its trimmed records.
     const isTold = (record: number, seq: number): boolean =>
-      record < 0 || this.#arrived.has(`${log} ${record}`) || seq < (this.#goneBefore.get(log) ?? 0);
+      record <= 0 || this.#arrived.has(`${log} ${record}`) || seq < (this.#goneBefore.get(log) ?? 0);
     return this.#history(log).flatMap(({ records }) => records.filter((one, seq) => !isTold(one, seq)))[0];
   }
 
