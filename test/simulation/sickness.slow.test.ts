@@ -9,8 +9,8 @@ vi.setConfig({ testTimeout: 300_000 });
 const program = join(import.meta.dirname, "workloads/load/sim-sickness.ts");
 
 /** Plays some cases of `npm run sim:sickness`, which checks their goals. Returns how many ran. */
-async function play(only: string, faultMs: number): Promise<number> {
-  const options = ["--only", only, "--with", JSON.stringify({ faultMs })];
+async function play(only: string, faultMs: number, perSecond?: number): Promise<number> {
+  const options = ["--only", only, "--with", JSON.stringify({ faultMs, perSecond })];
   const { error, output } = await new Promise<{ error: Error | null; output: string }>((resolve) =>
     execFile(process.execPath, [program, ...options], (error, output) => resolve({ error, output })),
   );
@@ -43,5 +43,6 @@ test.each(
 });
 
 test("a sudden slowdown under load is not taken for an overload", async () => {
-  expect(await play("slow: POSTs, sudden, ", searchSize({ usual: 4_000, nightly: 10_000 }))).toBe(2);
+  // At this rate, the leader is too busy to learn of the slowdown in any other way than from its writes.
+  expect(await play("slow: POSTs, sudden, ", 4_000, 170)).toBe(2);
 });
