@@ -85,9 +85,9 @@ export class Session {
     await withWatchdog(run, run.until("stdout", shown ?? (startsCluster ? /Ready/ : /^/)));
   }
 
-  /** Ends all that runs. */
+  /** Ends all that runs. The cluster goes last, or a program that fails without it would race with its stop. */
   async close(): Promise<void> {
-    for (const run of this.#endless.splice(0)) await run.stop();
+    for (const run of this.#endless.splice(0).reverse()) await run.stop();
   }
 
   /** Starts the cluster that `timberline dev` would, without loading Miniflare again for each page. */
