@@ -85,7 +85,7 @@ export class Session {
     await withWatchdog(run, run.until("stdout", shown ?? (startsCluster ? /Ready/ : /^/)));
   }
 
-  /** Ends all that runs. The cluster goes last, or a program that fails without it would race with its stop. */
+  /** Ends all that runs. The cluster goes last, or a program could fail just before we stop it. */
   async close(): Promise<void> {
     for (const run of this.#endless.splice(0).reverse()) await run.stop();
   }
