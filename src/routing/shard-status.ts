@@ -200,7 +200,7 @@ function addressesOf(shard: string, configuration: Configuration): readonly Node
 /** The most that the second attempt adds, after a node was reset during the first. */
 const AFTER_RESET_MS = 1_000;
 
-/** A node's status, if it answers within `timeoutMs`. */
+/** A node's status, if it answers within `timeoutMs`. A reset adds up to `AFTER_RESET_MS`. */
 export async function fetchNodeStatus(
   nodes: Nodes,
   member: NodeAddress,
