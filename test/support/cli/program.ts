@@ -72,7 +72,12 @@ export class Run {
   /** Ends it with all that it has started. It must have a process group of its own (`detached`). */
   async stop(): Promise<void> {
     const { pid, exitCode, signalCode } = this.child;
-    if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid);
+    try {
+      if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid);
+    } catch (error) {
+      // It has just ended by itself, and Node has not told us yet.
+      if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+    }
     await this.ended;
   }
 
