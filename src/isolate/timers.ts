@@ -129,6 +129,22 @@ export class Deadlines {
     else if (this.#runDue()) this.#eventsFirstUntil = null;
   }
 
+  /**
+   * Call this instead of `beginEvent` if only the timer may run these deadlines. It begins the event for the
+   * object's `other` deadlines.
+   *
+   * Suppose that each of a flood of messages sets a deadline of 1 ms. The timer would then always be pending,
+   * and move the clock by only that much each time. So the first event after it has fired cancels it, and
+   * lets the clock catch up. If all events did that, it would never fire.
+   */
+  beginEventFor(other: Deadlines): void {
+    const at = this.#firesAt;
+    if (this.#steps > 0) this.#disarm();
+    this.#steps = 0;
+    other.beginEvent();
+    this.#arm(at);
+  }
+
   /** Stops the timer if no deadline is left, instead of letting it linger for the next one. */
   stopIfIdle(): void {
     if (this.#pending.size === 0) this.#disarm();

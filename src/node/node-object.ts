@@ -304,7 +304,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
       env: this.env,
       node: this.#node,
       host: this.#host,
-      startTimer: startPlainTimer,
+      startTimer: this.#host.startPause,
       guard: (run) => this.#guard(run),
       fanOutOptions: this.fanOutOptions(),
     });

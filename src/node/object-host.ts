@@ -60,6 +60,7 @@ export class ObjectHost implements HostWithLayer {
   readonly history: NodeHistory;
   readonly #deps: ObjectDeps;
   readonly #deadlines: Deadlines;
+  readonly #pauses: Deadlines;
   readonly #links = new Map<NodeId, KeptLink>();
   readonly #flaky: FlakyLinks;
   #isInAlarm = false;
@@ -70,6 +71,7 @@ export class ObjectHost implements HostWithLayer {
       () => clock.now(),
       () => deps.guard(() => deps.node().clockLags()),
     );
+    this.#pauses = new Deadlines(() => clock.now());
     this.#flaky = new FlakyLinks(() => clock.now());
     this.storage = deps.storage;
     this.ballast = deps.ballast;
@@ -88,8 +90,11 @@ export class ObjectHost implements HostWithLayer {
 
   /** See `Deadlines.beginEvent`. */
   beginEvent(): void {
-    this.#deadlines.beginEvent();
+    this.#pauses.beginEventFor(this.#deadlines);
   }
+
+  /** Waits for at least a millisecond, and lets in all events that have queued up. */
+  readonly startPause: StartTimer = (ms, run) => this.#pauses.after(Math.max(1, ms), run);
 
   /** Runs the node's alarm: see `#keptLink`. */
   inAlarm(run: () => void): void {

@@ -1,6 +1,6 @@
 import { foundBy, type TestedMutant } from "./mutant.ts";
 
-/** Known faults in the rules of decision 72. None of them breaks safety. */
+/** Known faults in the rules of decisions 70 and 72. None of them breaks safety. */
 export const platformMutants: readonly TestedMutant[] = [
   ...foundBy("test/unit/routing/failures.slow.test.ts", [
     {
@@ -63,4 +63,20 @@ export const platformMutants: readonly TestedMutant[] = [
     tests: "test/unit/routing/prestart.test.ts",
     named: "once for each pause",
   },
+  ...foundBy("test/unit/isolate/held-clock.test.ts", [
+    {
+      name: "platform: pauses that overlap hold the clock back",
+      file: "src/isolate/timers.ts",
+      original: "if (this.#steps > 0) this.#disarm();",
+      fault: "",
+      named: "always overlap",
+    },
+    {
+      name: "platform: a flood of events starves the pauses",
+      file: "src/isolate/timers.ts",
+      original: "if (this.#steps > 0) this.#disarm();",
+      fault: "this.#disarm();",
+      named: "always overlap",
+    },
+  ]),
 ];

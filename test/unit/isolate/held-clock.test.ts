@@ -120,6 +120,54 @@ test("no chain of deadlines starves a heartbeat, and no flood of requests starve
   );
 });
 
+test("pauses that always overlap don't hold the clock back, and only their timer ends them", () => {
+  const message = fc.record({
+    workMs: fc.nat(5),
+    /** Each of these begins when the one before ends. */
+    pausesMs: fc.array(fc.integer({ min: 1, max: 8 }), { minLength: 1, maxLength: 2 }),
+  });
+  fc.assert(
+    fc.property(fc.array(message, { minLength: 1, maxLength: 8 }), fc.nat(3_000), (messages, stallMs) => {
+      const platform = new Platform();
+      const [deadlines, pauses] = [new Deadlines(platform.now), new Deadlines(platform.now)];
+      const open = new Set<{ turn: number }>();
+      let turn = 0;
+      let isInEvent = false;
+      const wait = ([ms, ...later]: readonly number[]): void => {
+        if (ms === undefined) return;
+        const begun = { turn };
+        open.add(begun);
+        pauses.after(ms, () => {
+          expect(isInEvent).toBe(false);
+          open.delete(begun);
+          wait(later);
+        });
+      };
+      const tick = (): unknown => deadlines.after(0, tick);
+      tick();
+      const turnsAt: number[] = [];
+      for (; turn < 100; turn += 1) {
+        turnsAt.push(platform.trueMs);
+        for (const { workMs, pausesMs } of messages) {
+          const run = (): void => {
+            isInEvent = true;
+            pauses.beginEventFor(deadlines);
+            expect(platform.now()).toBeGreaterThanOrEqual(turnsAt.at(-5) ?? 0);
+            wait(pausesMs);
+            platform.trueMs += workMs;
+            isInEvent = false;
+          };
+          platform.events.add({ at: 0, run });
+        }
+        platform.turn();
+        if (turn === 20) platform.trueMs += stallMs;
+        expect(turn - Math.min(...Array.from(open, (begun) => begun.turn))).toBeLessThan(12);
+      }
+    }),
+    { numRuns: 40 },
+  );
+});
+
 test("an event runs the deadlines that were due when it began, once, at the true time", () => {
   const platform = new Platform();
   const deadlines = new Deadlines(platform.now);
