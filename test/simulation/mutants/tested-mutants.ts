@@ -92,6 +92,14 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "older term",
   },
   {
+    name: "follower commit: before the leader's own no-op is durable",
+    file: "src/raft/follower-commit.ts",
+    original: " || durableIndex < leader.termStart",
+    fault: "",
+    tests: "test/unit/raft/follower-commit.test.ts",
+    named: "figure 8",
+  },
+  {
     name: "early election: any pre-vote makes a voter forget its leader",
     file: "src/raft/election.ts",
     original: "message.from === state.leader && ",

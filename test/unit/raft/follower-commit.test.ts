@@ -70,6 +70,39 @@ test("a follower commits no entry of an older term, which its leader may replace
   expect(follower.state).toMatchObject({ currentTerm: 2, commitIndex: 1 });
 });
 
+test("a leader vouches for no entry of an older term before its own no-op is durable (figure 8)", () => {
+  // Node 3 led term 3, and only it has that term's entry 2.
+  const logs = { 1: [1, 2], 2: [1, 2], 3: [1, 3] };
+  const cluster = new Cluster({ size: 3, logs, currentTerms: { 1: 3, 2: 3 } });
+  const [leader, follower] = [cluster.node(1), cluster.node(2)];
+  cluster.partition([1, 2], [3]);
+  cluster.campaign(1);
+  for (const type of ["PreVote", "PreVoteResponse", "RequestVote"] as const)
+    cluster.deliver(...cluster.take(type).filter(({ to }) => to !== 3));
+
+  // The leader's vote is durable. Its no-op reaches node 2 before it reaches the leader's own disk.
+  const vote = leader.raft.writePosition();
+  const onDisk = leader.durable;
+  leader.holdWrites = true;
+  cluster.run();
+  leader.reportDurable(vote);
+  for (let turn = 0; turn < 3; turn += 1) {
+    leader.letOut();
+    cluster.run();
+  }
+  expect([leader.leadership.durableIndex, follower.terms]).toEqual([2, [1, 2, 4]]);
+  const notice = delegateCommit(leader.state as State, leader.leadership, 2, toIndex(2));
+  if (notice !== null) follower.step(notice);
+  reportOwnCopy(follower);
+
+  // The leader crashes and loses its no-op. Node 3 then wins its vote, and replaces entry 2 everywhere.
+  const afterCrash = { ...logs, 1: onDisk.log.map(({ term }) => term), 2: follower.terms };
+  const later = new Cluster({ size: 3, logs: afterCrash, currentTerms: { 1: 4, 3: 4 } });
+  later.elect(3);
+  expect(later.node(2).terms).toEqual([1, 3, 5]);
+  expect(follower.state.commitIndex).toBeLessThan(2);
+});
+
 test("a follower forgets the copy of an earlier leader", () => {
   const { cluster, leader, follower } = proposed(3);
   follower.step(durableNotice(leader) as LeaderDurable);
