@@ -13,8 +13,8 @@ export function isShardSize(size: number): boolean {
   return size % 2 === 1 && size <= NODES_MAX;
 }
 
-/** The regions of the cluster, if the variable `TIMBERLINE_REGIONS` is not set. */
-const REGIONS_BY_DEFAULT = "wnam,enam,weur";
+/** The regions if `TIMBERLINE_REGIONS` is not set. The first one leads, so it lies between the others. */
+const REGIONS_BY_DEFAULT = "enam,wnam,weur";
 
 /** The variable `TIMBERLINE_JURISDICTION`, or null if it is not set. Throws the problem `misconfigured`. */
 export function jurisdictionOf({ TIMBERLINE_JURISDICTION: text = "" }: Vars): Jurisdiction | null {

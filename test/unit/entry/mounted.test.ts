@@ -5,6 +5,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { createWholeApp, mountableApp, type ServerOptions } from "../../../src/entry/timberline.ts";
 import { handlerApi } from "../../../src/handlers/api/routes.ts";
 import type { Permissions } from "../../../src/protocol/auth/grant.ts";
+import { configuredRegions } from "../../../src/protocol/platform/placement.ts";
 import type { Api } from "../../../src/routing/context.ts";
 import { createApp } from "../../../src/worker/api/app.ts";
 import { Harness, type Vars } from "../../support/worker/api/harness.ts";
@@ -74,10 +75,8 @@ describe("below a prefix", () => {
   });
 });
 
-test("without variables, the cluster is where wrangler.toml says", async () => {
-  const api = new Harness();
-  await api.bootstrap();
-  const regions = [...api.nodes.touched.values()];
+test("without variables, the cluster is where wrangler.toml says", () => {
+  const regions = configuredRegions({});
   expect(readFileSync("wrangler.toml", "utf8")).toContain(`TIMBERLINE_REGIONS = "${regions.join(",")}"`);
 });
 

@@ -64,7 +64,7 @@ export const rehearse = command({
   takes: {
     yes: yesOption,
     local: option("--local", "run the trial cluster on this machine, without an account"),
-    regions: option("--regions <A,B,C>", "the regions of its 3, 5 or 7 nodes", regionList, "wnam,enam,weur"),
+    regions: option("--regions <A,B,C>", "the regions of its 3, 5 or 7 nodes", regionList, "enam,wnam,weur"),
     time: option("--time <TIME>", "how long writers and live readers run", time, "10m"),
     // The default is low, because exceeding the free plan's daily limit stops all of the account's objects.
     writers: option(

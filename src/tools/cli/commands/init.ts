@@ -21,7 +21,7 @@ export const init = command({
     regions: option(
       "--regions <LIST>",
       "the regions of the nodes; a single region costs less, and you can add more later (default: " +
-        "wnam,enam,weur)",
+        "enam,wnam,weur)",
       parseRegionList,
     ),
     isDryRun: option("--dry-run", "show the changes without writing them"),

@@ -55,7 +55,8 @@ export class Harness {
   #app: Pick<Hono<AppEnv>, "fetch" | "request" | "routes">;
 
   constructor(vars: Vars = { TIMBERLINE_LOCAL: "on" }, nodes = newNodes()) {
-    this.#vars = vars;
+    // Node 1 is in the west, as in a local cluster.
+    this.#vars = { TIMBERLINE_REGIONS: "wnam,enam,weur", ...vars };
     this.nodes = nodes;
     this.cluster = nodes.cluster;
     const api = createApi({
