@@ -22,7 +22,7 @@
 import { crc32c } from "../raft/crc32c.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import { damageError, encodeWithChecksum, readChecked, readSingleRow } from "./checksums.ts";
-import { queryFirstValue, type Sql } from "./database.ts";
+import { queryFirstValue, type Sql, type SqlValue } from "./database.ts";
 import {
   appendExtent,
   type CompactionPoint,
@@ -51,6 +51,9 @@ export const KEPT_BYTES_MAX = 4_096;
 
 /** All headers of a log of the usual length fit into the cache. They take about a megabyte. */
 const CACHED_HEADERS_MAX = 8_192;
+
+/** The most that `readAhead` holds in memory. Larger rows cost more to decode than to query. */
+const READ_AHEAD_BYTES_MAX = 262_144;
 
 /** The number of the first row in the same extent. */
 const extentStart = (number: number): number => number - (number % EXTENT_ROWS);
@@ -133,9 +136,10 @@ export class LogRows {
     return header;
   }
 
-  data(header: RowHeader): Uint8Array {
+  /** A row's verified data. `ahead` is what `readAhead` has returned for this row, if anything. */
+  data(header: RowHeader, ahead?: SqlValue): Uint8Array {
     const slot = this.#slotOf(header.number);
-    const stored = queryFirstValue(this.#sql, "SELECT data FROM wal WHERE slot = ?", slot);
+    const stored = ahead ?? queryFirstValue(this.#sql, "SELECT data FROM wal WHERE slot = ?", slot);
     const data = dataIfIntact(header, stored);
     if (data !== null) return data;
 
@@ -144,6 +148,28 @@ export class LogRows {
     const what = `row ${header.number} of the log`;
     verifyLogRow(this.#sql, slot, what);
     throw damageError(`${what} is stale`);
+  }
+
+  /**
+   * Reads `row` and the rest of its extent with one query. A restart replays thousands of rows, and a query
+   * for each would take longer than applying them. Returns their unverified data by number, or nothing if
+   * they are large, or go beyond the entry `to`.
+   */
+  readAhead(row: RowHeader, to: Index): ReadonlyMap<number, SqlValue> {
+    const ahead = new Map<number, SqlValue>();
+    if (to < row.from + row.count) return ahead;
+    const last = this.header(Math.min(extentStart(row.number) + EXTENT_ROWS, this.#next) - 1);
+    if (last.from > to || last.offset + last.bytes - row.offset > READ_AHEAD_BYTES_MAX) return ahead;
+
+    const first = this.#slotOf(row.number);
+    const query = "SELECT slot, header, data FROM wal WHERE slot >= ? AND slot <= ?";
+    const stored = this.#sql.exec(query, first, this.#slotOf(last.number));
+    for (const [slot, header, data] of stored.raw<[number, SqlValue, SqlValue]>()) {
+      const number = row.number + slot - first;
+      if (!this.#headers.has(number)) this.#decodeHeader(number, header);
+      ahead.set(number, data);
+    }
+    return ahead;
   }
 
   /**
@@ -321,9 +347,13 @@ export class LogRows {
   }
 
   #readHeader(number: number): RowHeader {
-    const slot = this.#slotOf(number);
-    const stored = queryFirstValue(this.#sql, "SELECT header FROM wal WHERE slot = ?", slot);
-    const header = readChecked(headerCodec, stored, `row ${number} of the log`, suspectLogRow(slot));
+    const stored = queryFirstValue(this.#sql, "SELECT header FROM wal WHERE slot = ?", this.#slotOf(number));
+    return this.#decodeHeader(number, stored);
+  }
+
+  #decodeHeader(number: number, stored: SqlValue): RowHeader {
+    const suspect = suspectLogRow(this.#slotOf(number));
+    const header = readChecked(headerCodec, stored, `row ${number} of the log`, suspect);
     this.#cache(number, header);
     return header;
   }

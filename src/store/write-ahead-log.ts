@@ -21,7 +21,7 @@ import type { LogSize, StoreOptions } from "../base/store-options.ts";
 import { type Entry, type Index, invariant, type Term, toIndex } from "../raft/types.ts";
 import { BlobScrubber } from "./blob-scrubber.ts";
 import { damageError } from "./checksums.ts";
-import type { Database, Sql } from "./database.ts";
+import type { Database, Sql, SqlValue } from "./database.ts";
 import type { CompactionPoint, Vacuum } from "./log-directory.ts";
 import { EXTENT_ROWS, KEPT_BYTES_MAX, LogRows } from "./log-rows.ts";
 import type { StoreMemory } from "./memory.ts";
@@ -134,13 +134,15 @@ export class WriteAheadLog {
     return entry.term;
   }
 
-  /** The entries from `from` to `to`, both included. It reads a row only when it gets there. */
+  /** The entries from `from` to `to`, both included. It reads at most an extent ahead. */
   *entries(from: Index, to: Index): Generator<Entry> {
     invariant(from > this.compacted.index && to <= this.lastIndex, "the log does not have these entries");
 
+    let ahead: ReadonlyMap<number, SqlValue> | undefined;
     for (let index: number = from; index <= to; ) {
       const { row, until } = this.#rows.find(index);
-      const data = this.#read(row);
+      if (!this.#cached.has(row.number) && !ahead?.has(row.number)) ahead = this.#rows.readAhead(row, to);
+      const data = this.#read(row, ahead?.get(row.number));
       const end = Math.min(until, to + 1);
       const entries = data.entries.slice(index - row.from, end - row.from);
       if (entries.length === 0) throw damageError(`the log lacks entry ${index}`);
@@ -356,8 +358,8 @@ export class WriteAheadLog {
     return count > 0;
   }
 
-  #read(header: RowHeader): RowData {
-    const row = this.#cached.get(header.number) ?? this.#cache(header, this.#rows.data(header));
+  #read(header: RowHeader, ahead?: SqlValue): RowData {
+    const row = this.#cached.get(header.number) ?? this.#cache(header, this.#rows.data(header, ahead));
     this.#memory.touch(row);
     return row;
   }

@@ -23,6 +23,7 @@ import { StoreDisk } from "./disk.ts";
 
 class CountingDisk extends StoreDisk {
   counted = 0;
+  statements = 0;
 
   /** The rows that `work` reads or writes. */
   rowsOf(work: () => unknown): number {
@@ -33,6 +34,7 @@ class CountingDisk extends StoreDisk {
 
   protected override exec(query: string, bindings: readonly Binding[]): Rows {
     const rows = super.exec(query, bindings);
+    this.statements += 1;
     this.counted += rows.rowsWritten + [...rows.raw()].length;
     return rows;
   }
@@ -151,4 +153,17 @@ test("a damaged header costs a salvage only its row and the one before", () => {
   for (const at of range(0, 300)) change(store, put("counter", `${at}`));
   for (const slot of [7, 64, 128, 192]) disk.sql.exec("UPDATE wal SET header = x'00' WHERE slot = ?", slot);
   expect([...new SalvagedStore(disk.sql, machine).entries(toIndex(1), toIndex(300))]).toHaveLength(292);
+});
+
+test("a restart reads the rows since its checkpoint with few statements, and each of them once", () => {
+  const disk = new CountingDisk();
+  const rows = 3_900;
+  const before = disk.open(defaultStoreOptions);
+  for (const at of range(0, rows)) change(before, put(`key ${at}`, "value"));
+
+  disk.statements = 0;
+  const store = disk.open(defaultStoreOptions);
+  expect(disk.rowsOf(() => store.commit(store.log.lastIndex))).toBeLessThan(1.2 * rows);
+  expect(disk.statements).toBeLessThan(rows / 5);
+  expect([...store.map.scan("key", "kez")]).toHaveLength(rows);
 });
