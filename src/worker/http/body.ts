@@ -99,6 +99,10 @@ async function readAtOnce(request: Request): Promise<Uint8Array> {
 }
 
 async function readAsItArrives(request: Request, bytesMax: number, recordsMax: number): Promise<Uint8Array> {
+  const declared = Number(request.headers.get("Content-Length"));
+  const reader = declared > 0 ? byteReaderOf(request) : null;
+  if (reader !== null) return readInPieces(request, reader, declared).finally(() => reader.releaseLock());
+
   const joined: Uint8Array[] = [];
   const chunks: Uint8Array[] = [];
   await readChunks(request, bytesMax, recordsMax, (chunk) => {
@@ -108,6 +112,43 @@ async function readAsItArrives(request: Request, bytesMax: number, recordsMax: n
     if (chunks.length === JOINED_CHUNKS) joined.push(concat(chunks.splice(0)));
   });
   return concat([...joined, ...chunks]);
+}
+
+/** The runtime has the standard option `min`, but its types lack it. */
+interface ByteReader extends Pick<ReadableStreamBYOBReader, "releaseLock"> {
+  read(
+    buffer: Uint8Array<ArrayBuffer>,
+    options?: { min: number },
+  ): Promise<{ value?: Uint8Array | undefined }>;
+}
+
+/** Null if the body is no byte stream. An application that forwards a request can give it any stream. */
+function byteReaderOf({ body }: Request): ByteReader | null {
+  try {
+    return body?.getReader({ mode: "byob" }) ?? null;
+  } catch {
+    return null;
+  }
+}
+
+/**
+ * Lets the runtime fill large buffers, because its own chunks are small, and each takes time. A piece counts
+ * before it arrives, as a small body does.
+ */
+async function readInPieces(request: Request, reader: ByteReader, declared: number): Promise<Uint8Array> {
+  const pieces: Uint8Array[] = [];
+  for (let left = declared; left > 0; ) {
+    const min = Math.min(left, SMALL_BYTES);
+    workingSets.get(request)?.addBody(min);
+    const { value } = await reader.read(new Uint8Array(min), { min });
+    if (value === undefined || value.length === 0) throw cutOff();
+    accounts.get(request)?.payForBody(value.length);
+    pieces.push(value);
+    left -= value.length;
+  }
+  const { value: surplus } = await reader.read(new Uint8Array(1));
+  if (surplus?.length) throw cutOff();
+  return concat(pieces);
 }
 
 /**
