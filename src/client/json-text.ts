@@ -90,17 +90,29 @@ function comparable(_key: string, value: unknown): unknown {
 /** Splits valid JSON into the texts of an array's items, or of an object's alternating keys and values. */
 export function splitJson(json: string): string[] {
   const parts: string[] = [];
+  for (let start = firstPart(json); start < json.length; ) {
+    const end = partEnd(json, start);
+    const part = json.slice(start, end).trim();
+    if (part !== "") parts.push(part);
+    start = end + 1;
+  }
+  return parts;
+}
+
+/** Where the first part of an array or an object starts. Other values have no parts. */
+const firstPart = (json: string): number => /^\s*[[{]/.exec(json)?.[0].length ?? json.length;
+
+/** The offset of the comma, colon or closing bracket that follows a part. */
+export function partEnd(json: string, start: number): number {
   let depth = 0;
-  let start = 0;
-  for (let at = 0; at < json.length; at += 1) {
-    const character = json.charAt(at);
-    if (depth === 1 && ",:]}".includes(character)) parts.push(json.slice(start, at).trim());
-    if (depth === 0 || (depth === 1 && ",:".includes(character))) start = at + 1;
+  for (let at = start; at < json.length; at += 1) {
+    const character = json[at];
     if (character === '"') at = closingQuote(json, at);
     else if (character === "[" || character === "{") depth += 1;
     else if (character === "]" || character === "}") depth -= 1;
+    if (depth < 0 || (depth === 0 && (character === "," || character === ":"))) return at;
   }
-  return parts[0] === "" ? [] : parts;
+  return json.length;
 }
 
 /**
@@ -138,9 +150,12 @@ export class JsonIndex {
 }
 
 function closingQuote(json: string, opening: number): number {
-  let at = opening + 1;
-  while (at < json.length && json[at] !== '"') at += json[at] === "\\" ? 2 : 1;
-  return at;
+  for (let at = json.indexOf('"', opening + 1); at !== -1; at = json.indexOf('"', at + 1)) {
+    let backslashes = 0;
+    while (json[at - 1 - backslashes] === "\\") backslashes += 1;
+    if (backslashes % 2 === 0) return at;
+  }
+  return json.length;
 }
 
 /** The text of a member of an object that the API has sent. */

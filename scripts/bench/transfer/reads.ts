@@ -25,7 +25,7 @@ export function reads({ directory, rounds, scale }: Trial): Promise<readonly Row
       },
       {
         figure: `timberline read of ${formatCount(all, "record")} / curl`,
-        goal: "≤ 3",
+        goal: "≤ 2.3",
         ...(await compared(rounds, cli, curl)),
       },
     ];

@@ -155,7 +155,7 @@ export class RecordJson {
     this.#isLine = isLine;
   }
 
-  /** Writes the current record of `batch`. The value must stay last: `timberline read` relies on that. */
+  /** Writes the current record of `batch`. `timberline read` is faster if the fields keep this order. */
   write(batch: BatchReader, seq: number, timestamp: number): void {
     const out = this.#out;
     if (timestamp !== this.#timestamp) {

@@ -4,7 +4,7 @@
  */
 
 import { isUtf8 } from "node:buffer";
-import { jsonMemberText } from "../../../client/json-text.ts";
+import { jsonMemberText, partEnd } from "../../../client/json-text.ts";
 import { RECORD_BYTES_MAX } from "../../../log/limits.ts";
 import {
   JSON_DEPTH_MAX,
@@ -112,8 +112,13 @@ export function originalBytesOf(lines: readonly string[]): Buffer {
   return Buffer.concat([...parts, Buffer.from(text)]);
 }
 
+/** How today's server begins a JSON record without headers. A later one may add fields after the value. */
+const USUAL_START = /^\{"seq":\d+,"timestamp":\d+,"headers":\{\},"json":/;
+
 /** A JSON record with the text of its value as `data`, or null for a line that needs to be parsed. */
 function jsonAsText(line: string): Partial<RecordLine> | null {
+  const start = USUAL_START.exec(line)?.[0].length;
+  if (start !== undefined) return { data: line.slice(start, partEnd(line, start)).trim() };
   const data = line.includes('"json":') && !line.includes(lineEnd.name) && jsonMemberText(line, "json");
   return data ? { data } : null;
 }
