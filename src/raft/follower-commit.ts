@@ -3,11 +3,12 @@
  *
  * Of three voters, the leader and one follower are a majority. When a follower forwards a request, the
  * leader's answer says how far the leader's log is durable. Once the follower's own copy is durable too, it
- * can commit and answer, which saves a round trip. This is the commit rule of paper §5.4.2, with another node
- * doing the counting.
+ * can commit and answer, which saves a round trip. A follower with readers gets the same message unasked.
+ * This is the commit rule of paper §5.4.2, with another node doing the counting.
  */
 import { isJoint } from "./configuration.ts";
 import type { LeaderDurable } from "./messages.ts";
+import type { Progress } from "./progress.ts";
 import type { WritePosition } from "./ready.ts";
 import type { Leader, State } from "./state.ts";
 import { type Index, type NodeId, toIndex } from "./types.ts";
@@ -24,10 +25,23 @@ export function delegateCommit(state: State, leader: Leader, to: NodeId, index: 
   // A follower that lags would answer later than the leader.
   const progress = leader.peers.get(to);
   if (progress?.mode !== "replicate" || progress.nextIndex <= index) return null;
-  // The follower may now acknowledge an append before this leader knows that it is committed. If the client
-  // then reads from the leader, it must see its append. So later reads wait for this index.
+  // The follower may now acknowledge an append, or show it to a reader, before this leader knows that it is
+  // committed. If that client then reads from the leader, it must see it. So later reads wait for this index.
   leader.delegatedIndex = durableIndex;
   return { type: "LeaderDurable", from, to, term, index: durableIndex };
+}
+
+/**
+ * Lets a follower with readers commit what has become durable here. This message replaces the notice of the
+ * commit, which would leave a round trip later. If `delegateCommit` refuses, that notice is sent as usual.
+ */
+export function delegateForReaders(state: State, leader: Leader, to: NodeId, progress: Progress): void {
+  const { durableIndex } = leader;
+  if (!progress.hasReaders || durableIndex <= Math.max(state.commitIndex, progress.sentCommit)) return;
+  const message = delegateCommit(state, leader, to, durableIndex);
+  if (message === null) return;
+  state.effects.messages.push(message);
+  progress.sentCommit = durableIndex;
 }
 
 /** Whether this node and `peer` form a majority, and no membership change is in progress. */

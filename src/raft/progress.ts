@@ -41,7 +41,7 @@ export interface Progress {
   sentRound: number;
   ackedRound: number;
   /**
-   * How far the last message lets the peer commit: never beyond the entries that the message covers. After a
+   * How far the messages so far let the peer commit: never beyond the entries that they cover. After a
    * rejection: the peer's own commit index.
    */
   sentCommit: Index;

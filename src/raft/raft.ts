@@ -165,7 +165,9 @@ export class Raft {
    */
   writeForReads(): void {
     const { role } = this.#state;
-    if (role.name === "leader" && readsWantEntry(this.#state, role)) this.appendNoop();
+    if (role.name !== "leader" || !readsWantEntry(this.#state, role)) return;
+    this.appendNoop();
+    role.reads.noopIndex = this.#state.lastIndex;
   }
 
   /** The message that lets a follower commit the entry at `index` by itself, or null if it can't now. */

@@ -17,7 +17,16 @@ import { reachedByMajority, reachedByReadQuorum } from "./progress.ts";
 import type { Leader, PendingRead, PendingReads, ReadRequester, State } from "./state.ts";
 import { type Index, type NodeId, toIndex } from "./types.ts";
 
-export const noReads = (): PendingReads => ({ round: 0, confirmedRound: 0, waiting: [], contexts: 0 });
+/** With this many entries in flight, the shard is busy, and the next append confirms a read soon enough. */
+const BUSY_ENTRIES = 4;
+
+export const noReads = (): PendingReads => ({
+  round: 0,
+  confirmedRound: 0,
+  waiting: [],
+  contexts: 0,
+  noopIndex: toIndex(0),
+});
 
 /**
  * Begins a read that covers the index `atLeast` and all committed entries, and returns its context.
@@ -111,11 +120,15 @@ export function readsNeedEntry(state: State, { reads, peers, transfer }: Leader,
 /**
  * Whether to append a no-op right away to speed up a read (decision 32). A commit only needs the nearest
  * majority, while a read quorum may have to wait for a distant voter. At most one such entry is in flight,
- * and reads that arrive in the meantime share the next one.
+ * and reads that arrive in the meantime share the next one. So any number of reads costs one entry for each
+ * round trip.
  */
 export function readsWantEntry(state: State, leader: Leader): boolean {
   // With one or two voters, a read quorum is no larger than a majority, so an entry would save no time.
-  if (state.commitIndex < state.lastIndex || state.configuration.voters.length < 3) return false;
+  if (state.configuration.voters.length < 3) return false;
+  const { commitIndex, lastIndex } = state;
+  if (commitIndex < leader.reads.noopIndex || lastIndex - commitIndex >= BUSY_ENTRIES) return false;
   settleReads(state, leader);
-  return leader.reads.waiting.some(({ mayWrite }) => mayWrite);
+  // An entry in flight that came after a read began confirms it already.
+  return leader.reads.waiting.some((read) => read.mayWrite && read.lastIndex === lastIndex);
 }

@@ -6,6 +6,7 @@
  * A peer that is far behind gets bursts instead (`burst.ts`).
  */
 import { BURST_BYTES, nextBurstSize } from "./burst.ts";
+import { delegateForReaders } from "./follower-commit.ts";
 import { appendNoop } from "./leader.ts";
 import { lacksCommit, type Progress, probeFrom } from "./progress.ts";
 import { openRound, readsNeedEntry, settleReads } from "./reads.ts";
@@ -36,6 +37,7 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
     probeIfCompacted(state, progress);
     const getsData = !isTentative(state, peer);
     if (getsData && progress.mode === "snapshot") sendChunks(state, peer, progress, now);
+    delegateForReaders(state, leader, peer, progress);
     const hasNewCommit = progress.hasReaders && lacksCommit(progress, state.commitIndex);
     const isDue = heartbeatDue || hasNewCommit || progress.sentRound < leader.reads.round;
     const isProbeDue = progress.mode === "probe" && !progress.paused;
@@ -186,7 +188,9 @@ function send(
   });
   progress.sentAt = now;
   progress.sentRound = round;
-  progress.sentCommit = toIndex(Math.min(commitIndex, prevIndex + entries.length));
+  // A `LeaderDurable` may have allowed more. A probe follows a loss, so it can't rely on that.
+  const allowed = progress.mode === "replicate" ? progress.sentCommit : 0;
+  progress.sentCommit = toIndex(Math.max(allowed, Math.min(commitIndex, prevIndex + entries.length)));
 }
 
 /** Begins to hand over to a peer. This replaces a transfer that was in progress. */

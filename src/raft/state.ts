@@ -177,6 +177,8 @@ export interface PendingReads {
   waiting: PendingRead[];
   /** How many reads have begun. Each gets the next number as its context. */
   contexts: number;
+  /** The last no-op that was appended to speed up reads, or 0. */
+  noopIndex: Index;
 }
 
 export interface PendingRead {

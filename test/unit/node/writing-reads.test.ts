@@ -22,6 +22,26 @@ test("a read writes one entry, and the reads that come meanwhile share the next 
   expect(entriesFor(cluster, ...Array<Request>(20).fill(described(low)))).toBe(2);
 });
 
+test.each([
+  [1, 1],
+  [3, 1],
+  [4, 0],
+])("behind %i appends in flight, reads write %i entries until those commit", (appends, entries) => {
+  const cluster = filled(writing);
+  const lastIndex = (): number => cluster.node("main/1").status()?.lastIndex ?? 0;
+  const sendEach = (count: number, request: Request): void => {
+    for (let sent = 0; sent < count; sent += 1) {
+      cluster.send("main/1", request);
+      cluster.pass(10);
+    }
+  };
+  cluster.network.latencyMs = 100;
+  sendEach(appends, doing(appendTo(low)));
+  const before = lastIndex();
+  sendEach(10, described(low));
+  expect(lastIndex() - before).toBe(entries);
+});
+
 test("an anonymous read and a refusal write nothing", () => {
   const range = { from: { at: "earliest" }, until: null, recordsMax: 1, bytesMax: 1, waitMs: 0 } as const;
   const anonymous = asking({ kind: "page", name: low, ...range, onlyPublic: true });

@@ -62,7 +62,7 @@ describe("a leader tells of a commit", () => {
   });
 
   test("again to a follower that it reached before the entries", () => {
-    const cluster = new Cluster({ size: 3 });
+    const cluster = new Cluster({ size: 5 });
     const leader = cluster.elect(1);
     cluster.node(3).expectCommits();
     cluster.heartbeat();
@@ -75,7 +75,7 @@ describe("a leader tells of a commit", () => {
     expect(refused).toHaveLength(1);
     cluster.deliver(...cluster.take("AppendEntriesAccepted"), ...refused);
     cluster.run();
-    expect(commitsOf(cluster)).toEqual([2, 1, 2]);
+    expect(commitsOf(cluster)).toEqual([2, 1, 2, 1, 1]);
   });
 
   test("but not again and again to a peer that never answers", () => {
@@ -90,7 +90,53 @@ describe("a leader tells of a commit", () => {
       leader.propose(text);
       cluster.run();
     }
-    const sent = cluster.sent.slice(before).filter(({ type, to }) => type === "AppendEntries" && to === 3);
+    const sent = cluster.sent.slice(before).filter(({ to }) => to === 3);
     expect(sent).toEqual([]);
+  });
+});
+
+describe("a follower with readers", () => {
+  /** The leader knows that readers wait at node 3. `sent` lists what it sends there from now on. */
+  function withReaders(size: number) {
+    const cluster = new Cluster({ size });
+    const leader = cluster.elect(1);
+    cluster.node(3).expectCommits();
+    cluster.heartbeat();
+    const before = cluster.sent.length;
+    const sent = () => cluster.sent.slice(before).flatMap(({ type, to }) => (to === 3 ? [type] : []));
+    return { cluster, leader, sent };
+  }
+
+  test("commits before the leader, and every later read covers that entry", () => {
+    const { cluster, leader } = withReaders(3);
+    leader.propose("a");
+    cluster.deliver(...cluster.take("LeaderDurable"), ...cluster.take("AppendEntries", { to: 3 }));
+    cluster.loseAll();
+    expect(commitsOf(cluster)).toEqual([1, 1, 2]);
+    leader.read();
+    cluster.run();
+    expect(leader.reads).toMatchObject([{ index: 2 }]);
+  });
+
+  test.each([
+    [3, "LeaderDurable"],
+    [5, "AppendEntries"],
+  ])("gets one message after its entries: with %i voters, %s", (size, type) => {
+    const { cluster, leader, sent } = withReaders(size);
+    leader.propose("a");
+    // This sends a heartbeat, which still has the old commit index.
+    leader.read();
+    cluster.run();
+    expect(sent().sort()).toEqual(["AppendEntries", "AppendEntries", type]);
+  });
+
+  test("hears of the commit if that message was lost", () => {
+    const { cluster, leader } = withReaders(3);
+    cluster.cut(1, 2);
+    leader.propose("a");
+    cluster.loseAll();
+    leader.unreachable(3);
+    cluster.heartbeat();
+    expect(commitsOf(cluster)).toEqual([2, 1, 2]);
   });
 });
