@@ -99,13 +99,11 @@ async function readAtOnce(request: Request): Promise<Uint8Array> {
 }
 
 async function readAsItArrives(request: Request, bytesMax: number, recordsMax: number): Promise<Uint8Array> {
-  const declared = Number(request.headers.get("Content-Length"));
-  const reader = declared > 0 ? byteReaderOf(request) : null;
-  if (reader !== null) return readInPieces(request, reader, declared).finally(() => reader.releaseLock());
-
+  const reader = largeChunkReader(request) ?? request.body?.getReader();
+  if (reader === undefined) return new Uint8Array(0);
   const joined: Uint8Array[] = [];
   const chunks: Uint8Array[] = [];
-  await readChunks(request, bytesMax, recordsMax, (chunk) => {
+  await readChunks(request, reader, bytesMax, recordsMax, (chunk) => {
     workingSets.get(request)?.addBody(chunk.length);
     // Copy a short chunk. It may be a view on a much larger buffer, which it would keep in memory.
     chunks.push(chunk.length < chunk.buffer.byteLength ? new Uint8Array(chunk) : chunk);
@@ -114,16 +112,35 @@ async function readAsItArrives(request: Request, bytesMax: number, recordsMax: n
   return concat([...joined, ...chunks]);
 }
 
-/** The runtime has the standard option `min`, but its types lack it. */
-interface ByteReader extends Pick<ReadableStreamBYOBReader, "releaseLock"> {
-  read(
-    buffer: Uint8Array<ArrayBuffer>,
-    options?: { min: number },
-  ): Promise<{ value?: Uint8Array | undefined }>;
+interface ChunkReader {
+  read(): Promise<{ readonly done: boolean; readonly value?: Uint8Array | undefined }>;
+  releaseLock(): void;
 }
 
-/** Null if the body is no byte stream. An application that forwards a request can give it any stream. */
-function byteReaderOf({ body }: Request): ByteReader | null {
+/**
+ * Lets the runtime put all that has arrived into one buffer, because its own chunks are small, and each takes
+ * time. It does not wait for the buffer to fill, or a body that drips would escape the limit on chunks.
+ *
+ * Null if the body has no declared length, or is no byte stream. An application that forwards a request can
+ * give it any stream.
+ */
+function largeChunkReader(request: Request): ChunkReader | null {
+  const reader = request.headers.has("Content-Length") ? byteReaderOf(request) : null;
+  if (reader === null) return null;
+  let buffer: ArrayBuffer | undefined;
+  return {
+    async read() {
+      if (buffer === undefined) workingSets.get(request)?.addBody(SMALL_BYTES);
+      const { done, value } = await reader.read(new Uint8Array(buffer ?? new ArrayBuffer(SMALL_BYTES)));
+      // Each read moves the memory to a new `ArrayBuffer`. The next one overwrites it.
+      buffer = value?.buffer;
+      return { done, value: value?.slice() };
+    },
+    releaseLock: () => reader.releaseLock(),
+  };
+}
+
+function byteReaderOf({ body }: Request): ReadableStreamBYOBReader | null {
   try {
     return body?.getReader({ mode: "byob" }) ?? null;
   } catch {
@@ -132,42 +149,21 @@ function byteReaderOf({ body }: Request): ByteReader | null {
 }
 
 /**
- * Lets the runtime fill large buffers, because its own chunks are small, and each takes time. A piece counts
- * before it arrives, as a small body does.
- */
-async function readInPieces(request: Request, reader: ByteReader, declared: number): Promise<Uint8Array> {
-  const pieces: Uint8Array[] = [];
-  for (let left = declared; left > 0; ) {
-    const min = Math.min(left, SMALL_BYTES);
-    workingSets.get(request)?.addBody(min);
-    const { value } = await reader.read(new Uint8Array(min), { min });
-    if (value === undefined || value.length === 0) throw cutOff();
-    accounts.get(request)?.payForBody(value.length);
-    pieces.push(value);
-    left -= value.length;
-  }
-  const { value: surplus } = await reader.read(new Uint8Array(1));
-  if (surplus?.length) throw cutOff();
-  return concat(pieces);
-}
-
-/**
  * Gives the chunks of a body to `take`. Throws the problems `too-large` and
  * `invalid-request`, and leaves the rest of the body unread.
  */
 async function readChunks(
   request: Request,
+  reader: ChunkReader,
   bytesMax: number,
   recordsMax: number,
   take: (chunk: Uint8Array) => void,
 ): Promise<void> {
-  if (request.body === null) return;
-  const reader: ReadableStreamDefaultReader<Uint8Array> = request.body.getReader();
   try {
     let bytes = 0;
     for (let chunks = 1; ; chunks += 1) {
       const { done, value } = await reader.read();
-      if (done) return;
+      if (done || value === undefined) return;
       accounts.get(request)?.payForBody(Math.max(value.length, CHUNK_BYTES_MIN));
       bytes += value.length;
       if (bytes > bytesMax) throw tooLarge(bytesMax);
@@ -225,8 +221,8 @@ export async function drainBody(request: Request): Promise<void> {
   const { body } = request;
   if (body === null || body.locked) return;
   // A failure means that the client is gone, so the response does not matter.
-  const dropped = readChunks(request, UNWANTED_BYTES_MAX, 0, () => {}).catch(() => body.cancel());
-  await inTime(dropped).catch(() => undefined);
+  const dropped = readChunks(request, body.getReader(), UNWANTED_BYTES_MAX, 0, () => {});
+  await inTime(dropped.catch(() => body.cancel())).catch(() => undefined);
 }
 
 /** Whether `drainBody` may have something to do. */

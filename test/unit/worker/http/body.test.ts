@@ -69,3 +69,17 @@ test("a large body that is only declared holds as much as a small one, and costs
   controller.error(new Error("the client is gone"));
   await expect(reading).rejects.toThrow("cut off");
 });
+
+test.each([true, false])("a large body that drips is refused (byte stream: %s)", async (isByteStream) => {
+  const { sender, reading } = upload(BYTES_MAX, isByteStream);
+  const controller = await sender;
+  let outcome: unknown;
+  reading.catch((error) => {
+    outcome = error;
+  });
+  for (let sent = 0; sent < 5_000 && outcome === undefined; sent += 1) {
+    controller.enqueue(new Uint8Array(1));
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+  expect(String(outcome)).toContain("too many small chunks");
+});
