@@ -32,7 +32,7 @@ Estimates the monthly cost of a steady load from a model of the nodes and Cloudf
   --wait-ms N            One handler waits this long for each record, as for a fetch (default 0)
   --retention-days N     The logs keep their records this long, and are that old already
   --readers N            Clients that follow a log over WebSockets (default 0)
-  --regions A,B,…        Where the nodes are. The first one leads (default wnam,enam,weur)
+  --regions A,B,…        Where the nodes are. The first one leads (default enam,wnam,weur)
   --check SECONDS        Puts the load on a local cluster, and compares the model with the strict runtime's
                          bill, both without checkpoints.
                          Exits with 1 if the prices differ by more than ${TOLERANCE * 100} %
@@ -48,7 +48,7 @@ await runProgram(USAGE, async () => {
       "appends-per-s": text,
       "record-bytes": { ...text, default: "100" },
       readers: { ...text, default: "0" },
-      regions: { ...text, default: "wnam,enam,weur" },
+      regions: { ...text, default: "enam,wnam,weur" },
       logs: { ...text, default: "1" },
       from: text,
       ids: flag,
