@@ -2,6 +2,7 @@
 
 import { defaultStoreOptions } from "../../src/base/store-options.ts";
 import { KEPT_BYTES_MAX } from "../../src/store/log-rows.ts";
+import { BUFFER_SHARE } from "../../src/store/map/memtable.ts";
 import { defaultMemoryLimits } from "../../src/store/memory.ts";
 import { cycleRatesOf, type Workload } from "../../src/tools/cli/cost.ts";
 
@@ -20,7 +21,7 @@ export interface Records {
 export const OVERHEAD_BYTES = 200;
 
 /** The memory that an entry's changes take besides its records. This and the next are fitted. */
-const ENTRY_MEMORY_BYTES = 450;
+const ENTRY_MEMORY_BYTES = 490;
 
 /** A new page has an index entry, and is not full. */
 const ROWS_OF_NEW_PAGE = 2.7;
@@ -35,7 +36,8 @@ export function checkpointRowsOf(load: Workload, records: Records): number {
   const { replayMax, replayAsleepMax, pageBytes, blobBytesMin } = defaultStoreOptions;
   const { writes, background, sleeps } = cycleRatesOf(load);
   const batches = 1 + emitting + (load.setsTimers ? handlers : 0);
-  const memoryBytes = batches * bytes + (batches + handlers + 5 * Number(areCalls)) * ENTRY_MEMORY_BYTES;
+  const entries = batches + handlers + 5 * Number(areCalls);
+  const memoryBytes = batches * bytes * (1 + BUFFER_SHARE) + entries * ENTRY_MEMORY_BYTES;
   // Falling asleep takes a row of the log too.
   const byRowsS = sleeps
     ? replayAsleepMax.rows / (2 * writes + background)

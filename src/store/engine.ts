@@ -375,7 +375,7 @@ export class StorageEngine {
     }
 
     this.#appliedIndex = entry.index;
-    this.#memory.reserve(this.#id, this.#map.recentBytes);
+    this.#memory.reserve(this.#id, this.#map.recentPeakBytes);
     if (entry.index === this.#watcher?.index) this.#watcher.run();
   }
 

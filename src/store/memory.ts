@@ -9,12 +9,12 @@ import { RebuildableCache } from "../base/rebuildable.ts";
 export interface MemoryLimits {
   /** The limit for decoded pages and rows. */
   readonly cacheBytes: number;
-  /** The limit for changes that wait for a checkpoint. Each running checkpoint can hold as much again. */
+  /** The limit for `peakBytes` of the changes that wait. Each running checkpoint can hold as much again. */
   readonly changeBytes: number;
 }
 
-/** The limits leave room below 24 MB: a commit can overshoot them, and encoding a large row takes buffers. */
-export const defaultMemoryLimits: MemoryLimits = { cacheBytes: 4_000_000, changeBytes: 5_000_000 };
+/** The limits leave room below 24 MB, because a commit can overshoot them. */
+export const defaultMemoryLimits: MemoryLimits = { cacheBytes: 4_000_000, changeBytes: 6_500_000 };
 
 export class StoreMemory {
   readonly #cacheBytes: number;

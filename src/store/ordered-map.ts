@@ -146,6 +146,11 @@ export class OrderedMap implements MapView {
     return this.#recent.bytes;
   }
 
+  /** `recentBytes`, plus the buffers of their checkpoint. */
+  get recentPeakBytes(): number {
+    return this.#recent.peakBytes;
+  }
+
   /** `recentBytes`, plus the changes of a running checkpoint. They will take less than this in the pages. */
   get unwrittenBytes(): number {
     return this.#recent.bytes + (this.#checkpoint?.changes.bytes ?? 0);

@@ -22,6 +22,9 @@ import { AFTER_KEYS, isKey, type KeyValue, type MapView, VALUE_BYTES_MAX } from 
 /** What V8 needs for a key besides its characters and its value: a string, an array, a buffer and a slot. */
 const OVERHEAD_BYTES = 240;
 
+/** A checkpoint needs buffers to encode keys and values. With large values, they take this share more. */
+export const BUFFER_SHARE = 0.3;
+
 /** A value, or a reference that stands for one. */
 interface Sized {
   readonly length: number;
@@ -56,6 +59,12 @@ export class Memtable<Reference extends Sized = never> implements MapView<Uint8A
    */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** `bytes`, plus the memory that a checkpoint needs to write the changes. */
+  get peakBytes(): number {
+    const overheadBytes = OVERHEAD_BYTES * (this.#values.size + this.#ranges.size);
+    return this.#bytes + Math.ceil(BUFFER_SHARE * (this.#bytes - overheadBytes));
   }
 
   apply(change: MapChange): void {
