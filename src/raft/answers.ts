@@ -10,6 +10,7 @@ import type { AppendEntriesAccepted, AppendEntriesRejected, Faulty, SnapshotProg
 import { advanceMatchIndex, type Progress, probeFrom, reachedByMajority } from "./progress.ts";
 import { advanceSnapshot, beginSnapshot, resendIfLost } from "./snapshot-sender.ts";
 import { type Leader, lastIndexWithTermAtMost, releaseCommitted, type State } from "./state.ts";
+import { noteFirstCopy } from "./third-copy.ts";
 import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
 /** The peer's log matches the leader's up to the end of the sent entries. */
@@ -24,6 +25,7 @@ export function onAccepted(state: State, leader: Leader, message: AppendEntriesA
   if (!isLate) progress.format = message.format;
   if (progress.snapshot !== null && message.matchIndex > progress.matchIndex)
     progress.snapshot.advancedAt = now;
+  noteFirstCopy(state, leader, message, now);
   holdsUpTo(state, progress, message.from, message.matchIndex);
   if (message.asleep) progress.asleepRound = Math.max(progress.asleepRound, message.round);
   noteCatchUp(state, leader, message.from, now);
@@ -106,6 +108,10 @@ export function onFaulty(leader: Leader, { from, fault }: Faulty): void {
 /** A message to the peer was lost, or may have been: probe the peer with the next heartbeat. */
 export function onUnreachable(progress: Progress): void {
   progress.isSilent = true;
+  // Suppose that it was a `LeaderDurable`, and that the answer to its entries still comes. No probe would
+  // follow, and the peer's readers would wait for the next heartbeat.
+  if (progress.mode === "replicate")
+    progress.sentCommit = toIndex(Math.min(progress.sentCommit, progress.matchIndex));
   const next = progress.mode === "replicate" ? toIndex(progress.matchIndex + 1) : progress.nextIndex;
   if (progress.mode !== "snapshot") probeFrom(progress, next, true);
 }

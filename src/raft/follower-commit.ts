@@ -45,7 +45,7 @@ export function delegateForReaders(state: State, leader: Leader, to: NodeId, pro
 }
 
 /** Whether this node and `peer` form a majority, and no membership change is in progress. */
-function isMajorityWith(
+export function isMajorityWith(
   { id, configuration, configurationIndex, commitIndex }: State,
   peer: NodeId,
 ): boolean {

@@ -95,6 +95,7 @@ function leaderFrom(state: State, termStart: Index, now: number, progress: (id: 
     workedAt: now,
     isBusy: true,
     sleepRound: null,
+    streak: null,
   };
 }
 

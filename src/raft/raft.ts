@@ -311,12 +311,14 @@ export class Raft {
 
   /**
    * Sends the leader's peers what they lack. Call it after each batch of inputs. `isHostDone` says that the
-   * host has no background work left, so the shard may fall asleep.
+   * host has no background work left, so the shard may fall asleep. `hasCallers` says whether a request that
+   * a peer has forwarded is still waiting. Such a peer gets new entries right away.
    */
-  replicate(now: number, isHostDone = true): void {
+  replicate(now: number, isHostDone = true, hasCallers: (peer: NodeId) => boolean = () => false): void {
     this.#expectTaken();
     const { role, sleepState } = this.#state;
-    if (role.name === "leader" && sleepState === null) replicate(this.#state, role, now, isHostDone);
+    if (role.name !== "leader" || sleepState !== null) return;
+    replicate(this.#state, role, now, isHostDone, hasCallers);
   }
 
   /** How far this node has written, to be passed to `durable` later. */

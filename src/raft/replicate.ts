@@ -3,7 +3,8 @@
  *
  * Proposals and answers only update the leader's state. `replicate` then works out what each peer lacks, so
  * many proposals share one message. Messages are pipelined, up to `inflightMax` per peer (thesis §10.2.2).
- * A peer that is far behind gets bursts instead (`burst.ts`).
+ * A peer that is far behind gets bursts instead (`burst.ts`). One that no commit needs may wait for the next
+ * heartbeat (`third-copy.ts`).
  */
 import { BURST_BYTES, nextBurstSize } from "./burst.ts";
 import { delegateForReaders } from "./follower-commit.ts";
@@ -13,6 +14,7 @@ import { openRound, readsNeedEntry, settleReads } from "./reads.ts";
 import { advanceSleep, markAbsent } from "./sleep.ts";
 import { oldestSnapshotBase, releasePin, sendChunks } from "./snapshot-sender.ts";
 import { committedConfiguration, type Leader, type State, termAt } from "./state.ts";
+import { hasRoomToWait, slowerFollower } from "./third-copy.ts";
 import { type Entry, type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
 /** The maximum number of entries per message. It bounds what is read for a peer that is far behind. */
@@ -22,7 +24,13 @@ const ENTRIES_MAX = 4_096;
  * Releases the reads that are confirmed by now. Then sends each peer what it lacks, within `inflightMax`. If
  * any heartbeat is due, all peers get one. A sleeping leader sends nothing.
  */
-export function replicate(state: State, leader: Leader, now: number, isHostDone: boolean): void {
+export function replicate(
+  state: State,
+  leader: Leader,
+  now: number,
+  isHostDone: boolean,
+  hasCallers: (peer: NodeId) => boolean,
+): void {
   settleReads(state, leader);
   advanceSleep(state, leader, now, isHostDone);
   if (state.sleepState !== null) return;
@@ -32,6 +40,7 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
   openRound(leader.reads, heartbeatDue);
   for (const progress of leader.peers.values()) releasePin(state, progress, now);
   state.pinnedIndex = oldestSnapshotBase(leader);
+  const slower = slowerFollower(state, leader, now);
   for (const [peer, progress] of leader.peers) {
     if (progress.matchIndex >= state.commitIndex) progress.backlog = null;
     probeIfCompacted(state, progress);
@@ -42,7 +51,9 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
     const isDue = heartbeatDue || hasNewCommit || progress.sentRound < leader.reads.round;
     const isProbeDue = progress.mode === "probe" && !progress.paused;
     const entries = getsData ? entriesFor(state, leader, progress) : [];
-    if (!isDue && !isProbeDue && entries.length === 0) continue;
+    const mayWait = peer === slower && !progress.hasReaders && !hasCallers(peer);
+    const canWait = entries.length === 0 || (mayWait && hasRoomToWait(state, entries, bytesOf(entries)));
+    if (!isDue && !isProbeDue && canWait) continue;
     send(state, leader, peer, progress, entries, now);
     recordSent(progress, entries.length);
     if (progress.mode === "replicate" && entries.length > 0)

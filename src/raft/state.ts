@@ -141,6 +141,15 @@ export interface Leader {
   isBusy: boolean;
   /** The round of the current attempt to fall asleep, or null if there is no attempt. */
   sleepRound: number | null;
+  streak: Streak | null;
+}
+
+/** The answers in a row that showed one peer to be the first with new entries. See `third-copy.ts`. */
+interface Streak {
+  readonly peer: NodeId;
+  readonly length: number;
+  /** When the last of them came. */
+  readonly at: number;
 }
 
 /** How a learner catches up, in rounds (thesis §4.2.1). */

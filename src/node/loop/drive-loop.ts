@@ -111,7 +111,7 @@ export class DriveLoop {
       this.takeReady();
     }
     const maySleep = background.beforeReplication(raft.maySleep(now()));
-    raft.replicate(now(), maySleep);
+    raft.replicate(now(), maySleep, (peer) => requests.hasCallersAt(peer));
     this.takeReady();
   }
 

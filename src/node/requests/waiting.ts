@@ -75,6 +75,11 @@ export class WaitingRequests {
     wait.pending.atEnd(() => this.#followers.delete(wait));
   }
 
+  hasCallersAt(follower: NodeId): boolean {
+    for (const wait of this.#followers) if (wait.follower === follower) return true;
+    return false;
+  }
+
   /**
    * The number of reads that no majority has confirmed yet, including those whose requests have timed out.
    */
@@ -230,7 +235,7 @@ export interface Caller {
   readonly pending: PendingRequest;
 }
 
-interface ReaderDeps extends Pick<NodeDeps, "host" | "raft" | "splits" | "options" | "counters"> {
+interface ReaderDeps extends Pick<NodeDeps, "host" | "raft" | "splits" | "options" | "counters" | "now"> {
   readonly contact: LeaderContact;
   readonly load: Load;
   readonly waiting: WaitingRequests;
@@ -251,6 +256,8 @@ export class WaitingReaders {
   #isFollowed = false;
   /** Whether the leader knows that readers wait here. */
   #isReported = false;
+  /** When a leader last sent entries. */
+  #gotEntriesAt = Number.NEGATIVE_INFINITY;
 
   constructor(deps: ReaderDeps) {
     this.#deps = deps;
@@ -258,13 +265,17 @@ export class WaitingReaders {
 
   /** Called before Raft handles messages, so that its replies tell the leader whether readers are waiting. */
   report(messages: readonly Message[]): void {
-    const { raft, load, waiting, splits } = this.#deps;
+    const { raft, load, waiting, splits, now } = this.#deps;
     // The nodes of a new shard count as readers. They pull the `split` step as soon as it commits, and the
     // logs that move are unavailable until they have it.
     const isSplitting = splits.openAt(raft.state.lastIndex) !== null;
     const hasReaders = this.#isFollowed || isSplitting || load.readers.total > 0 || waiting.entries.size > 0;
     raft.expectCommits(hasReaders);
-    if (messages.some(({ type }) => type === "AppendEntries")) this.#isReported = hasReaders;
+    for (const message of messages) {
+      if (message.type !== "AppendEntries") continue;
+      this.#isReported = hasReaders;
+      if (message.entries.length > 0) this.#gotEntriesAt = now();
+    }
   }
 
   /** Called whenever live readers may have arrived or left. */
@@ -304,11 +315,16 @@ export class WaitingReaders {
     host.forward(leader, { kind: "read-index" }, options.electionTimeoutMs, () => {});
   }
 
-  /** Whether readers wait here for an entry that the leader may have committed already. */
+  /**
+   * Whether readers wait here for an entry that the leader may have committed already. On a busy shard, this
+   * node may not even have that entry yet (decision 90). On a quiet one it must not ask, or a series of short
+   * polls would keep the leader awake.
+   */
   #isKeptWaiting(): boolean {
-    const { raft, waiting } = this.#deps;
+    const { raft, waiting, options, now } = this.#deps;
     const { sleepState, lastIndex, commitIndex } = raft.state;
     if (sleepState !== null) return false;
-    return waiting.commits.size > 0 || (lastIndex > commitIndex && this.#hasTailReaders);
+    const isBusy = now() - this.#gotEntriesAt < 2 * options.heartbeatMs;
+    return waiting.commits.size > 0 || ((lastIndex > commitIndex || isBusy) && this.#hasTailReaders);
   }
 }

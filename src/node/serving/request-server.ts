@@ -3,6 +3,7 @@
 
 import type { Answer } from "../../protocol/transport/requests.ts";
 import type { ConfirmedRead } from "../../raft/ready.ts";
+import type { NodeId } from "../../raft/types.ts";
 import { Erasures } from "../erasures.ts";
 import { AppendIds } from "../requests/append-ids.ts";
 import { RequestQueue } from "../requests/overload.ts";
@@ -70,6 +71,11 @@ export class RequestServer {
 
   get hasUnconfirmedReads(): boolean {
     return this.#deps.waiting.unconfirmed > 0;
+  }
+
+  /** Whether a request that this follower has forwarded waits for its answer. */
+  hasCallersAt(follower: NodeId): boolean {
+    return this.#deps.waiting.hasCallersAt(follower);
   }
 
   /** Answers the requests that are done waiting, even if this node no longer leads. */

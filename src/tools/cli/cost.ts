@@ -5,6 +5,7 @@
 
 import { EVICTION_MS, PRESTARTS_MAX } from "../../protocol/platform/eviction.ts";
 import { nodeOptionsFrom, runnerPoolsByPlan } from "../../protocol/platform/node-options.ts";
+import { BUSY_STREAK } from "../../raft/third-copy.ts";
 import { OBJECT_GB } from "../strict/rules.ts";
 
 /** A steady load: appends at a constant rate. */
@@ -75,8 +76,10 @@ export function cycleRatesOf(load: Workload) {
   const waitsInVain = load.areRandom ? Math.exp(-writes * SHARING_S) : 0;
   const alone = writes < BUSY_PER_S ? commits : isUrgent ? prompt : commits * waitsInVain;
   // Trims share the cycles of appends.
-  const background = alone + (load.setsTimers ? prompt : 0);
-  return { writes, background, invocations: handlers * jobs, sleeps: 1_000 / writes > sleepAfterMs };
+  const sleeps = 1_000 / writes > sleepAfterMs;
+  // A timer fires with the next event. Without the answers to third copies, that is often an append.
+  const timers = load.setsTimers ? prompt / (load.nodes === 3 && !sleeps ? 2 : 1) : 0;
+  return { writes, background: alone + timers, invocations: handlers * jobs, sleeps };
 }
 
 /** The billed work per second of a cluster with production settings, between two checkpoints. */
@@ -88,7 +91,8 @@ export function billedWorkOf(load: Workload): BilledWork {
   const forwards = nodes === 3 ? forwardMs.filter((ms) => ms > 0) : [];
   const regionPerS = writes / forwardMs.length;
   const forwarded = forwards.length * regionPerS;
-  const requests = base.requests + forwarded + invocations + rounds * (nodes - 1);
+  const saved = savedByThirdCopy(load, writes + rounds, regionPerS);
+  const requests = base.requests + forwarded + invocations + rounds * (nodes - 1) - saved.requests;
   // Concurrent RPCs overlap, so a node is active for at most one second in each second.
   const waitedS = (rpcs: number, events: number): number =>
     Math.min(1, (rpcs * roundTripMs) / 1_000 + events * LINGER_S);
@@ -99,9 +103,25 @@ export function billedWorkOf(load: Workload): BilledWork {
   const followersS = sleeps ? (nodes - 1) * waitedS(writes + rounds, 0) : forwardingS;
   return {
     requests,
-    rows: base.rows + nodes * (writes + rounds) + (sleeps ? forwarded : 0),
+    rows: base.rows + nodes * (writes + rounds) + (sleeps ? forwarded : 0) - saved.rows,
     activeS: leaderS + followersS + runnersFor(waitingJobs) + requests * HANDLED_S,
   };
+}
+
+/** The work per second that the slower of two followers is spared: see `raft/third-copy.ts`. */
+function savedByThirdCopy(load: Workload, cycles: number, regionPerS: number): Omit<BilledWork, "activeS"> {
+  const { nodes, readers, areRandom, roundTripMs, forwardMs = [] } = load;
+  const heartbeatS = heartbeatMs / 1_000;
+  if (nodes !== 3 || readersAtFollowers(nodes, readers) === 2) return { requests: 0, rows: 0 };
+  /** How likely the next event is to come within a heartbeat. */
+  const isSoon = (perS: number): number =>
+    areRandom ? 1 - Math.exp(-perS * heartbeatS) : Math.min(1, perS * heartbeatS);
+  const callers = forwardMs.includes(roundTripMs) ? regionPerS : 0;
+  const messages = callers === 0 ? 1 / heartbeatS : callers / isSoon(callers);
+  const busyShare = isSoon(cycles) ** BUSY_STREAK;
+  const rows = busyShare * Math.max(0, cycles - messages);
+  // The faster follower gets those heartbeats too.
+  return { rows, requests: rows === 0 ? 0 : rows - busyShare * (messages - callers) };
 }
 
 /** How many runners of a handler are active on average. The pool fills one before it starts the next. */

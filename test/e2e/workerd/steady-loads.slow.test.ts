@@ -30,17 +30,17 @@ const BILLED = 64;
 const shop = { handlers: 1, emitting: 1 };
 
 test.for<Load & { readonly most: number }>([
-  { what: "an append to one log", appendsPerS: 10, most: 4 },
-  { what: "an append by a new producer", appendsPerS: 10, hasIds: true, most: 4 },
-  { what: "an append to one of ten logs", appendsPerS: 10, logs: 10, most: 4 },
-  { what: "a log's only append", appendsPerS: 10, logs: 100, most: 4 },
-  { what: "an append that creates its log", appendsPerS: 10, logs: 100, createsLogs: true, most: 4 },
+  { what: "an append to one log", appendsPerS: 10, most: 3 },
+  { what: "an append by a new producer", appendsPerS: 10, hasIds: true, most: 3 },
+  { what: "an append to one of ten logs", appendsPerS: 10, logs: 10, most: 3 },
+  { what: "a log's only append", appendsPerS: 10, logs: 100, most: 3 },
+  { what: "an append that creates its log", appendsPerS: 10, logs: 100, createsLogs: true, most: 3 },
   { what: "an order with its invoice", appendsPerS: 5, ...shop, most: 8 },
   { what: "a lone order with its invoice", appendsPerS: 0.4, ...shop, most: 15 },
 ])("$what writes at most $most rows", (load) =>
   inObject(async ({ storage }) => {
     const { rows } = await billOfEach(storage, load);
-    expect(rows).toBeGreaterThan(3);
+    expect(rows).toBeGreaterThan(2);
     expect(rows).toBeLessThanOrEqual(load.most);
   }),
 );

@@ -38,6 +38,8 @@ export function rebase(core: Core, now: number): void {
   // Only the input `rest` lets a cluster fall asleep, or makes a peer absent.
   core.role.workedAt = 0;
   core.role.isBusy = false;
+  // No log here is long enough for a streak that defers a message.
+  core.role.streak = null;
   for (const read of core.role.reads.waiting) if (read.majorityAt !== null) read.majorityAt = 0;
   for (const progress of core.role.peers.values()) {
     progress.sentAt = 0;

@@ -15,7 +15,11 @@ it.each([
   ["bytes", 20, 100_000, 5],
 ])("each node keeps its log short, by its %s", (_, count, bytes, entriesMax) => {
   const cluster = shardWith({ store: eagerStore });
-  run(cluster, ...times(count, appendTo("a", { bytes })));
+  for (const command of times(count, appendTo("a", { bytes }))) {
+    run(cluster, command);
+    // Without a pause, the third copies would share their rows.
+    cluster.pass(cluster.options.heartbeatMs);
+  }
   cluster.pass(1_000);
   for (const { database } of cluster.machines)
     expect(storedEntries(database).length).toBeLessThan(entriesMax);

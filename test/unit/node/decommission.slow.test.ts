@@ -139,7 +139,11 @@ describe("no rows stay at", () => {
 
 it("a removed node only points to the members, while it deletes its rows in steps and afterwards", () => {
   const cluster = filled({ ...options, store: defaultStoreOptions });
-  for (let seq = 3; seq < 600; seq += 1) cluster.ask(1, batch(low, seq));
+  for (let seq = 3; seq < 600; seq += 1) {
+    cluster.ask(1, batch(low, seq));
+    // Without a pause, the third copies would share their rows.
+    cluster.pass(cluster.options.heartbeatMs);
+  }
   cluster.ask(1, changing([3]));
   for (const [least, most] of [
     [1, 500],

@@ -139,4 +139,13 @@ describe("a follower with readers", () => {
     cluster.heartbeat();
     expect(commitsOf(cluster)).toEqual([2, 1, 2]);
   });
+
+  test("does not wait for a heartbeat if only that message has failed", () => {
+    const { cluster, leader } = withReaders(3);
+    leader.propose("a");
+    cluster.take("LeaderDurable");
+    leader.unreachable(3);
+    cluster.run();
+    expect(commitsOf(cluster)).toEqual([2, 1, 2]);
+  });
 });

@@ -97,7 +97,7 @@ export class HandlerApp {
     this.cluster = new ScriptedCluster({
       options: { ...deployed, ...options },
       archive,
-      regions: ["wnam", "enam", "weur"].slice(0, nodes),
+      regions: ["wnam", "enam", "weur", "eeur", "apac"].slice(0, nodes),
       handlers: (machine) => this.#handlersOf(machine),
     });
     this.cluster.network.passes = (from, to) => {

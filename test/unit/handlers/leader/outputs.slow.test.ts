@@ -237,7 +237,8 @@ it("another shard gets no output that an election undoes", async () => {
 });
 
 it("a split lets no output overtake an earlier one that an election could undo", async () => {
-  const app = new HandlerApp({ options: { electionTimeoutMs: 10_000 } });
+  // Of three nodes, a follower could commit the entries that are lost below. So reads would wait for them.
+  const app = new HandlerApp({ nodes: 5, options: { electionTimeoutMs: 10_000 } });
   const { cluster } = app;
   await app.deploy(
     { maxConcurrency: 1 },
