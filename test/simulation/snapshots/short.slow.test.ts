@@ -4,7 +4,7 @@ import { commonCases, missedBy } from "./coverage.ts";
 import { simulateSnapshots } from "./simulate.ts";
 
 test("a few seeds find nothing, and reach the common cases of a snapshot", () => {
-  expect(missedBy(seedsFrom(1, 10), commonCases)).toEqual([]);
+  expect(missedBy(seedsFrom(1, 11), commonCases)).toEqual([]);
 });
 
 test("the same seed gives the same run", () => {

@@ -25,7 +25,7 @@ export class FollowerModel {
   #isRestored = false;
   readonly #prefix: string;
   readonly #copies = new Map<string, Copy>();
-  /** The records that have arrived, as `log number`. */
+  /** The records that have arrived, as `log seq number`. A recreated log may get a number again. */
   readonly #arrived = new Set<string>();
   /** For each log, the position before which the follower has been told that the rest is gone. */
   readonly #goneBefore = new Map<string, number>();
@@ -41,7 +41,7 @@ export class FollowerModel {
     for (const [log, copy] of this.#copies) {
       const { createdAt } = this.#history(log).findLast(({ deleted }) => !deleted)?.state ?? {};
       copy.old = { createdAt, next: copy.next };
-      for (const record of copy.records.values()) this.#arrived.add(`${log} ${record}`);
+      for (const [seq, record] of copy.records) this.#arrived.add(`${log} ${seq} ${record}`);
     }
     this.#oracle = oracle;
     this.#isRestored = true;
@@ -96,7 +96,7 @@ export class FollowerModel {
     if (this.mayMissLogs && (this.#copies.get(log)?.hasVanished ?? true)) return undefined;
     // Our numbers begin at 1. A restored batch has zeros in place of its trimmed records.
     const isTold = (record: number, seq: number): boolean =>
-      record <= 0 || this.#arrived.has(`${log} ${record}`) || seq < (this.#goneBefore.get(log) ?? 0);
+      record <= 0 || this.#arrived.has(`${log} ${seq} ${record}`) || seq < (this.#goneBefore.get(log) ?? 0);
     return this.#history(log).flatMap(({ records }) => records.filter((one, seq) => !isTold(one, seq)))[0];
   }
 
@@ -105,8 +105,8 @@ export class FollowerModel {
       const record = new DataView(bytes.buffer, bytes.byteOffset).getUint32(0);
       const facts = { log, seq, record, next: copy.next };
       this.#require(seq === copy.next, "a follower gets records in order", facts);
-      this.#require(!this.#arrived.has(`${log} ${record}`), "a follower gets a record once", facts);
-      this.#arrived.add(`${log} ${record}`);
+      this.#require(!this.#arrived.has(`${log} ${seq} ${record}`), "a follower gets a record once", facts);
+      this.#arrived.add(`${log} ${seq} ${record}`);
       copy.records.set(seq, record);
       copy.next += 1;
     }

@@ -16,6 +16,9 @@ import { beganWithTimers, checkOneTimerEach, unfinishedTimers } from "./stored-t
 /** How long a reader may then take to catch up. It may first have to notice that its connection is dead. */
 const CATCH_UP_MS_MAX = 90_000;
 
+/** How long readers go on polling once the faults are over. */
+const POLLING_MS_MAX = 300_000;
+
 const READERS = 4;
 
 export class StateWorkload implements Workload {
@@ -77,12 +80,18 @@ export class StateWorkload implements Workload {
 
   async recover(): Promise<void> {
     for (const ledger of this.#auction.oracle.ledgers) checkOneTimerEach(ledger, this.#auction.code.model);
+    // At a slow pace, a client's last pause takes so long that polls would use up the run's events.
+    this.#world.after(POLLING_MS_MAX, () => this.#stopPolling());
   }
 
   async settle(): Promise<void> {
     await this.#settle();
-    for (const reader of this.#readers) if (reader.options.via === "poll") reader.stop();
+    this.#stopPolling();
     this.#addReaders();
+  }
+
+  #stopPolling(): void {
+    for (const reader of this.#readers) if (reader.options.via === "poll") reader.stop();
   }
 
   async check(): Promise<void> {
