@@ -109,11 +109,11 @@ export const testedMutants: readonly TestedMutant[] = [
   },
   {
     name: "follower commit: the leader relies on a message that was lost",
-    file: "src/raft/replicate.ts",
-    original: 'progress.mode === "replicate" ? progress.sentCommit : 0',
+    file: "src/raft/answers.ts",
+    original: "Math.min(progress.sentCommit, progress.matchIndex)",
     fault: "progress.sentCommit",
     tests: "test/unit/raft/announce.test.ts",
-    named: "was lost",
+    named: "only that message",
   },
   {
     name: "third copy: it waits although a caller does",
