@@ -28,20 +28,24 @@ export interface Regions {
 
 export async function measureRegions(setup: Setup): Promise<Regions> {
   const rows: Record<string, readonly Row[]> = {};
+  const isWhole = setup.shards === 1;
   let localMs = 0;
   await withDistantCluster(setup, false, async (cluster) => {
     await cluster.resetLeaders();
     localMs = await localReadMs(cluster);
-    const isWhole = setup.shards === 1;
     for (const [name, latency] of Object.entries(latencies))
       if (isWhole) rows[name] = await measureLatency(cluster, latency, localMs);
-    for (const [name, fault] of Object.entries(faults)) {
-      if (!(name in faultTitles) || (fault === split && !isWhole)) continue;
+  });
+  // After a fault, its region may count as sick and give up leadership. The next fault would then hit the
+  // leader in place of a follower. So each gets a new cluster.
+  for (const [name, fault] of Object.entries(faults)) {
+    if (!(name in faultTitles) || (fault === split && !isWhole)) continue;
+    rows[name] = await withDistantCluster(setup, false, async (cluster) => {
       await cluster.resetLeaders();
       const probes = await probeFault(cluster, fault, { from: undefined, kinds: [], faultMs: undefined });
-      rows[name] = pauseRows(cluster, fault, probes, localMs);
-    }
-  });
+      return pauseRows(cluster, fault, probes, localMs);
+    });
+  }
   return { localMs, rows };
 }
 

@@ -13,7 +13,7 @@ import { measureWakes } from "./wake.ts";
 /** The rows for handlers, by their names in `--only`. `trace` prints the Worker's log. */
 export const handlerGoals = {
   invoice: (trace: boolean) => withShop({}, trace, measureLatencies),
-  outages: (trace: boolean) => withShop({}, trace, measureOutages),
+  outages: measureOutages,
   backlog: measureBacklogs,
   bill: (trace: boolean) => withShop({}, trace, measureBills),
   "idle-logs": measureIdleLogs,

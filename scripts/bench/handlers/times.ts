@@ -10,7 +10,7 @@ import { Client } from "../regions/client.ts";
 import { clientRegions, type DistantCluster } from "../regions/cluster.ts";
 import type { Row } from "../regions/row.ts";
 import { median } from "../statistics.ts";
-import { atMost, sendOrder, withInvoices } from "./shop.ts";
+import { atMost, sendOrder, withInvoices, withShop } from "./shop.ts";
 
 /** The goals by the region of the leader and the client, in milliseconds. */
 export const latencyGoals = { wnam: 200, weur: 235 };
@@ -43,13 +43,14 @@ const LEAD_MS = 500;
 export type OutageRow = Row & Pick<Outage, "region" | "fault">;
 
 /** Each region hangs and fails in turn: once under load, and once while the shard sleeps. */
-export async function measureOutages(cluster: DistantCluster): Promise<readonly OutageRow[]> {
-  const clients = clientRegions.map((region) => new Client(cluster.url, region));
+export async function measureOutages(trace: boolean): Promise<readonly OutageRow[]> {
   const rows: OutageRow[] = [];
   for (const region of clientRegions)
     for (const fault of ["fail", "hang"] as const) {
-      const awakeMs = await longestMs(cluster, clients, { region, fault, isAsleep: false });
-      const asleepMs = await longestMs(cluster, clients, { region, fault, isAsleep: true });
+      // A region that counts as sick from an earlier fault would give up leadership. So use a new cluster.
+      const measure = (isAsleep: boolean): Promise<number> =>
+        withShop({}, trace, (cluster) => longestMs(cluster, { region, fault, isAsleep }));
+      const [awakeMs, asleepMs] = [await measure(false), await measure(true)];
       const what = `order to invoice while ${region} ${fault}s, ms`;
       const note = `awake ${awakeMs.toFixed(0)}, asleep ${asleepMs.toFixed(0)}`;
       rows.push({ ...atMost(what, Math.max(awakeMs, asleepMs), OUTAGE_GOAL_MS, note), region, fault });
@@ -64,12 +65,8 @@ interface Outage {
 }
 
 /** The region stays lost until a reader in another one has all invoices. */
-async function longestMs(
-  cluster: DistantCluster,
-  clients: readonly Client[],
-  outage: Outage,
-): Promise<number> {
-  const { region, fault, isAsleep } = outage;
+async function longestMs(cluster: DistantCluster, { region, fault, isAsleep }: Outage): Promise<number> {
+  const clients = clientRegions.map((one) => new Client(cluster.url, one));
   // A leader that was cut off may not know yet that it has been replaced, so a status would mislead.
   await clients[0]?.read("invoices");
   await moveLeadership(cluster.url, 1);
