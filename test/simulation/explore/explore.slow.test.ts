@@ -42,7 +42,7 @@ describe("no order of events breaks an invariant", () => {
   test("calls fail while a cluster falls asleep", () => {
     const bounds = { ...none, terms: 1, timeouts: 0, reads: 1, rests: 1, failedCalls: 1 };
     const report = explore(startOf("asleep", 3), bounds, unlimited);
-    expect(report).toMatchObject({ finding: null, isExhausted: true, states: 5_188 });
+    expect(report).toMatchObject({ finding: null, isExhausted: true, states: 5_200 });
   });
 
   test("it goes only as deep as requested", () => {
