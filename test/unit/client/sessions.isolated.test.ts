@@ -198,6 +198,9 @@ it("one probe stands for all readers during an outage, and they are back within 
 
 // Short polls take turns across all clients, so this must run before the next test sets the clock ahead.
 it("a reader that is left with short polls reads a backlog without pauses", async () => {
+  // The jitter of the attempts to get a socket can move a poll out of the three seconds below.
+  const random = vi.spyOn(Math, "random").mockReturnValue(0.5);
+  onTestFinished(() => random.mockRestore());
   server.blocksSockets = true;
   server.limit = 10;
   const reader = read("a", { via: "websocket" });
