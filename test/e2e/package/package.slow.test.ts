@@ -135,7 +135,7 @@ test.runIf(isNightly)("a local rehearsal takes every step", async () => {
   expect(code, stdout + stderr).toBe(0);
   const text = readFileSync(report, "utf8");
   expect(text.match(/^.* \| not run/gm)).toEqual([
-    ...["wnam", "enam", "weur"].map((region) => `| data centre of ${region} | not run`),
+    ...["enam", "wnam", "weur"].map((region) => `| data centre of ${region} | not run`),
     "| pause: a whole region | not run",
     "| processor limit | not run",
   ]);
