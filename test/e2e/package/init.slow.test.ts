@@ -30,6 +30,10 @@ function start(env: NodeJS.ProcessEnv, command: string, ...args: readonly string
   return run;
 }
 
+/** Two Wranglers that start at once may choose the same port for their inspectors, unless they get a 0. */
+const startServer = (...options: readonly string[]): Run =>
+  start({}, "npm", "start", "--", "--inspector-port", "0", ...options);
+
 /** Its route `/greedy` makes more calls at once than a request may make. */
 const greedyWorker = `import { DurableObject } from "cloudflare:workers";
 export { TimberlineRunner, TimberlineNode } from "timberline";
@@ -67,7 +71,7 @@ describe("the project that timberline init makes", () => {
   });
 
   test("starts without a token, and takes the first append and a tail", async () => {
-    const server = start({}, "npm", "start", "--", "--port", "0");
+    const server = startServer("--port", "0");
     const [, url = ""] = await server.until("stdout", /Ready on (\S+)/);
     const env = { TIMBERLINE_URL: url, XDG_CONFIG_HOME: directory };
     const append = start(env, "npx", "timberline", "append", "hello");
@@ -78,7 +82,7 @@ describe("the project that timberline init makes", () => {
   });
 
   test("prints no error when its leader is crashed under a reader", async () => {
-    const server = start({}, "npm", "start", "--", "--port", "0", "--persist-to", join(directory, "crash"));
+    const server = startServer("--port", "0", "--persist-to", join(directory, "crash"));
     const [, url = ""] = await server.until("stdout", /Ready on (\S+)/);
     const log = new Timberline({ url }).log("hello");
     await log.append({ data: "before" });
@@ -116,7 +120,7 @@ describe("the project that timberline init makes", () => {
     });
     writeFileSync(join(cwd, "worker.ts"), greedyWorker);
     appendFileSync(join(cwd, "wrangler.toml"), ownObject);
-    const server = start({}, "npm", "start", "--", "--port", "0");
+    const server = startServer("--port", "0");
     const [, url = ""] = await server.until("stdout", /Ready on (\S+)/);
     expect(await (await fetch(`${url}/own`)).text()).toBe("hello");
     await fetch(`${url}/greedy`);
@@ -126,7 +130,7 @@ describe("the project that timberline init makes", () => {
   test("does not start beside a cluster that the command line would take for it", async () => {
     const other = await holdUsualPort();
     onTestFinished(() => void other.close());
-    const { stdout, stderr } = await start({}, "npm", "start").ended;
+    const { stdout, stderr } = await startServer().ended;
     expect(stdout + stderr).toMatch(/Address already in use \(127\.0\.0\.1:8787\)/);
   });
 

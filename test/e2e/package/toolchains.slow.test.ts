@@ -62,7 +62,8 @@ describe.runIf(isNightly)("a project of cf init, after timberline init", () => {
     const port = await getPort({ host: "127.0.0.1" });
     // `cf dev` passes no options on to Vite.
     const server = `server: { host: "127.0.0.1", port: ${port} }`;
-    project.write("vite.config.ts", read("vite.config.ts").replace("plugins:", `${server}, plugins:`));
+    const plugins = "plugins: [cloudflare({ inspectorPort: false })]";
+    project.write("vite.config.ts", read("vite.config.ts").replace(/plugins: .*\]/, `${server}, ${plugins}`));
     await start(project, {}, "cf", "dev").until("stdout", /Local:/);
     const env = {
       TIMBERLINE_URL: `http://127.0.0.1:${port}/api/log`,
@@ -115,7 +116,8 @@ test.runIf(isNightly)("a new project installs and starts with pnpm", { timeout: 
   const pnpm = `pnpm@${versions.pnpm}`;
   await project.run(process.execPath, cli, "init");
   await project.run("npx", ...npx, pnpm, "install");
-  const [, url] = await start(project, {}, pnpm, "start", "--port", "0").until("stdout", /Ready on (\S+)/);
+  const server = start(project, {}, pnpm, "start", "--port", "0", "--inspector-port", "0");
+  const [, url] = await server.until("stdout", /Ready on (\S+)/);
   const append = start(project, { TIMBERLINE_URL: url }, pnpm, "exec", "timberline", "append", "hello");
   append.child.stdin.end("first light\n");
   expect(await append.ended).toMatchObject({ code: 0, stdout: expect.stringContaining("1 record at 0") });
