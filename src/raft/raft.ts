@@ -61,6 +61,11 @@ export class Raft {
     return this.#state;
   }
 
+  /** Whether the sender counts as a member. If not, `step` at most tells it that it was removed. */
+  acceptsSender(message: Message): boolean {
+    return acceptsSender(this.#state, message);
+  }
+
   /** Handles a message. It may be late, a duplicate, or from a node that is not a member. */
   step(message: Message, now: number): void {
     const state = this.#state;

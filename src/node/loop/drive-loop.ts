@@ -162,8 +162,15 @@ export class DriveLoop {
       // Any message may depose this leader, so first propose the appends that it has queued.
       requests.proposeAppends();
       this.#output.addReply(reply);
-      piggyback.prepareAnswersTo(messages);
+      piggyback.prepareAnswersTo(messages.filter((sent) => raft.acceptsSender(sent)));
       for (const sent of messages) {
+        // Only Raft sees what a non-member sends, because it may have to tell the sender of its removal.
+        // To the rest of the node, such a message would be a sign of life, or a reason to campaign.
+        if (!raft.acceptsSender(sent)) {
+          raft.step(sent, now());
+          this.takeReady(reply);
+          continue;
+        }
         const message = peers.accept(sent);
         if (message === null) continue;
         piggyback.readBeforeStep(message);

@@ -43,10 +43,10 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a follower acknowledges before persisting",
     file: "src/node/loop/drive-loop.ts",
-    original: "        this.takeReady(reply);",
-    fault: `        const answers = raft.state.effects.messages;
-        if (answers[0]?.type === "AppendEntriesAccepted") give([...answers]);
-        this.takeReady(reply);`,
+    original: "piggyback.readBeforeReady(message);",
+    fault: `piggyback.readBeforeReady(message);
+        const answers = raft.state.effects.messages;
+        if (answers[0]?.type === "AppendEntriesAccepted") give([...answers]);`,
   },
   {
     name: "a truncated proposal reported as success",

@@ -362,12 +362,20 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "one lost ping",
   },
   {
-    name: "early election: a follower pings a non-member",
+    name: "early election: a follower pings a sender that it does not suspect",
     file: "src/node/failure-detector.ts",
     original: " && from === this.#pinged",
     fault: "",
     tests: "test/unit/node/failure-detector.test.ts",
-    named: "not a member",
+    named: "no other sender",
+  },
+  {
+    name: "non-members: the rest of the node sees their messages",
+    file: "src/node/loop/drive-loop.ts",
+    original: "!raft.acceptsSender(sent)",
+    fault: "false",
+    tests: "test/unit/node/non-members.test.ts",
+    named: "acts like one",
   },
   {
     name: "early election: followers keep making each other ping",

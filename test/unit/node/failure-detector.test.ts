@@ -48,7 +48,7 @@ test("after one lost ping, a follower accepts entries again as soon as its leade
   expect(cluster.node(2).status()?.lastIndex).toBe(cluster.node(1).status()?.lastIndex);
 });
 
-test("a follower that suspects its leader pings no sender that is not a member", () => {
+test("a follower that suspects its leader pings no other sender", () => {
   const follower = new SoloNode({ id: 2, voters: 3 });
   const pingsAfterHeartbeat = (sender: number): number => {
     const { length } = follower.forwarded;
@@ -58,6 +58,7 @@ test("a follower that suspects its leader pings no sender that is not a member",
   expect(pingsAfterHeartbeat(1)).toBe(0);
   follower.ask({ kind: "leader", suspects: [1] });
   expect(pingsAfterHeartbeat(9)).toBe(0);
+  expect(pingsAfterHeartbeat(3)).toBe(0);
   expect(pingsAfterHeartbeat(1)).toBe(1);
 });
 
