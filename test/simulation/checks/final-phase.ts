@@ -7,6 +7,7 @@
 
 import { createCommand } from "../../../src/log/state.ts";
 import type { Command } from "../../../src/log/types.ts";
+import { rpcTimeoutMs } from "../../../src/node/timeouts.ts";
 import type { QueryRequest, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { type Configuration, isJoint } from "../../../src/raft/configuration.ts";
@@ -293,7 +294,7 @@ export class FinalPhase {
 
   /**
    * First time passes: a call that a fault took is known to have failed only later, and the next heartbeat
-   * repairs it.
+   * repairs it. If the platform never reports the failure, the node's own time limit does.
    */
   #hearSoon(): void {
     const { world, histories } = this.#ground;
@@ -301,7 +302,8 @@ export class FinalPhase {
     // Until all old records are archived, there is always something in progress.
     const allowedMs = timeoutsMax * plan.options.electionTimeoutMs + this.#archivingMs();
     let isCalm = false;
-    scheduler.after(plan.network.timeoutMs + 2 * plan.options.heartbeatMs, () => {
+    const failedMs = Math.max(plan.network.timeoutMs, rpcTimeoutMs(plan.options));
+    scheduler.after(failedMs + 2 * plan.options.heartbeatMs, () => {
       isCalm = true;
     });
     const until = (isDone: () => boolean): void =>
