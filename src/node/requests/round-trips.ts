@@ -36,6 +36,8 @@ export class RoundTrips implements BackgroundTask {
   /** A peer has a new `Progress` in each term. */
   readonly #timings = new WeakMap<Progress, PeerTiming>();
   #requests = 0;
+  /** The estimated work of this node up to the end of the last cycle. */
+  #lastWorkMs = 0;
   /** The entries that were not durable yet after the last cycle, and the time of that cycle. */
   #write: { readonly index: number; readonly at: number } | null = null;
 
@@ -85,12 +87,15 @@ export class RoundTrips implements BackgroundTask {
   afterCycle(): void {
     const { role, lastIndex } = this.#deps.raft.state;
     const write = this.#write;
+    const workMs = this.#workMs;
+    const cycleWorkMs = workMs - this.#lastWorkMs;
     this.#write = null;
+    this.#lastWorkMs = workMs;
     if (role.name !== "leader") return;
     for (const peer of role.peers.values()) {
       const timing = this.#timingOf(peer);
-      timing.observe(peer, this.#workMs);
-      if (write !== null && write.index <= role.durableIndex) timing.wasInTransit(write.at, this.#workMs);
+      timing.observe(peer, workMs, cycleWorkMs);
+      if (write !== null && write.index <= role.durableIndex) timing.wasInTransit(write.at, workMs);
     }
     if (role.durableIndex < lastIndex) this.#write = { index: lastIndex, at: this.#deps.now() };
   }
@@ -103,6 +108,8 @@ interface SentMessage {
   readonly at: number;
   /** The estimated work of this node up to then. */
   readonly workMs: number;
+  /** The part of that work which went into the cycle that sent it. */
+  readonly cycleWorkMs: number;
 }
 
 class PeerTiming {
@@ -117,31 +124,39 @@ class PeerTiming {
   /** The message in flight counts too. Otherwise each slowdown would begin with a round trip of shedding. */
   msAt(now: number, workMs: number): number {
     const timed = this.#timed;
-    return timed !== null && wasQuiet(timed, now, workMs) ? Math.max(this.#ms, now - timed.at) : this.#ms;
+    if (timed === null || !wasQuiet(timed, now, workMs)) return this.#ms;
+    return Math.max(this.#ms, transitMs(timed, now));
   }
 
   /** Records that the answer to the timed message had not reached this node's queue by this time. */
   wasInTransit(at: number, workMs: number): void {
     const timed = this.#timed;
     if (timed !== null && wasQuiet(timed, at, workMs, BUSY_SHARE))
-      this.#ms = Math.max(this.#ms, at - timed.at);
+      this.#ms = Math.max(this.#ms, transitMs(timed, at));
   }
 
-  observe(peer: Progress, workMs: number): void {
+  observe(peer: Progress, workMs: number, cycleWorkMs: number): void {
     const timed = this.#timed;
     if (timed !== null && hasAnswered(peer, timed)) {
-      const ms = peer.answeredAt - timed.at;
-      if (ms < this.#ms || wasQuiet(timed, peer.answeredAt, workMs)) this.#ms = ms;
+      this.#ms = Math.min(this.msAt(peer.answeredAt, workMs), peer.answeredAt - timed.at);
       this.#timed = null;
     }
     // The message may be lost, and the answer to its repeat would time the outage (Karn's algorithm).
     if (peer.mode !== "replicate") this.#timed = null;
     const index = peer.nextIndex - 1;
     if (index === this.#last?.index && peer.sentRound === this.#last.round) return;
-    this.#last = { index, round: peer.sentRound, at: peer.sentAt, workMs };
+    this.#last = { index, round: peer.sentRound, at: peer.sentAt, workMs, cycleWorkMs };
     if (peer.mode === "replicate" && !hasAnswered(peer, this.#last)) this.#timed ??= this.#last;
   }
 }
+
+/**
+ * The part of a message's age that its own requests don't explain. The clock stands still during a cycle, so
+ * a message leaves later than it seems to, and the peer needs time for it too. Suppose that this counted as
+ * distance. Each large cycle would then let the leader admit more, and make the next cycle larger still.
+ */
+const transitMs = ({ at, cycleWorkMs }: SentMessage, now: number): number =>
+  now - at - cycleWorkMs / QUIET_SHARE;
 
 const wasQuiet = (since: SentMessage, now: number, workMs: number, share = QUIET_SHARE): boolean =>
   workMs - since.workMs < share * (now - since.at);

@@ -76,4 +76,13 @@ export const flakyMutants: readonly TestedMutant[] = [
       named: "sudden",
     },
   ]),
+  ...foundBy("test/unit/node/round-trips.test.ts", [
+    {
+      name: "flaky: the work of a large cycle counts as distance",
+      file: "src/node/requests/round-trips.ts",
+      original: " - cycleWorkMs / QUIET_SHARE",
+      fault: "",
+      named: "no load",
+    },
+  ]),
 ];
