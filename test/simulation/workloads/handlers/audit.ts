@@ -137,6 +137,7 @@ export class Audit {
     // A new log can replace an expired one without deleting it. An erasure removes the old letters too.
     const hasEnded = version.deleted || (expires(version) && hadLetter);
     if (hasEnded && this.#journal.mayBeErased(log)) return "was erased";
+    if (this.#journal.wasErasedWithLetter(input)) return "was being erased during the backup";
     const isPassed = [...this.#outputs.committed].some(
       (one) => one.log === log && seq < one.seq && one.seq < version.records.length,
     );

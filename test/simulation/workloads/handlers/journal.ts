@@ -125,6 +125,17 @@ export class Journal {
     return this.erasures.some((erasure) => isErasedBy(erasure, log));
   }
 
+  /**
+   * Whether the old cluster has erased this record and a letter for it. Suppose that a log is written during
+   * its erasure. Its letter can then go one round before the log does, and a backup can come in between.
+   */
+  wasErasedWithLetter({ log, seq }: Required<Selection>): boolean {
+    const last = this.#original?.history(log).findLast(({ state }) => state.start <= seq);
+    return (
+      last?.deleted === true && this.mayBeErased(log) && covering(this.earlierLetters, log, seq).length > 0
+    );
+  }
+
   /** The requests that may concern a record. */
   asked(kind: Operation["kind"], log: string, seq: number): readonly Operation[] {
     return this.operations.filter(
