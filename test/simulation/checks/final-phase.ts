@@ -309,7 +309,10 @@ export class FinalPhase {
     const until = (isDone: () => boolean): void =>
       this.#until(scheduler.now + allowedMs, "answers to readers that wait", isDone);
     until(() => isCalm);
-    const isReady = (): boolean => this.#isSettled() && this.#members().some(({ leads }) => leads);
+    // Right after an election the disks are still equal, but the followers have yet to hear of their leader.
+    const hasCommittedAll = ({ leads, status }: Machine) =>
+      leads && status?.commitIndex === status?.lastIndex;
+    const isReady = (): boolean => this.#isSettled() && this.#members().some(hasCommittedAll);
     new WaitingReaders(this.#ground, histories.log("probe"), until).run(() => {
       until(isReady);
       return this.#members();
