@@ -2,6 +2,8 @@
 
 import { expect, test } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
+import { appendCommand } from "../../src/log/state.ts";
+import { encodeBatch } from "./clients/payload.ts";
 import type { Cluster } from "./cluster/cluster.ts";
 import { Edge } from "./cluster/edge.ts";
 import { bytesOf } from "./workloads/log/checker.ts";
@@ -58,9 +60,19 @@ test("entries to a flaky peer don't wait for the next heartbeat", () =>
 
 // `ForwardedWrites` checks each answer.
 test("a follower that has sent an append twice does not report the second copy's failure", () =>
-  withPosts(async (cluster, post) => {
-    cluster.slowDown({ failing: 0.4, overloaded: 0.3, isInboundOnly: true });
-    await post(20);
+  withPosts(async (cluster) => {
+    const reasons = new Set<string>();
+    cluster.machine("main", 1).symptoms = { failing: 0.4, overloaded: 0.3, isInboundOnly: true };
+    for (let record = 100; record < 200; record += 1) {
+      const batch = { count: 1, records: encodeBatch([record], cluster.world.random) };
+      const command = appendCommand("log", batch, { producer: { id: `p${record}`, epoch: 0, seq: 0 } });
+      cluster.machine("main", 2).request({ kind: "command", command }, 5_000, true, (answer) => {
+        if (answer.kind === "failure") reasons.add(answer.reason);
+      });
+      await cluster.world.sleep(20);
+    }
+    await cluster.world.sleep(5_000);
+    expect(reasons).toContain("outcome-unknown");
   }));
 
 test("a peer that dies amid flaky RPCs soon gets only the heartbeats", () =>

@@ -105,11 +105,11 @@ export const clusterMutants: readonly PlatformMutant[] = [
     fault: "null",
   },
   {
-    name: "end to end: the routing repeats an append without a producer",
+    name: "end to end: the routing repeats an append without its id",
     needs: all(habit("withoutProducer"), "restart"),
-    file: "src/routing/attempts.ts",
-    original: "return command.producer !== null;",
-    fault: "return true;",
+    file: "src/routing/to-leader.ts",
+    original: "...this.#identity, ",
+    fault: "",
   },
   {
     name: "end to end: the routing makes every read local",
