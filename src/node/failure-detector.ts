@@ -101,11 +101,20 @@ export class FailureDetector {
    */
   needLeader(suspects: readonly NodeId[] = []): void {
     const { raft, timeouts, now } = this.#deps;
-    const { leader, role } = raft.state;
+    const { leader } = raft.state;
     if (leader !== null && (this.isLeaderLost || suspects.includes(leader))) this.ping();
-    // Try again: the others may have rejected the last pre-vote because they had only just heard from the
-    // leader.
-    else if (role.name === "pre-candidate" && now() - this.#campaignedAt >= timeouts.pingMs) this.#campaign();
+    else if (this.#mayTryAgain && now() - this.#campaignedAt >= timeouts.pingMs) this.#campaign();
+  }
+
+  /**
+   * Whether this node's last campaign has led to nothing. The others may have rejected its pre-vote because
+   * they had only just heard from the leader. Or late entries have made a voter's log newer between its
+   * pre-vote and its vote. All nodes are followers then, and would wait for their election timeouts.
+   */
+  get #mayTryAgain(): boolean {
+    const { id, role, leader, votedFor, currentTerm, lastTerm } = this.#deps.raft.state;
+    const hasLost = role.name === "follower" && votedFor === id && lastTerm < currentTerm;
+    return role.name === "pre-candidate" || (hasLost && leader === null);
   }
 
   /** Calls `done` when the ping of the current leader has ended, or immediately if none is in flight. */

@@ -370,6 +370,14 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "no other sender",
   },
   {
+    name: "early election: the loser of an election waits for its timeout",
+    file: "src/node/failure-detector.ts",
+    original: " || (hasLost && leader === null)",
+    fault: "",
+    tests: "test/unit/node/failure-detector.test.ts",
+    named: "loser of an election",
+  },
+  {
     name: "non-members: the rest of the node sees their messages",
     file: "src/node/loop/drive-loop.ts",
     original: "!raft.acceptsSender(sent)",

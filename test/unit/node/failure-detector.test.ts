@@ -74,6 +74,24 @@ test("two followers that suspect the leader at the same moment don't split the v
   ]);
 });
 
+test("a request makes the loser of an election try again, unless there is a winner", () => {
+  const roleAfterRequest = (hasWinner: boolean) => {
+    const loser = new SoloNode({ id: 2, voters: 3, options: patient });
+    loser.hear(between(1, 2).in(1).append({}));
+    loser.ask({ kind: "leader", suspects: [1] });
+    loser.hear(between(3, 2).in(2).preVoteResponse(true));
+    loser.flush();
+    loser.hear(...[1, 3].map((voter) => between(voter, 2).in(2).requestVoteResponse(false)));
+    expect(loser.node.status()).toMatchObject({ role: "follower", currentTerm: 2 });
+    loser.pass(options.pingMs);
+    if (hasWinner) loser.hear(between(3, 2).in(2).append({}));
+    loser.ask({ kind: "leader" });
+    return loser.node.status()?.role;
+  };
+  expect(roleAfterRequest(false)).toBe("pre-candidate");
+  expect(roleAfterRequest(true)).toBe("follower");
+});
+
 test("one false alarm on a slow network does not keep the followers pinging", () => {
   const cluster = filled(patient);
   cluster.network.latencyMs = 0.6 * options.pingMs;
