@@ -76,7 +76,7 @@ export const flakyMutants: readonly TestedMutant[] = [
       named: "sudden",
     },
   ]),
-  ...foundBy("test/unit/node/round-trips.test.ts", [
+  ...foundBy("test/unit/node/allowed-delay.test.ts", [
     {
       name: "flaky: the work of a large cycle counts as distance",
       file: "src/node/requests/round-trips.ts",
