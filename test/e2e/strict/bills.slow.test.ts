@@ -156,9 +156,15 @@ test.each([
       expect.poll(async () => (await request()).status, polling).toBe(wanted);
     await createLog(url, log);
     await cluster.platform.set(conditions);
-    const grow = () => append(log, "x".repeat(bytes));
     let acknowledged = 0;
-    while ((await grow()).status === 200) acknowledged += 1;
+    const grow = async () => {
+      const answer = await append(log, "x".repeat(bytes));
+      if (answer.status === 200) acknowledged += 1;
+      return answer;
+    };
+    // The case before may have left a peer full. The leader learns of its new room with its next answer.
+    await untilStatus(grow, 200);
+    while ((await grow()).status === 200);
     // A full node compacts its log, which may make room for a few more records.
     await waitFor(async () => {
       expect((await grow()).status).toBe(507);
