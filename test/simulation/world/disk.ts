@@ -98,7 +98,9 @@ export class Disk extends BaseDisk {
   /** Counts the writes that consensus asked for. */
   persisted = 0;
   readonly #observer: DiskObserver;
-  readonly #bytesMax: number;
+  #bytesMax: number;
+  /** The size of the last entry that was written at each index. */
+  readonly #entryBytes: number[] = [];
   /** The writes that are not durable yet, by their units. */
   readonly #pending = new Map<number, Written>();
 
@@ -155,6 +157,8 @@ export class Disk extends BaseDisk {
 
   protected wrote(persist: Persist): void {
     const { truncateFrom, snapshot, append } = persist;
+    if (truncateFrom !== null) this.#allowForTruncation(truncateFrom);
+    for (const { index, data } of append) this.#entryBytes[index] = data.byteLength;
     if (append.length > 0) this.#requireRoom();
     const { log } = this.written;
     const length = snapshot?.kind === "end" ? snapshot.base.index : 0;
@@ -169,6 +173,18 @@ export class Disk extends BaseDisk {
     this.written.apply(written);
     this.#pending.set(this.database.latestUnit, written);
     this.persisted += 1;
+  }
+
+  /**
+   * Truncated entries keep their space until the log is compacted, beside those that replace them. With the
+   * default limits, a leader's uncommitted entries fit into the reserve many times. On a tiny disk they may
+   * take all of it. So the disk grows by any truncation that takes more than half of the reserve.
+   */
+  #allowForTruncation(from: number): void {
+    if (this.#bytesMax === Number.MAX_SAFE_INTEGER) return;
+    const truncated = this.#entryBytes.slice(from, this.written.log.lastIndex + 1);
+    const bytes = truncated.reduce((sum, one) => sum + one, 0);
+    if (bytes > this.#bytesMax / 8) this.#bytesMax += bytes;
   }
 
   /** The reserve is never used up, so that what makes room can always be written. */
