@@ -67,6 +67,11 @@ export class Deployments implements Build {
     return [...new Set(definitions.filter(({ name }) => name === handler).map(({ pattern }) => pattern))];
   }
 
+  /** The nodes that a rollout has yet to restart. */
+  get outdated(): readonly Machine[] {
+    return [...this.#running].filter(([, release]) => release !== this.newest).map(([machine]) => machine);
+  }
+
   /** Replaces the handlers of one workload. Each node restarts with them within `spreadMs`. */
   deploy(workload: string, handlers: Code, spreadMs = 0): void {
     const { world } = this;
