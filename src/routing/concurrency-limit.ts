@@ -47,7 +47,12 @@ export class ConcurrencyLimit {
    * for a moment. The limit then takes some seconds to grow back, but that is no reason to refuse anybody.
    */
   overloadMs(now: number): number {
-    return this.#isShedding(now) ? this.#shedAt - this.#shedSince : 0;
+    return this.isShedding(now) ? this.#shedAt - this.#shedSince : 0;
+  }
+
+  /** Whether the leader has shed a request lately. */
+  isShedding(now: number): boolean {
+    return Math.abs(now - this.#shedAt) < SHEDDING_MS;
   }
 
   get isInForce(): boolean {
@@ -77,7 +82,7 @@ export class ConcurrencyLimit {
   /** Records that the leader has shed the request with this permit. */
   shed({ takenAt }: RequestPermit, now: number): void {
     this.#congestedAt = now;
-    if (!this.#isShedding(now)) this.#shedSince = now;
+    if (!this.isShedding(now)) this.#shedSince = now;
     this.#shedAt = now;
     // A leader sheds many requests at once. Those that left before the last decrease say nothing about the
     // new limit, and counting each of them would take it down to one.
@@ -107,10 +112,6 @@ export class ConcurrencyLimit {
     }
     // The tenant must have room even if its other users take as many as this one has.
     return ofTenant + ofUser + 1 <= 2 * Math.floor(this.#limit) - total - ofUser;
-  }
-
-  #isShedding(now: number): boolean {
-    return Math.abs(now - this.#shedAt) < SHEDDING_MS;
   }
 
   #expire(now: number): void {

@@ -85,9 +85,7 @@ export class NodeRpcs {
     const hedgeMs = hedgeMsOf(scope.env);
     const runsHandler = "call" in request;
     const waitMs = runsHandler ? 0 : waitMsOf(request);
-    // If a hedge is slow too, its node is probably waiting for the leader. So move on earlier: the sooner all
-    // nodes ping that leader, the sooner they replace it.
-    const watched = { hedgeMs: isHedge ? 0.6 * hedgeMs : hedgeMs, waitMs, runsHandler, now };
+    const watched = { hedgeMs: this.#hedgeFactor(request, isHedge) * hedgeMs, waitMs, runsHandler, now };
     const probe = request.kind === "leader" ? undefined : () => this.probe(node);
     const slow = onSlow && silent.watch(node, { ...watched, onSlow: this.whenSlow(onSlow), probe });
     const knownIndex = membership.configurationIndex(shard);
@@ -134,6 +132,16 @@ export class NodeRpcs {
   noteUnusable(node: NodeAddress, error: UnusableStorageError): void {
     this.#unusable = [...this.#unusable.filter(({ id }) => id !== node.id), node];
     if (2 * this.#unusable.length >= this.present.members.length) throw error;
+  }
+
+  /** After how many hedge delays an RPC is slow. */
+  #hedgeFactor(request: Request, isHedge: boolean): number {
+    // If a hedge is slow too, its node is probably waiting for the leader. So move on earlier: the sooner all
+    // nodes ping that leader, the sooner they replace it.
+    if (isHedge) return 0.6;
+    // A leader that sheds requests has a long queue. Suppose that many isolates send it a burst, and each
+    // gets an answer only now and then. They would ask both followers who leads, for each waiting request.
+    return !isLocal(request) && this.traffic.limit.isShedding(this.state.world.now()) ? 2 : 1;
   }
 
   #noteTime(node: NodeAddress, request: Request, tookMs: number, answer: Answer): void {

@@ -4,7 +4,7 @@ import { describe, expect, test, vi } from "vitest";
 import { ConcurrencyLimit } from "../../../src/routing/concurrency-limit.ts";
 import { SilentNodes } from "../../../src/routing/hedging.ts";
 import { LeaderSearch } from "../../../src/routing/leader-search.ts";
-import { problem, withLog } from "../../support/worker/api/harness.ts";
+import { Harness, problem, withLog } from "../../support/worker/api/harness.ts";
 
 const body = '{"records":[{"data":"x"}]}';
 const producer = { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0" };
@@ -79,6 +79,32 @@ describe("an append that the leader sheds", () => {
     api.nodes.faults.set("main/1", ["lost-after"]);
     api.nodes.faults.set("main/2", Array(5).fill("overloaded"));
     expect(await api.append("a", body, producer)).toMatchObject({ status: 200, json: { duplicate: true } });
+  });
+});
+
+describe.each([
+  ["a plain append", (api: Harness) => api.append("a", body)],
+  ["an append of a producer", (api: Harness) => api.append("a", body, producer)],
+  ["a read", (api: Harness) => api.read("a")],
+])("%s at a leader that takes long", (_, send) => {
+  test.each([
+    { hasShed: false, delayMs: 600, isHedged: true },
+    { hasShed: true, delayMs: 600, isHedged: false },
+    { hasShed: true, delayMs: 1_000, isHedged: true },
+  ])("is hedged later if the leader has just shed a request: %j", async ({ hasShed, delayMs, isHedged }) => {
+    const api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_DISTANT: "on" });
+    await api.send("PUT", "/v1/logs/a");
+    if (hasShed) api.nodes.faults.set("main/1", ["overloaded"]);
+    await api.append("a", body);
+    const { network, world } = api.cluster;
+    const call = network.call.bind(network);
+    const asked = new Set<number>();
+    network.call = (from, to, ...rest) => {
+      asked.add(to.id);
+      world.after(to.id === 1 ? delayMs : 0, () => call(from, to, ...rest));
+    };
+    expect((await send(api)).status).toBe(200);
+    expect(asked.size > 1).toBe(isHedged);
   });
 });
 
