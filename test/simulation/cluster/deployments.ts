@@ -67,11 +67,6 @@ export class Deployments implements Build {
     return [...new Set(definitions.filter(({ name }) => name === handler).map(({ pattern }) => pattern))];
   }
 
-  /** The nodes that a rollout has yet to restart. */
-  get outdated(): readonly Machine[] {
-    return [...this.#running].filter(([, release]) => release !== this.newest).map(([machine]) => machine);
-  }
-
   /** Replaces the handlers of one workload. Each node restarts with them within `spreadMs`. */
   deploy(workload: string, handlers: Code, spreadMs = 0): void {
     const { world } = this;
@@ -86,6 +81,12 @@ export class Deployments implements Build {
       if (spreadMs === 0) this.#update(machine);
       else world.after(world.randomFor("rollouts").float() * spreadMs, () => this.#update(machine));
     if (world.healed) this.updateRunners();
+  }
+
+  /** Waits until the last deployment has restarted all nodes. */
+  async finishRollout(): Promise<void> {
+    const isOutdated = (release: Release): boolean => release !== this.newest;
+    while ([...this.#running.values()].some(isOutdated)) await this.world.sleep(1_000);
   }
 
   updateRunners(): void {

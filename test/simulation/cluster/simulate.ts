@@ -59,7 +59,12 @@ async function play(world: ClusterWorld, events: number): Promise<void> {
   await world.sleep(drainMs);
   for (const part of parts) await part.settle();
   await new FinalPhase(cluster).run();
-  for (const part of parts) await part.check();
+  for (const part of parts) {
+    await part.check();
+    // A check may deploy, and the next one expects no restarts. They would repeat a handler's attempt, or
+    // leave an election to the request for the status.
+    await deployments.finishRollout();
+  }
 
   if (backup !== null) await restore(await backup, deployments, operator.edge, parts);
   await checkVerdicts({ world, cluster: deployments.cluster, deployments }, operator.edge, drillOf(plan));

@@ -44,17 +44,12 @@ export function drillOf({ seed, workloads }: ClusterPlan): DrillName | null {
 }
 
 export async function checkVerdicts(end: RunEnd, edge: Edge, drill: DrillName | null): Promise<void> {
-  const { world, cluster, deployments } = end;
+  const { world, cluster } = end;
   const oracle = new VerdictOracle(world, cluster, edge);
   const client = new Timberline({ ...edge.clientOptions, WebSocket: null, retryForMs: 0 });
   for (const machine of cluster.machines) if (!machine.isUp) machine.heal();
   // A workload may have filled a tiny storage. The warnings about that are true until there is more room.
   if (world.plan.options.storageBytesMax < nodeOptionsFrom(world.plan.vars).storageBytesMax) raiseLimits(end);
-  // A workload's last act may be a rollout. If that restarts a leader which the request below has just woken,
-  // the election waits for the next event, and the status rightly reports it (`node/alarm-scheduler.ts`).
-  await world.eventually("a rollout ends", WORK_MS_MAX, () =>
-    deployments.outdated.map(({ name }) => name).join(),
-  );
   // An idle shard only looks for a missing member once a minute.
   await new DirectClient(cluster).list();
   await world.sleep(GONE_AFTER_MS);
