@@ -325,6 +325,8 @@ export class Oracle {
 
   /** A message leaves a node. */
   left(message: Message, sender: Sender): void {
+    // A follower can commit by itself (decision 32), and report that before its status shows it.
+    if (message.type === "AppendEntriesRejected") this.knows(message.from, message.commitIndex);
     this.#departures.left(message, sender);
   }
 }
