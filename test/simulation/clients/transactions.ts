@@ -17,17 +17,23 @@ const valueBytesMax = 120;
 /** A quarter of the seeds have transactions. They are drawn from a stream of their own. */
 export const hasTransactions = (seed: number): boolean => new Random(seed ^ 0x71f7).chance(0.25);
 
-/** Every node that thinks that it leads takes part, even a deposed or a superseded one. */
-export function startTransactions(
+/**
+ * Every node that thinks that it leads takes part, even a deposed or a superseded one. `woke` hears of each
+ * attempt, because even one without entries keeps its leader awake.
+ */
+export function startTransactions<M extends Pick<Machine, "isInMemory" | "arrive">>(
   world: Surroundings,
-  machines: () => readonly Pick<Machine, "isInMemory" | "arrive">[],
+  machines: () => readonly M[],
   prefix = "log-",
+  woke?: (machine: M) => void,
 ): void {
   world.repeat(world.plan.options.electionTimeoutMs / 2, () => {
     if (world.scheduler.now < world.quietUntil) return;
     for (const machine of machines().filter(({ isInMemory }) => isInMemory))
       machine.arrive(({ deps }) => {
-        if (deps?.raft.state.role.name === "leader") deps.enter(() => transact(deps, world.random, prefix));
+        if (deps?.raft.state.role.name !== "leader") return;
+        woke?.(machine);
+        deps.enter(() => transact(deps, world.random, prefix));
       });
   });
 }

@@ -76,7 +76,8 @@ export class SplitWorkload implements Workload {
   run(): Promise<unknown> {
     const { world, cluster } = this.#ground;
     const { script } = drawSplitPlan(world.plan);
-    if (hasTransactions(world.plan.seed)) startTransactions(world, () => cluster.leaders, DIRECT_LOGS);
+    const woke = (leader: Machine) => cluster.moments.emit("external call", leader);
+    if (hasTransactions(world.plan.seed)) startTransactions(world, () => cluster.leaders, DIRECT_LOGS, woke);
     if (script === "turnover") new Turnover(world, cluster, this.#operator).start();
     if (script === "relay") world.spawn(new Relay(this.#ground, this.#operator).run());
     if (script === "straggler") cluster.moments.on("step of a split", (leader) => this.#leaveBehind(leader));
