@@ -163,3 +163,23 @@ describe.each(Object.entries(platforms))("with slow %s", (_, symptoms) => {
       await cluster.world.eventually("it ends", 120_000, () => !isOver());
     }));
 });
+
+test.each([0, 500, 1_000, 1_500, 2_000, 3_000, 5_000])(
+  "/alertz reports an outage before a monitor gives up, if nodes can't write and start in %i ms",
+  (startMs) =>
+    inRegions(1, async (cluster) => {
+      const { world, machines } = cluster;
+      const log = clientIn(cluster).log("log");
+      await log.create();
+      await world.sleep(15_000);
+      cluster.slowDown({ startMs, stalling: { share: 0.2, ms: 10_000 } });
+      for (const { faults } of machines) faults.fill(Infinity, "reset");
+      await expect(log.append({ bytes: bytesOf(1) })).rejects.toThrow();
+      for (let probes = 0; probes < 20; probes += 1) {
+        const since = world.scheduler.now;
+        const { status } = await new Edge(cluster, "weur").serve("http://localhost/alertz", {});
+        expect(status).toBe(503);
+        expect(world.scheduler.now - since).toBeLessThan(17_100);
+      }
+    }),
+);

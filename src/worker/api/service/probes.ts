@@ -2,6 +2,7 @@
 // results. Like the status, they don't wake a healthy cluster.
 
 import type { VerdictKind } from "../../../client/verdict.ts";
+import { awaitWithTimeout } from "../../../isolate/time.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { reachedByMajority } from "../../../raft/progress.ts";
@@ -21,6 +22,13 @@ const EARLY_STATUS_MS = 2_000;
 /** `/alertz` looks again for this long before it reports an outage. An election is over by then. */
 const CONFIRM_MS = 6_000;
 const CONFIRM_PAUSE_MS = 1_000;
+
+/**
+ * `/alertz` fails after this long, by when its last look has had its full time. Suppose that the nodes of a
+ * sleeping shard keep crashing. Each look then overruns its time, because it retries after a reset and wakes
+ * the shard. The monitor would give up before it got its answer.
+ */
+const ALERT_MS_MAX = CONFIRM_MS + EARLY_STATUS_MS + CONFIRM_PAUSE_MS + STATUS_MS;
 
 /** How often a caller looks whether another caller's check has ended. */
 const POLL_MS = 100;
@@ -120,11 +128,12 @@ export const alertz = (layer: LayerStatus) =>
       "This route is for an uptime monitor. It fails with 503 `unavailable` while a verdict has " +
       "`must_act`, but not during an election, or for a fault that the cluster copes with. It needs no " +
       "token, gives no details, and does not wake a healthy cluster. The result may be 20 seconds old, " +
-      "and may take 15 seconds during an outage.",
+      "and may take 17 seconds during an outage.",
     responses: { 200: jsonResponseDoc("Nothing needs an operator.", healthOutput) },
     async handle({ c, api, context }) {
+      const late = () => new Error("the nodes took too long");
       const check = () =>
-        needsOperator(layer, api, context).catch((error: unknown) => {
+        awaitWithTimeout(ALERT_MS_MAX, needsOperator(layer, api, context), late).catch((error: unknown) => {
           console.error("the cluster can't be checked:", error);
           return true;
         });
