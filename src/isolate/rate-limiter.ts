@@ -26,6 +26,9 @@ export const costMs = {
   byteOfState: 100 / 1_048_576,
 } as const;
 
+/** Estimated work of less than this share of the time leaves even a slow node time to spare. */
+export const QUIET_SHARE = 0.2;
+
 /** Once there are this many accounts, accounts without debt and without waiting work are dropped. */
 const ACCOUNTS_MAX = 10_000;
 

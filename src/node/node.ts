@@ -222,9 +222,9 @@ export class Node {
     this.#member?.sickness.linkBroke(peer);
   }
 
-  /** Reports that messages to this peer may have been lost. */
-  unreachable(peer: NodeId): void {
-    this.#member?.peers.unreachable(peer);
+  /** Reports that messages to this peer may have been lost, or that Cloudflare calls it overloaded. */
+  unreachable(peer: NodeId, wasOverloaded = false): void {
+    this.#member?.peers.unreachable(peer, wasOverloaded);
   }
 
   /**

@@ -162,7 +162,7 @@ export class ObjectHost implements HostWithLayer {
         }
         rpc.isOpen = false;
         counters.lost(to);
-        guard(() => node().unreachable(to));
+        guard(() => node().unreachable(to, isOverloaded(error)));
       },
     );
   }
@@ -260,6 +260,9 @@ export class ObjectHost implements HostWithLayer {
 }
 
 const isBrokenLink = (error: unknown): boolean => error instanceof TransportError && error.linkBroke;
+
+const isOverloaded = (error: unknown): boolean =>
+  error instanceof TransportError && error.refusal === "platform-overloaded";
 
 /** Aborts an RPC by running its timeout early, so that it needs no second abort signal. */
 class MessageRpc implements PeerRpc {

@@ -1,7 +1,7 @@
 import { assert, expect, test } from "vitest";
 import type { Figures } from "./workloads/load/goals.ts";
 import { scenarios } from "./workloads/load/scenario.ts";
-import { simulateLoad } from "./workloads/load/simulate.ts";
+import { simulateLoad, withLoad } from "./workloads/load/simulate.ts";
 
 async function play(name: keyof typeof scenarios): Promise<Figures> {
   const { figures, finding } = await simulateLoad(1, scenarios[name]);
@@ -38,6 +38,27 @@ test("at three times its capacity a leader stays, serves 70 % of it, and refuses
   expect({ elections, failures }).toEqual({ elections: 0, failures: 0 });
   expect(refusalMs).toBeLessThanOrEqual(1_000);
   expect(recoveryMs).toBeLessThanOrEqual(5_000);
+});
+
+test("a leader stays although a burst makes Cloudflare refuse its followers' probes", async () => {
+  const scenario = { ...scenarios["burst-many"], queuedMax: 20, faultMs: 9_000 };
+  const { figures, finding } = await simulateLoad(1, scenario);
+  expect(finding).toBeNull();
+  expect(figures?.elections).toBe(0);
+});
+
+test("a busy leader still hands over if the RPCs to it fail in another way", async () => {
+  const setup = { seed: 1, scenario: { ...scenarios.outage, capacity: 500 }, readable: false };
+  const { finding } = await withLoad(setup, async ({ cluster, traffic }) => {
+    const [leader] = cluster.leaders;
+    assert(leader !== undefined);
+    leader.symptoms = { failing: 0.3, isInboundOnly: true };
+    await traffic.send(200, 12_000, 0);
+    expect(leader.status?.role).toBe("follower");
+    leader.symptoms = null;
+    await traffic.drain();
+  });
+  expect(finding).toBeNull();
 });
 
 test("with a follower down and the round trips tripled, 80 requests a second are all served", async () => {

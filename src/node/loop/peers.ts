@@ -79,10 +79,10 @@ export class Peers {
     this.#deps.sickness.answered(peer, tookMs);
   }
 
-  unreachable(peer: NodeId): void {
+  unreachable(peer: NodeId, wasOverloaded: boolean): void {
     const { raft, counters, sickness, enter } = this.#deps;
     counters.lost(peer);
-    sickness.failed(peer);
+    sickness.failed(peer, wasOverloaded);
     enter(() => raft.unreachable(peer));
   }
 }

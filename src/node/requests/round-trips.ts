@@ -8,7 +8,7 @@
 // A busier leader learns of a slowdown from its own writes, whose completions wait in the same queue. If a
 // write ends before an answer comes, that answer was still on its way when the write began (decision 87).
 
-import type { RateLimiter } from "../../isolate/rate-limiter.ts";
+import { QUIET_SHARE, type RateLimiter } from "../../isolate/rate-limiter.ts";
 import type { Progress } from "../../raft/progress.ts";
 import type { NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
@@ -18,9 +18,6 @@ interface Deps extends Pick<NodeDeps, "raft" | "options" | "now"> {
   readonly timeouts: Timeouts;
   readonly limiter: Pick<RateLimiter, "workMs">;
 }
-
-/** Estimated work of less than this share of the time leaves even a slow node time to spare. */
-const QUIET_SHARE = 0.2;
 
 /** With more work, not even its writes count. In local workerd, they end without waiting in any queue. */
 const BUSY_SHARE = 0.5;

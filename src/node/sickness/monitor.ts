@@ -8,7 +8,7 @@
 // - Nothing here sets a timer, writes a row or keeps a shard awake. A healthy shard makes no extra RPC.
 // - Only timing depends on this folder, not safety. A sick node still votes, and its copies still count.
 
-import type { RateLimiter } from "../../isolate/rate-limiter.ts";
+import { QUIET_SHARE, type RateLimiter } from "../../isolate/rate-limiter.ts";
 import type { SicknessOptions } from "../../protocol/platform/node-options.ts";
 import { roundTripMs } from "../../protocol/platform/round-trips.ts";
 import type { Sickness } from "../../protocol/transport/status.ts";
@@ -53,6 +53,8 @@ export interface Gossip {
   /** From the leader. */
   readonly sick?: readonly (readonly [NodeId, Sickness])[];
   readonly probeRate?: number;
+  /** Set if the leader has lately had enough work to fill its queue. */
+  readonly hadBurst?: true | undefined;
 }
 
 /** What a node knows of one peer. Times are in intervals. */
@@ -79,6 +81,8 @@ export class SicknessMonitor {
   #probeRate = probeRates.none;
   /** The term of this node's leader, when this node first heard from it, and when it last pinged it. */
   #following: { readonly term: Term; readonly since: number; doubtedAt: number } | null = null;
+  /** The last review before which this node, as the leader, had much work for an interval. */
+  #burstAt = Number.NEGATIVE_INFINITY;
   #timedAt = Number.NEGATIVE_INFINITY;
   #probedAt = Number.NEGATIVE_INFINITY;
 
@@ -108,8 +112,16 @@ export class SicknessMonitor {
     this.#peer(peer).answeredAt = this.#interval;
   }
 
-  failed(peer: NodeId): void {
-    this.#peer(peer).link.failed(this.#interval);
+  /**
+   * Records an RPC that has failed. `wasOverloaded` says that Cloudflare has refused it as overloaded.
+   *
+   * Suppose that a burst fills the leader's queue, and that this queue is too short to delay anything much.
+   * The followers' probes are then refused, but the same burst would fill the queue of any successor.
+   */
+  failed(peer: NodeId, wasOverloaded = false): void {
+    const { link, gossip, heardAt } = this.#peer(peer);
+    const isExplained = wasOverloaded && gossip.hadBurst && this.#holds(heardAt);
+    if (!isExplained) link.failed(this.#interval);
   }
 
   /** A link also breaks when the platform evicts an idle peer, which is no failure. */
@@ -156,7 +168,7 @@ export class SicknessMonitor {
 
   #leaderGossip(): Gossip {
     const sick = Array.from(this.#sick, ([id, { sickness }]) => [id, sickness] as const);
-    return { sick, probeRate: this.#probeRate };
+    return { sick, probeRate: this.#probeRate, hadBurst: this.#holds(this.#burstAt) || undefined };
   }
 
   #followerGossip(): Gossip {
@@ -205,6 +217,8 @@ export class SicknessMonitor {
     const { id: leader, configuration } = raft.state;
     const at = this.#interval;
     if (this.#workMs.get(at) !== undefined) return;
+    const newWorkMs = limiter.workMs - (this.#workMs.upTo(at).at(-1) ?? limiter.workMs);
+    if (newWorkMs > QUIET_SHARE * this.#options.intervalMs) this.#burstAt = at;
     this.#workMs.set(at, limiter.workMs);
     const { voters } = configuration;
     for (const id of this.#sick.keys()) if (!this.of(id) || !voters.includes(id)) this.#sick.delete(id);

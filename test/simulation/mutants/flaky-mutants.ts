@@ -76,6 +76,31 @@ export const flakyMutants: readonly TestedMutant[] = [
       named: "sudden",
     },
   ]),
+  ...foundBy("test/simulation/load.slow.test.ts", [
+    {
+      name: "flaky: a leader hands over because of a burst",
+      file: "src/node/sickness/monitor.ts",
+      original: "if (!isExplained) link.failed",
+      fault: "link.failed",
+      named: "refuse its followers",
+    },
+    {
+      name: "flaky: a burst explains any failed RPC",
+      file: "src/node/sickness/monitor.ts",
+      original: "wasOverloaded && gossip.hadBurst",
+      fault: "gossip.hadBurst",
+      named: "fail in another way",
+    },
+  ]),
+  ...foundBy("test/unit/routing/throttle.test.ts", [
+    {
+      name: "flaky: a leader that sheds requests is hedged as early as any",
+      file: "src/routing/node-rpcs.ts",
+      original: "isShedding(this.state.world.now()) ? 2 : 1",
+      fault: "isShedding(this.state.world.now()) ? 1 : 1",
+      named: "is hedged later",
+    },
+  ]),
   ...foundBy("test/unit/node/allowed-delay.test.ts", [
     {
       name: "flaky: the work of a large cycle counts as distance",

@@ -68,7 +68,7 @@ export function drawScenario(seed: number): Scenario {
     // Clients that retry would prolong a burst until all its appends are stored.
     retryForMs: fault === "burst" ? 0 : random.pick([0, 60_000]),
     fault,
-    faultMs: random.between(4_000, fault === "burst" ? 6_000 : 9_000),
+    faultMs: random.between(4_000, 9_000),
     mode: random.pick(["fail", "hang"]),
     isLone: false,
     queuedMax: random.pick([20, Infinity]),

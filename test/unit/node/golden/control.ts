@@ -151,6 +151,7 @@ const sickness: Required<SicknessGossip> = {
   doubtsLeader: true,
   sick: [[2, "slow-writes"]],
   probeRate: 5,
+  hadBurst: true,
 };
 
 /** The paths and bodies that the real control calls send. */

@@ -136,8 +136,8 @@ const names = {
   fire: "after dueBy kind log setBy",
   forgotten: "kind value",
   gossip: `answer answers bytes bytesMax copies delay differences doubtsLeader endedAt failingIntervals
-    failures from hash high index isCopy isFast last links low measurements missed pass probeRate progress
-    range rangeAt request restartedAt restarts sick wantsPass writes =failing-calls =slow-links
+    failures from hadBurst hash high index isCopy isFast last links low measurements missed pass probeRate
+    progress range rangeAt request restartedAt restarts sick wantsPass writes =failing-calls =slow-links
     =slow-writes`,
   handled: `at cause copiedBytes count cron delayMs due error everyMs failure fields from generation id
     isJson json kind lastTick liveTimers log name next origin output outputs pattern reader records repeat
