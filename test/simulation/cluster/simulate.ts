@@ -1,5 +1,6 @@
 /** Runs one seed on the simulated platform. Start reading here: `../README.md` has the map. */
 
+import { Timberline } from "../../../src/client/timberline.ts";
 import { nodeOptionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import type { Run } from "../summary.ts";
 import { progressIn } from "../workloads/handlers/stored.ts";
@@ -11,10 +12,12 @@ import type { Cluster } from "./cluster.ts";
 import { Deployments } from "./deployments.ts";
 import type { Edge } from "./edge.ts";
 import { drainMs, FinalPhase } from "./final-phase.ts";
+import type { Ledger } from "./ledger.ts";
 import { startFaults } from "./nemesis.ts";
 import { Operator } from "./operator.ts";
 import { hasHandlers } from "./plan.ts";
 import { AlertMonitor } from "./promises/alert.ts";
+import { isMajority } from "./promises/health.ts";
 import { checkProgress } from "./promises/progress.ts";
 import { SleepMonitor } from "./promises/sleep.ts";
 import { runScene } from "./run.ts";
@@ -57,6 +60,7 @@ async function play(world: ClusterWorld, events: number): Promise<void> {
   await checkProgress(cluster);
   await Promise.all([clients, ...parts.map((part) => part.recover?.())]);
   await world.sleep(drainMs);
+  await restoreLostAlarms(cluster, operator.edge);
   for (const part of parts) await part.settle();
   await new FinalPhase(cluster).run();
   for (const part of parts) {
@@ -69,6 +73,18 @@ async function play(world: ClusterWorld, events: number): Promise<void> {
   if (backup !== null) await restore(await backup, deployments, operator.edge, parts);
   await checkVerdicts({ world, cluster: deployments.cluster, deployments }, operator.edge, drillOf(plan));
   deployments.cluster.shutDown();
+}
+
+/**
+ * Suppose that the writes of a majority fail for minutes, so that the platform gives up on their alarms. They
+ * can't set new ones either, because that is a write. Their work then waits for a request, and the guarantees
+ * promise that one for the status is enough.
+ */
+async function restoreLostAlarms(cluster: Cluster, edge: Edge): Promise<void> {
+  const lostIn = (ledger: Ledger) => cluster.votersOf(ledger).filter(({ hasLostAlarm }) => hasLostAlarm);
+  if (!cluster.oracle.ledgers.some((ledger) => isMajority(lostIn(ledger), ledger))) return;
+  cluster.world.coverage.count("reached: a majority lost its alarms");
+  await new Timberline(edge.clientOptions).cluster().status();
 }
 
 async function backUp({ world, oracle }: Cluster, edge: Edge, parts: readonly Workload[]): Promise<Backup> {

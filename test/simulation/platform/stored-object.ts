@@ -17,6 +17,8 @@ export abstract class StoredObject<Disk extends BaseDisk> extends SimulatedObjec
   readonly faults = new DiskFaults(this.world);
   readonly disk: Disk;
   readonly alarm = new Alarm(this.world, this.clock, (at) => this.#fire(at));
+  /** Whether the platform has given up on the last alarm that this object set. */
+  hasLostAlarm = false;
   readonly #gate: OutputGate;
   /** The time of the alarm whose handler is running. */
   #runningAlarm: number | null = null;
@@ -117,6 +119,7 @@ export abstract class StoredObject<Disk extends BaseDisk> extends SimulatedObjec
 
   #setAlarm(at: number): void {
     this.disk.database.addUnit();
+    this.hasLostAlarm = false;
     if (at !== this.#runningAlarm) this.alarm.set(at);
     else this.world.fail(new Finding("no alarm is lost", `${this.name}: ${refusalMessages.runningAlarm}`));
   }
@@ -138,6 +141,7 @@ export abstract class StoredObject<Disk extends BaseDisk> extends SimulatedObjec
 
   #retryAlarm(): void {
     const delayMs = alarmRetriesMs[this.#alarmAttempts - 1];
+    this.hasLostAlarm ||= this.#alarmAttempts > alarmRetriesMs.length && this.alarm.at === null;
     if (delayMs === undefined || this.alarm.at !== null) this.#alarmAttempts = 0;
     else this.alarm.set(this.clock.now() + delayMs);
     this.alarm.holdUntil(this.downUntil);

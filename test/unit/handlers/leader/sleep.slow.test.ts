@@ -81,6 +81,21 @@ describe("after a mere request for the status,", () => {
     expect(app.calls).toMatchObject([{ log: "in/a" }, { log: "in/a/deep" }]);
   });
 
+  it.each([1, 3])("an overdue retry happens although all %i nodes have lost their alarms", async (nodes) => {
+    const service = new Service();
+    const app = await new HandlerApp({ nodes }).deploy({ retryDelay: "1m" }, service.failing());
+    app.append("in/a", 0);
+    await app.pass(10_000);
+    app.restart();
+    for (const { alarm } of app.cluster.machines) alarm.clear();
+    service.isDown = false;
+    await app.pass(10 * minuteMs);
+    expect(app.seqs).toEqual([0]);
+    for (const machine of app.cluster.machines) machine.load().keepAlarm();
+    await app.pass(15_000);
+    expect(app.read()).toEqual([0]);
+  });
+
   it("a retry is not put off by a clock that is set back", async () => {
     const app = await new HandlerApp().deploy({ retryDelay: "20s" }, new Service().failing());
     app.cluster.jumpClocks(60 * minuteMs);
