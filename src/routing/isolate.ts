@@ -1,6 +1,6 @@
 // The production implementation of `World`: real Durable Objects, the real clock and real timers.
 
-import { timerReportingSlow } from "../isolate/time.ts";
+import { Clock, timerReportingSlow } from "../isolate/time.ts";
 import { startPlainTimer } from "../isolate/timers.ts";
 import type { Outcome } from "../log/outcome.ts";
 import type { AppendCommand } from "../log/types.ts";
@@ -89,10 +89,15 @@ export const isolateWorld: World = {
 export function appenderForObject({ jurisdiction }: DurableObjectId, bindings: Env, timeoutMs: number) {
   const env = { ...bindings, TIMBERLINE_JURISDICTION: jurisdiction ?? "" };
   const nodes = { ...objectNodes(env), ask: overKeptLinks(nodeNamespace(env)) };
-  const { shards } = createApi(isolateWorld);
+  // Suppose that the wall clock is set back by an hour, and an RPC then hangs. No client would end that RPC,
+  // so it would keep the object in memory for that hour, and probe its node twice a second.
+  const clock = new Clock(isolateWorld.now);
+  const startedAt = isolateWorld.now();
+  const world = { ...isolateWorld, now: () => startedAt + clock.now() };
+  const { shards } = createApi(world);
   return (command: AppendCommand, version: number): Promise<Outcome> => {
-    const beganAt = isolateWorld.now();
-    const scope = { env, nodes, deadline: beganAt + timeoutMs, beganAt, location: null, header: { version } };
+    const deadline = world.now() + timeoutMs;
+    const scope = { env, nodes, deadline, beganAt: isolateWorld.now(), location: null, header: { version } };
     return shards.command(scope, firstShard(env), command);
   };
 }

@@ -40,7 +40,7 @@ export interface RequestScope {
   readonly nodes: Nodes;
   /** When to give up, on the clock of `World.now`. */
   readonly deadline: number;
-  /** When the request began, on the same clock. If null, each command uses the time when it is first sent. */
+  /** When the request began, on the wall clock. If null, each command uses the time when it is first sent. */
   readonly beganAt: number | null;
   /** The location of the client; null if not known. */
   readonly location: GeoLocation | null;

@@ -33,7 +33,7 @@ export async function askWithStartTime<R extends Request, A extends Answer>(
   const { beganAt = firstAt } = isWrite ? request : { beganAt: null };
   const date = (): number | null => (beganAt === null ? null : clocks.there(node, beganAt));
   for (let sentAt = firstAt; ; sentAt = now()) {
-    const leftMs = Math.max(0, timeoutMs - (sentAt - firstAt));
+    const leftMs = Math.max(0, timeoutMs - Math.max(0, sentAt - firstAt));
     const stated = date();
     const reply = await send(isWrite ? { ...request, beganAt: stated } : request, leftMs);
     if (!("arrivedAt" in reply)) return reply;

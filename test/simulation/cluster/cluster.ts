@@ -51,6 +51,8 @@ export type Moment =
 /** A request that has reached a node, and its answer once there is one. */
 export interface Exchange {
   readonly request: Request;
+  /** How long its sender waits. */
+  readonly timeoutMs: number;
   readonly isolate: Isolate;
   answer: Answer | null;
 }

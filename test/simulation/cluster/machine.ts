@@ -199,7 +199,7 @@ export class Machine extends StoredObject<Disk> {
       linkBroke.call(node, peer);
     };
     node.request = (asked, timeoutMs, mayForward, give) => {
-      const checked = this.#checked(instance, running, asked, give);
+      const checked = this.#checked(instance, running, { request: asked, timeoutMs }, give);
       let isRefused = false;
       const cancel = request.call(node, asked, timeoutMs, mayForward, (answer) => {
         isRefused = answer.kind === "failure";
@@ -313,11 +313,16 @@ export class Machine extends StoredObject<Disk> {
     if (split !== undefined && split.step !== before?.split?.step) moments.emit("step of a split", this);
   }
 
-  #checked(instance: Instance, running: Running, request: Request, give: (answer: Answer) => void) {
+  #checked(
+    instance: Instance,
+    running: Running,
+    { request, timeoutMs }: Pick<Exchange, "request" | "timeoutMs">,
+    give: (answer: Answer) => void,
+  ) {
     const { oracle } = this.#cluster;
     const { node } = running;
     const check = oracle.asked(this, request);
-    const exchange: Exchange = { request, isolate: instance.isolate, answer: null };
+    const exchange: Exchange = { request, timeoutMs, isolate: instance.isolate, answer: null };
     this.#cluster.moments.emit("request", this, exchange);
     return (answer: Answer): void => {
       if (instance.hasEnded) return;

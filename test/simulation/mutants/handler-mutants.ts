@@ -209,6 +209,13 @@ export const handlerMutants: readonly PlatformMutant[] = [
     fault: "",
   },
   {
+    name: "handlers: the timeout of an output follows a clock that is set back",
+    needs: all(twoShards, feature("clock leaps")),
+    file: "src/routing/isolate.ts",
+    original: "now: () => startedAt + clock.now()",
+    fault: "now: () => Date.now()",
+  },
+  {
     name: "handlers: a pass does not wait for the entries before its pattern",
     needs: all(feature("early writers")),
     file: "src/handlers/leader/cursors/discovery.ts",

@@ -112,7 +112,8 @@ export class ObjectRpcs implements HandlerHost {
       this.#runners.delete(runner);
       // A cached stub fails if its runner was reset since the last RPC, so try once more with a new one.
       const wasReset = error instanceof TransportError && error.linkBroke;
-      if (wasReset && mayRepeat) return this.#invoke(request, deadline - Date.now(), false);
+      const leftMs = Math.min(timeoutMs, deadline - Date.now());
+      if (wasReset && mayRepeat) return this.#invoke(request, leftMs, false);
       return { kind: "unavailable", error: messageOf(error) };
     }
   }

@@ -1,6 +1,7 @@
 import type { Timberline } from "../../../../src/client/timberline.ts";
 import { handlerKeys } from "../../../../src/handlers/rules/keys.ts";
 import type { Letter } from "../../../../src/handlers/rules/letters.ts";
+import { Finding } from "../../checks/finding.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
 import type { Machine } from "../../cluster/machine.ts";
 import type { Oracle } from "../../cluster/oracle.ts";
@@ -28,6 +29,11 @@ export class ClockLeap {
   constructor({ world, moments }: Cluster) {
     this.#world = world;
     moments.on("created", (machine) => this.#set(machine, this.#commonMs));
+    // An RPC that hangs keeps its sender in memory, which is billed, until it times out.
+    moments.on("request", ({ name }, { timeoutMs }) => {
+      if (timeoutMs < LEAP_MS / 100) return;
+      world.fail(new Finding("a leap lengthens no timeout", `an RPC waits ${timeoutMs} ms for ${name}`));
+    });
   }
 
   start(): void {

@@ -97,4 +97,21 @@ describe("an RPC to a runner", () => {
     const unavailable = [0, 1].map((job) => [job, { kind: "unavailable" }]);
     expect(await reportsOf(() => Promise.reject(broken))).toMatchObject([unavailable]);
   });
+
+  it("that is made once more times out in time, even if the clock is set back", async () => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const breaking = async () => {
+      vi.setSystemTime(Date.now() - 3_600_000);
+      throw Object.assign(new Error("Network connection lost."), { retryable: true });
+    };
+    const hanging = async (_: string, { signal }: { signal: AbortSignal }) =>
+      new Response(
+        new ReadableStream({ start: (body) => signal.addEventListener("abort", () => body.error("abort")) }),
+      );
+    const ended = vi.fn();
+    void reportsOf(vi.fn().mockImplementationOnce(breaking).mockImplementation(hanging)).then(ended);
+    await vi.advanceTimersByTimeAsync(60_000);
+    expect(ended).toHaveBeenCalledWith([[0, 1].map((job) => [job, { kind: "lost" }])]);
+  });
 });

@@ -39,6 +39,19 @@ it("repeats every command that left before a jump of that clock was known", asyn
     expect(answers).toEqual([overtaken, deleted]);
 });
 
+it("gives a repeat no more time than the first try, even if our clock is set back", async () => {
+  let now = 0;
+  const timeouts: number[] = [];
+  const request: CommandRequest = { kind: "command", command: { kind: "delete", name: "log" }, beganAt: 0 };
+  const caller = { clocks: new NodeClocks(), now: () => now };
+  await askWithStartTime(caller, "a/1", request, 1_000, async ({ beganAt }, timeoutMs) => {
+    timeouts.push(timeoutMs);
+    now = -3_600_000;
+    return { answer: beganAt === null ? undated : deleted, members: null, arrivedAt: 0 };
+  });
+  expect(timeouts).toEqual([1_000, 1_000]);
+});
+
 it("leaves a command refused that is really late", async () => {
   expect(await answersTo(-2_000, new NodeClocks())).toEqual([undated, overtaken]);
 });
