@@ -18,7 +18,7 @@ async function runsOf(simulation: Simulation, seeds: readonly number[], readable
 /** If a change loses one of the cases, the test says which. A search prints what its seeds have reached. */
 const withRareCases = [
   1090178, 1091003, 1091005, 1091015, 1091052, 1091097, 1091168, 1091195, 1091198, 1091209, 1091263, 1091401,
-  1091470, 1091500, 1091527, 1091615, 1091650, 1091666, 1091860, 1091983,
+  1091470, 1091500, 1091527, 1091615, 1091650, 1091666, 1091860, 1091983, 1107060,
 ];
 
 const cases = [
@@ -103,6 +103,7 @@ test("fixed seeds find nothing, meet every fault, and reach the rare cases", asy
   const runs = [
     ...(await runsOf("mixed", [...seedsFrom(1, 8), ...withRareCases])),
     ...(await runsOf("splits", [13])),
+    ...(await runsOf("handlers", [60])),
   ];
   const reached = new Set(runs.flatMap(({ coverage }) => [...coverage.keys()]));
   const expected = [...cases, ...Object.keys(faults).map((fault) => `fault: ${fault}`)];

@@ -2,7 +2,13 @@
 
 import { describe, expect, test } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
+import {
+  defineHandler,
+  type HandlerContext,
+  type HandlerRecord,
+} from "../../src/handlers/runner/definition.ts";
 import { nodePaths } from "../../src/protocol/transport/rpcs.ts";
+import { range } from "../support/range.ts";
 import type { Cluster } from "./cluster/cluster.ts";
 import { Edge } from "./cluster/edge.ts";
 import { bytesOf } from "./workloads/log/checker.ts";
@@ -57,6 +63,29 @@ describe.each(Object.entries(platforms))("with slow %s", (_, symptoms) => {
       expect((await clientIn(cluster, region).log("log-new").page({ from: 0 })).records).toHaveLength(1);
     }),
   );
+
+  test("a handler with a backlog keeps no client waiting", () =>
+    inRegions(1, async (cluster, deployments) => {
+      const { world } = cluster;
+      let runs = 0;
+      const run = async (_: HandlerRecord, context: HandlerContext): Promise<void> => {
+        await world.sleep(world.random.float() * 2_000);
+        context.emit("log-out", { bytes: bytesOf(1_000 + ++runs) });
+      };
+      const options = { logs: "log-in/*", maxBatchSize: 1 };
+      deployments.deploy("copy", [defineHandler("copy", options, { form: "record", run })]);
+      const client = clientIn(cluster);
+      const backlog = range(100, 200).map((record) => ({ bytes: bytesOf(record) }));
+      for (const at of range(0, 10)) await client.log(`log-in/${at}`).append(backlog);
+      cluster.slowDown(symptoms);
+      await world.sleep(20_000);
+      const runsBefore = runs;
+      for (const record of range(10, 15)) {
+        await client.log("log").append({ bytes: bytesOf(record) });
+        await client.log("log").describe();
+      }
+      expect(runs).toBeGreaterThan(runsBefore);
+    }));
 
   test.each(["readyz", "alertz"])("/%s passes", (path) =>
     whileSlow(async (cluster) => {

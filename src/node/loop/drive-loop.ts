@@ -44,6 +44,8 @@ export class DriveLoop {
   #output = new CycleOutput();
   /** The number of cycles whose writes the node is still waiting for. */
   #syncs = 0;
+  /** Whether the last cycle left the requests in their queue. */
+  #hasSkippedRequests = false;
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -64,8 +66,11 @@ export class DriveLoop {
   #runCycle(tick?: Input): void {
     const { raft, persistence, peers, requests, background } = this.#deps;
     // Suppose that a write takes longer than a heartbeat. If each alarm began another one, some write would
-    // always be in flight, and every message and answer would wait for two.
-    const inputs = [...this.#inputs, ...(this.#syncs === 0 ? requests.take() : [])];
+    // always be in flight, and every message and answer would wait for two. So an alarm skips the requests,
+    // but never twice in a row: a handler with a backlog writes at each alarm, and would starve them.
+    const skipsRequests = this.#syncs > 0 && !this.#hasSkippedRequests;
+    this.#hasSkippedRequests = skipsRequests;
+    const inputs = [...this.#inputs, ...(skipsRequests ? [] : requests.take())];
     if (tick !== undefined) inputs.push(tick);
     this.#inputs = [];
     const output = new CycleOutput();

@@ -523,6 +523,14 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "before a monitor gives up",
   },
   {
+    name: "slow writes: each alarm skips the requests",
+    file: "src/node/loop/drive-loop.ts",
+    original: " && !this.#hasSkippedRequests",
+    fault: "",
+    tests: "test/simulation/slow-platform.slow.test.ts",
+    named: "slow writes.*with a backlog",
+  },
+  {
     name: "alarms: a request for the status leaves a lost alarm lost",
     file: "src/node/node.ts",
     original: "    this.#member?.alarm.needed();\n    this.#member?.alarm.arm();\n",

@@ -14,17 +14,18 @@ const vars = { TIMBERLINE_PLAN: "paid", TIMBERLINE_LEADER_REGIONS: "wnam", TIMBE
 /** Plays a scene without random faults, with the timing of production. The leaders are in wnam. */
 export async function inRegions(
   shards: number,
-  scene: (cluster: Cluster) => Promise<void>,
+  scene: (cluster: Cluster, deployments: Deployments) => Promise<void>,
   nodes: readonly Region[] = regions,
 ): Promise<void> {
   const plan = steadyPlan(1, nodes, vars);
   const disk = { ...plan.disk, syncMsMin: 1, syncMsMax: 1 };
   const { finding } = await runScene({ ...plan, shards, disk }, async (world) => {
-    const { cluster } = new Deployments(world);
+    const deployments = new Deployments(world);
+    const { cluster } = deployments;
     setJitter(cluster, 1);
     await cluster.bootstrap();
     await world.sleep(10_000);
-    await scene(cluster);
+    await scene(cluster, deployments);
     cluster.shutDown();
   });
   if (finding !== null) throw new Error(finding);
