@@ -38,9 +38,16 @@ export const changesMutants: readonly Mutant[] = [
 ];
 
 /** Those that need a scene, or that only cost time. */
-export const testedChangesMutants: readonly TestedMutant[] = foundBy(
-  "test/unit/worker/api/changes/changes.test.ts",
-  [
+export const testedChangesMutants: readonly TestedMutant[] = [
+  {
+    name: "changes: the pass after an empty shard counts as the first",
+    file: pass,
+    original: "Math.max(began, 1)",
+    fault: "began",
+    tests: "test/unit/worker/api/changes/forgotten.test.ts",
+    named: "an empty shard",
+  },
+  ...foundBy("test/unit/worker/api/changes/changes.test.ts", [
     {
       name: "changes: a new shard does not inherit its parent's position",
       file: pass,
@@ -111,5 +118,5 @@ export const testedChangesMutants: readonly TestedMutant[] = foundBy(
       fault: "incarnation === null) return",
       named: "is replaced",
     },
-  ],
-);
+  ]),
+];

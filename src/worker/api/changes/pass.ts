@@ -101,7 +101,9 @@ export function mergeAnswers(all: readonly ShardAnswer[], { limit, cursor }: Cha
     // A log that this pass has left behind may change before the pass ends. So the next pass must list all
     // that has changed since this one began.
     const began = toIndex(Math.min(position?.began ?? upTo, upTo));
-    if (after === null) return { slot, origin, since: began, began: null, seen: index };
+    // Only a first pass may have `since` 0, because `assertFits` lets it miss earlier deletions. So a pass
+    // that began on an empty shard counts entry 1 as covered. That is a leader's no-op, in any cluster.
+    if (after === null) return { slot, origin, since: toIndex(Math.max(began, 1)), began: null, seen: index };
     return { slot, origin, since: position?.since ?? toIndex(0), began, seen: index };
   });
   const complete = after === null && answers.every(({ upTo, index }) => upTo === index);
