@@ -11,8 +11,8 @@ interface Copy {
   /** The numbers of its records, by their sequence numbers. */
   readonly records: Map<number, number>;
   hasVanished?: boolean;
-  /** Its log's creation time and its position, when the cluster was replaced. */
-  old?: { readonly createdAt: number | undefined; readonly next: number };
+  /** When the cluster was replaced: the creation times of its possible sources, and its position. */
+  old?: { readonly createdAt: readonly number[]; readonly next: number };
 }
 
 /** It stands for the follower's database, so it outlives the follower's crashes. */
@@ -39,8 +39,9 @@ export class FollowerModel {
     // The backup may bring back a log that the follower has dropped, and its records then arrive again.
     this.#arrived.clear();
     for (const [log, copy] of this.#copies) {
-      const { createdAt } = this.#history(log).findLast(({ deleted }) => !deleted)?.state ?? {};
-      copy.old = { createdAt, next: copy.next };
+      // The follower may not have heard yet that its log was deleted, and created again.
+      const sources = this.#history(log).filter((version) => !version.deleted && isPartOf(copy, version));
+      copy.old = { createdAt: sources.map(({ state }) => state.createdAt), next: copy.next };
       for (const [seq, record] of copy.records) this.#arrived.add(`${log} ${seq} ${record}`);
     }
     this.#oracle = oracle;
@@ -131,9 +132,10 @@ export class FollowerModel {
     const ended = history.filter(hasEnded);
     const { old } = copy;
     const restored = history.find(({ state, deleted }) => state.restored?.denseFrom === null && !deleted);
-    const isKept =
-      restored?.state.createdAt === old?.createdAt && (old?.next ?? 0) <= (restored?.records.length ?? 0);
-    const isUndone = old !== undefined && !isKept;
+    const isUndone =
+      old !== undefined &&
+      (old.createdAt.some((time) => time !== restored?.state.createdAt) ||
+        old.next > (restored?.records.length ?? 0));
     const isTrue = isUndone || (kind === "deleted" && ended.some((version) => isPartOf(copy, version)));
     this.#require(isTrue, "only what is gone is announced", change);
     this.#noteGone(log, Math.max(0, ...ended.map(({ records }) => records.length)));
