@@ -106,6 +106,7 @@ export class Attempts {
   #hasMetEmpty = false;
   #hasBootstrapped = false;
   #hasChecked = false;
+  #hasEnded = false;
   /** Whether these attempts are made because another RPC is slow. */
   readonly isHedge: boolean;
 
@@ -196,8 +197,11 @@ export class Attempts {
     return true;
   }
 
-  /** Waits until the request may make an attempt. Throws if the shard is overloaded. */
+  /** Waits until the request may make an attempt. Throws if it is over, or the shard is overloaded. */
   async admit(): Promise<void> {
+    // Suppose that a hedge fails after its request has ended. It would wait for a turn to search and not use
+    // it, and all other requests would wait up to two seconds for the next one.
+    if (this.#hasEnded) throw this.problem();
     const refusal = await this.#throttle.admit(this.#mayHaveHappened);
     if (refusal !== null) throw this.problem(failureProblem(refusal, this.#cluster));
   }
@@ -218,6 +222,7 @@ export class Attempts {
 
   /** Must be called when the request is over. */
   end(): void {
+    this.#hasEnded = true;
     this.#throttle.end();
   }
 

@@ -18,7 +18,7 @@ async function runsOf(simulation: Simulation, seeds: readonly number[], readable
 /** If a change loses one of the cases, the test says which. A search prints what its seeds have reached. */
 const withRareCases = [
   1090178, 1091003, 1091005, 1091015, 1091052, 1091097, 1091168, 1091195, 1091198, 1091209, 1091263, 1091401,
-  1091470, 1091500, 1091527, 1091615, 1091650, 1091666, 1091860, 1091983, 1107060,
+  1091470, 1091500, 1091527, 1091615, 1091650, 1091666, 1091860, 1091983, 1107009, 1107060, 1107071, 1107216,
 ];
 
 const cases = [

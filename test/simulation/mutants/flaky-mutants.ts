@@ -92,6 +92,14 @@ export const flakyMutants: readonly TestedMutant[] = [
       named: "fail in another way",
     },
   ]),
+  {
+    name: "flaky: a hedge that has ended takes a turn to search",
+    file: "src/routing/attempts.ts",
+    original: "if (this.#hasEnded) throw this.problem();",
+    fault: "",
+    tests: "test/unit/routing/attempts.test.ts",
+    named: "only while it lasts",
+  },
   ...foundBy("test/unit/routing/throttle.test.ts", [
     {
       name: "flaky: a leader that sheds requests is hedged as early as any",
