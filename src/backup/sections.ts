@@ -34,7 +34,7 @@ import { type CopyChanges, type CopyPosition, copyStart, isCopyStart } from "./c
 import { BackupError, encodeFrame, readFrames } from "./frames.ts";
 
 /** The version of the file format. It includes the keys and values of `schema.ts`. */
-export const BACKUP_VERSION = 8;
+export const BACKUP_VERSION = 9;
 const MAGIC = "timberline-backup";
 
 /** The payload of one frame. Raft indexes, and therefore log ids, are only unique within a shard. */

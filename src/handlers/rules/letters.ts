@@ -10,7 +10,7 @@ export interface Letter {
   readonly log: string;
   readonly seq: number;
   /**
-   * Tells apart the letters of one position. For a record it is the log's creation time, because a fork that
+   * Tells apart the letters of one position. For a record it is that record's epoch, because a fork that
    * reuses a deleted log's name can repeat its positions. Each output gets a unique one.
    */
   readonly origin: string;

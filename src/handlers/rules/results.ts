@@ -6,7 +6,9 @@
  */
 
 import { sortableNumber } from "../../base/sortable.ts";
+import { epochBefore } from "../../log/epochs.ts";
 import { sliceBatch } from "../../log/records.ts";
+import type { LogState } from "../../log/types.ts";
 import type { Incarnation } from "../../log/view.ts";
 import { type CallResult, isCallTo } from "./app-state.ts";
 import type { Declaration, Job, JobProgress, RecordFailure } from "./invocation.ts";
@@ -171,20 +173,26 @@ function afterFailure(cursor: Cursor, job: Job, failure: RecordFailure, context:
     : movedTo(cursor, cursor.position + 1);
 }
 
+/**
+ * The origin of a record's dead letter is the record's epoch, which a restore keeps. The log's creation time
+ * would not do: an import can repeat it, and a restore backdates a fork that has lost its source.
+ */
+const originAt = (state: LogState, seq: number): string => sortableNumber(epochBefore(state, seq + 1) ?? 0);
+
 /** The fields that the dead letters of a log's records share. */
-export const letterBaseFields = ({ name, state }: Incarnation, seq: number, failedAt: number) => ({
-  log: name,
-  origin: sortableNumber(state.createdAt),
-  seq,
-  failedAt,
-});
+export function letterBaseFields({ name, state }: Incarnation, seq: number, failedAt: number) {
+  // A fork within a record begins with a part of it. That part has the source's epoch, as it would in the
+  // next such fork. So its letter takes the fork's own epoch, from the next position.
+  const isPart = state.fork !== null && state.fork.subOffset > 0 && state.fork.anchor === seq;
+  return { log: name, origin: originAt(state, isPart ? seq + 1 : seq), seq, failedAt };
+}
 
 /**
- * Whether a letter is for a record of this log, and not of an earlier one with its name. The times need not
- * be equal, because a fork that is restored without its source dates from its first inherited record.
+ * Whether a letter is for one of this log's own records, and not for one of an earlier log with its name.
+ * The next position counts too, because a fork that is restored without its source forgets where it began.
  */
-export const isLetterOf = ({ origin }: Letter, { state }: Incarnation): boolean =>
-  origin >= sortableNumber(state.createdAt);
+export const isLetterOf = ({ seq, origin }: Letter, { state }: Incarnation): boolean =>
+  seq >= state.start && [seq, seq + 1].some((at) => originAt(state, at) === origin);
 
 /** Moves past records that are trimmed. The whole gap gets a single dead letter. */
 export function skipGap(before: Cursor, incarnation: Incarnation, until: number, now: number): JobEffects {

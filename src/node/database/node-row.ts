@@ -7,7 +7,7 @@ import { queryFirstValue, type Sql } from "../../store/database.ts";
 import { StorageError, type SuspectRow } from "../../store/errors.ts";
 
 /** Read docs/development/formats.md before you change this. Earlier versions were never released. */
-export const SCHEMA_VERSION = 10;
+export const SCHEMA_VERSION = 11;
 
 export interface NodeRow {
   readonly identity: Identity;

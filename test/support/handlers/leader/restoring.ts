@@ -43,7 +43,8 @@ export function importLog(app: HandlerApp, name: string, start: Seq, batches: re
     ...batches.map((batch) => ({ ...batch, kind: "batch", producer: null }) as const),
     { kind: "finish", state, tail, timestamp: app.now, producer: null, deleted: false },
   ];
-  for (const step of steps) app.do({ kind: "restore", name, from: "import", step });
+  const from = `import ${app.entries}`;
+  for (const step of steps) app.do({ kind: "restore", name, from, step });
 }
 
 /** Sends each step twice, and restarts the nodes before any log is complete. */

@@ -1,0 +1,103 @@
+/** A retried dead letter reaches the state of its own log, and never that of a later log with its name. */
+import { describe, expect, it } from "vitest";
+import { type BackupContents, selectAllLogs, selectOneLog } from "../../../../src/backup/contents.ts";
+import { createCommand } from "../../../../src/log/state.ts";
+import { toSeq } from "../../../../src/log/types.ts";
+import { stepsFrom } from "../../../support/backup/rounds.ts";
+import { minuteMs } from "../../../support/handlers/leader/handler-app.ts";
+import { Ledger } from "../../../support/handlers/leader/ledger.ts";
+import { fileOf, importLog } from "../../../support/handlers/leader/restoring.ts";
+import { batchOf } from "../../../support/handlers/rules/records.ts";
+
+const name = "in/a";
+
+/** The amount that becomes a dead letter. All others add up to less. */
+const FAILED = 100;
+
+const fork = (app: Ledger, subOffset: number): void =>
+  app.do(createCommand(name, { fork: { sourceName: "source", anchor: 1, subOffset, at: null } }));
+
+/** Without `from`, it restores the whole backup. */
+async function restore(app: Ledger, file: readonly Uint8Array[], from?: string): Promise<void> {
+  const select = (contents: BackupContents) =>
+    from === undefined ? selectAllLogs(contents) : (selectOneLog(contents, from, name) ?? expect.fail());
+  const options = { from: `backup ${app.entries}`, epoch: app.entries };
+  for (const step of await stepsFrom(file, options, select)) app.do(step);
+  await app.pass(1_000);
+}
+
+/** Only a new log continues the positions of its name. The others repeat them. */
+const beginnings: Record<string, (app: Ledger) => unknown> = {
+  "a new log": (app) => app.do(createCommand(name)),
+  "a fork": (app) => fork(app, 0),
+  "a fork within a record": (app) => fork(app, 1),
+  "a copy": async (app) => restore(app, await fileOf(app), "source"),
+  "an import": async (app) => {
+    importLog(app, name, toSeq(0), [{ ...batchOf([1]), start: toSeq(0), timestamp: 1 }]);
+    // The leader refuses an operation that is dated before the previous one.
+    await app.pass(minuteMs);
+    app.replay(name, 0);
+  },
+};
+
+const kinds = Object.keys(beginnings);
+
+/** The clock may be set back before the log begins, so that it is behind the source's record. */
+async function withLetter(kind: string, leapMs: number): Promise<Ledger> {
+  const app = await new Ledger({ nodes: 1 }).open();
+  await app.pass(10 * minuteMs);
+  app.append("source", 1);
+  await app.pass(100);
+  app.cluster.jumpClocks(leapMs);
+  await beginnings[kind]?.(app);
+  app.broken.add(FAILED);
+  await app.add(FAILED, 2);
+  await app.until(() => app.letters().length === 1);
+  app.broken.clear();
+  return app;
+}
+
+async function retry(app: Ledger) {
+  const before = app.state()[0] ?? 0;
+  app.redrive();
+  await app.pass(1_000);
+  return { added: (app.state()[0] ?? 0) - before, errors: app.letters().map(({ error }) => error) };
+}
+
+describe.each([0, -minuteMs])("with a clock that leaps by %i ms", (leapMs) => {
+  it.each(kinds.flatMap((first) => kinds.map((next) => [first, next])))(
+    "a letter of %s does not reach %s that takes its name",
+    async (first, next) => {
+      const app = await withLetter(first, leapMs);
+      app.do({ kind: "delete", name });
+      app.cluster.jumpClocks(leapMs);
+      await beginnings[next]?.(app);
+      await app.add(4, 8);
+      await app.until(() => (app.state()[0] ?? 0) >= 12);
+      expect(await retry(app)).toEqual({ added: 0, errors: [expect.stringContaining("log is deleted")] });
+    },
+  );
+
+  describe.each(kinds)("a letter of %s is applied once", (kind) => {
+    const applied = { added: FAILED, errors: [] };
+
+    it("in that log", async () => {
+      expect(await retry(await withLetter(kind, leapMs))).toEqual(applied);
+    });
+
+    it("after that log was deleted and restored", async () => {
+      const app = await withLetter(kind, leapMs);
+      const file = await fileOf(app);
+      app.do({ kind: "delete", name });
+      await restore(app, file, name);
+      expect(await retry(app)).toEqual(applied);
+    });
+
+    it("after a restore into a new cluster", async () => {
+      const file = await fileOf(await withLetter(kind, leapMs));
+      const app = await new Ledger({ nodes: 1 }).open();
+      await restore(app, file);
+      expect(await retry(app)).toEqual(applied);
+    });
+  });
+});
