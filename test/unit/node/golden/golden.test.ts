@@ -3,11 +3,16 @@
  * `npm run golden`: see docs/development/formats.md.
  */
 
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, it, vi } from "vitest";
+import { BACKUP_VERSION } from "../../../../src/backup/sections.ts";
 import { handlerRows, misreadHandlerRows } from "../../../../src/handlers/map/golden-rows.ts";
 import { mapKeys } from "../../../../src/handlers/map/map-keys.ts";
 import { schema } from "../../../../src/log/state-machine/schema.ts";
 import { goldenRows, misreadRows } from "../../../../src/node/database/golden-rows.ts";
+import { SCHEMA_VERSION } from "../../../../src/node/database/node-row.ts";
+import { WIRE_FORMAT } from "../../../../src/protocol/transport/wire-format.ts";
 import { entryKinds } from "../../../../src/raft/messages.ts";
 import { headerCodec } from "../../../../src/store/row-header.ts";
 import { clusterWith, fileOf, restore } from "../../../support/backup/files.ts";
@@ -35,6 +40,12 @@ it.each(Object.keys(names) as Kind[])(
     expect(recordedHashes(kind)).toEqual([hashLine(kind)]);
   },
 );
+
+it("the changelog names the build's formats", () => {
+  const changelog = readFileSync(join(import.meta.dirname, "../../../../CHANGELOG.md"), "utf8");
+  const newest = /storage schema (\d+), the wire format (\d+) and the backup format (\d+)/.exec(changelog);
+  expect(newest?.slice(1).map(Number)).toEqual([SCHEMA_VERSION, WIRE_FORMAT, BACKUP_VERSION]);
+});
 
 it.each([
   ["rows", { ...goldenRows(), ...handlerRows() }],
