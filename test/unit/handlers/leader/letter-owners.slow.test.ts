@@ -93,11 +93,27 @@ describe.each([0, -minuteMs])("with a clock that leaps by %i ms", (leapMs) => {
       expect(await retry(app)).toEqual(applied);
     });
 
-    it("after a restore into a new cluster", async () => {
-      const file = await fileOf(await withLetter(kind, leapMs));
+    it.each([0, 3])("after a trim to %i and a restore into a new cluster", async (before) => {
+      const original = await withLetter(kind, leapMs);
+      await original.add(4, 8);
+      await original.until(() => (original.state()[0] ?? 0) >= 14);
+      original.trim(before);
+      const file = await fileOf(original);
       const app = await new Ledger({ nodes: 1 }).open();
       await restore(app, file);
       expect(await retry(app)).toEqual(applied);
     });
   });
+});
+
+it("a letter does not reach a state that was restored from before its record", async () => {
+  const app = await new Ledger({ nodes: 1 }).open();
+  await app.add(1);
+  const file = await fileOf(app);
+  app.broken.add(FAILED);
+  await app.add(FAILED);
+  app.broken.clear();
+  app.do({ kind: "delete", name });
+  await restore(app, file, name);
+  expect(await retry(app)).toEqual({ added: 0, errors: [expect.stringContaining("log is deleted")] });
 });
