@@ -82,6 +82,7 @@ export class WaitingReaders {
     if (leader === undefined) return false;
     const followers = members.filter((machine) => machine !== leader);
     const snapshots = this.#snapshots;
+    const refusedBefore = followers.map((machine) => machine.refusedReadIndexes);
     const early = isEarly ? followers.map((machine) => this.#read(machine, { at: "tail" })) : [];
     const record = this.#ground.histories.newRecords(1)[0] as number;
     const append = this.#append(leader, record);
@@ -108,7 +109,12 @@ export class WaitingReaders {
     // briefly (decision 31).
     const ignoredMs = isSuspected && options.pingMs < 2 * network.latencyMsMax ? 2 * options.pingMs : 0;
     const boundMs = trips * network.latencyMsMax + syncs * disk.syncMsMax + ignoredMs;
-    for (const reader of readers) this.#judge(reader, record, append.at, boundMs);
+    for (const [at, reader] of readers.entries()) {
+      // A full leader refuses the request that tells it of the reader. The slower follower of a busy shard
+      // then gets the record with the next heartbeat (decision 90).
+      const isUnknown = followers[at]?.refusedReadIndexes !== refusedBefore[at];
+      this.#judge(reader, record, append.at, boundMs + (isUnknown ? options.heartbeatMs : 0));
+    }
     return true;
   }
 

@@ -27,6 +27,8 @@ export class Machine extends BaseMachine<Disk> {
   readonly clocks = new NodeClocks();
   /** Checks its steps. */
   readonly watch: Watch;
+  /** How often a leader had no room for this node's request for a read index. */
+  refusedReadIndexes = 0;
   readonly #world: World;
   readonly #wire: Wire;
   /** The status after the last step, because checks ask for it often. Null during a step. */
@@ -135,7 +137,11 @@ export class Machine extends BaseMachine<Disk> {
     if (isCheck && this.#mayCheckLeader) this.#mayCheckLeader = false;
     else this.watch.deeds += 1;
     const back = this.wayBack();
-    const step = (result: Answer | null): void => back(() => answer(result));
+    const step = (result: Answer | null): void => {
+      const isFull = result?.kind === "failure" && result.reason === "too-many-requests";
+      if (isFull && request.kind === "read-index") this.refusedReadIndexes += 1;
+      back(() => answer(result));
+    };
     this.leave(() => this.#wire.forward(this, to, request, timeoutMs, step));
   }
 
