@@ -96,7 +96,8 @@ export class Blobs {
   delete(id: number): void {
     this.#sql.exec("DELETE FROM blobs WHERE id = ?", id);
     const value = this.#cached.get(id);
-    if (value !== undefined) this.#memory.evict(value);
+    this.#cached.delete(id);
+    if (value !== undefined) this.#memory.release(value);
   }
 
   /** Deletes about `bytesMax` of the blobs before the id `end`. Returns false if there were none. */

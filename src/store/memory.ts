@@ -41,7 +41,11 @@ export class StoreMemory {
     this.#cache.use((cache) => cache.get(item));
   }
 
-  evict(item: object): void {
+  /**
+   * Stops counting an item that its owner has dropped. The owner can't leave that to `forget`. Suppose that
+   * another node was stopped, and the cache was rebuilt. An outdated page would then stay, and be read.
+   */
+  release(item: object): void {
     this.#cache.use((cache) => cache.delete(item));
   }
 

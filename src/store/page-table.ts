@@ -13,6 +13,7 @@
  */
 
 import type { KeyRange } from "../base/map-change.ts";
+import { RebuildableCache } from "../base/rebuildable.ts";
 import { invariant } from "../raft/types.ts";
 import type { StoredValue } from "./blobs.ts";
 import { damageError, encodeWithChecksum, readChecked } from "./checksums.ts";
@@ -32,8 +33,8 @@ const MEASURED_PAGES_MAX = 4_096;
 export class PageTable implements MapView<StoredValue> {
   readonly #sql: Sql;
   readonly #memory: StoreMemory;
-  /** Decoded pages, by their start. */
-  readonly #cached = keyTree<MapPage>();
+  /** Decoded pages, by their start. Other nodes of the isolate evict them too, and may be stopped midway. */
+  readonly #cached = new RebuildableCache(() => keyTree<MapPage>());
   /** The start of the page that `scrub` verified last. */
   #scrubbedFrom: string | null = null;
   #usesCache = true;
@@ -63,7 +64,9 @@ export class PageTable implements MapView<StoredValue> {
 
   /** The page whose range has a key. Like the next two methods, it throws `StorageError`. */
   pageAt(key: string): MapPage {
-    const cached = this.#usesCache ? this.#cached.getPairOrNextLower(key)?.[1] : undefined;
+    const cached = this.#usesCache
+      ? this.#cached.use((tree) => tree.getPairOrNextLower(key)?.[1])
+      : undefined;
     const page = cached !== undefined && key < cached.until ? cached : this.#read("<=", key);
     if (key >= page.until) throw damageError("a page is missing");
 
@@ -78,7 +81,7 @@ export class PageTable implements MapView<StoredValue> {
   }
 
   pageBefore({ from }: MapPage): MapPage {
-    const cached = this.#cached.nextLowerPair(from)?.[1];
+    const cached = this.#cached.use((tree) => tree.nextLowerPair(from)?.[1]);
     const page = cached?.until === from ? cached : this.#read("<", from);
     if (page.until !== from) throw damageError("two pages don't meet");
     return page;
@@ -123,6 +126,8 @@ export class PageTable implements MapView<StoredValue> {
       const [dropped] = this.#sql.exec<{ start: string; bytes: number }>(query).toArray();
       if (dropped === undefined) {
         this.replace([this.pageAt("")], [MapPage.of("", AFTER_KEYS, [])]);
+        // Suppose that the row of a cached page was lost. That page would hide a part of the next map.
+        for (const from of this.#cached.use((tree) => tree.keysArray())) this.#evict(from);
         break;
       }
       this.#evict(dropped.start);
@@ -223,13 +228,15 @@ export class PageTable implements MapView<StoredValue> {
   #cache(page: MapPage): void {
     const cached = this.#cached;
     this.#evict(page.from);
-    cached.set(page.from, page);
-    this.#memory.cache(page, page.memoryBytes, () => cached.delete(page.from));
+    cached.use((tree) => tree.set(page.from, page));
+    this.#memory.cache(page, page.memoryBytes, () => cached.use((tree) => tree.delete(page.from)));
   }
 
   #evict(from: string): void {
-    const page = this.#cached.get(from);
-    if (page !== undefined) this.#memory.evict(page);
+    const page = this.#cached.use((tree) => tree.get(from));
+    if (page === undefined) return;
+    this.#cached.use((tree) => tree.delete(from));
+    this.#memory.release(page);
   }
 }
 

@@ -13,10 +13,18 @@ export const diskMutants: readonly TestedMutant[] = [
   },
   // Rule 6.
   {
+    name: "disk: a cached page without a row outlasts a snapshot",
+    file: "src/store/page-table.ts",
+    original: "for (const from of this.#cached.use((tree) => tree.keysArray())) this.#evict(from);",
+    fault: "",
+    tests: "test/unit/store/cached-pages.slow.test.ts",
+    named: "whose row was lost",
+  },
+  {
     name: "disk: the scrubber trusts the cache",
     file: "src/store/page-table.ts",
     original: 'this.#readUncached("<", end)',
-    fault: 'this.#cached.nextLowerPair(end)?.[1] ?? this.#readUncached("<", end)',
+    fault: 'this.#cached.use((tree) => tree.nextLowerPair(end)?.[1]) ?? this.#readUncached("<", end)',
     tests: "test/unit/node/scrubber.slow.test.ts",
     named: "node 2, page",
   },

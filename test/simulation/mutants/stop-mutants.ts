@@ -19,6 +19,22 @@ export const stopMutants: readonly TestedMutant[] = [
     named: "a stopped node",
   },
   {
+    name: "stops: an outdated page stays after the shared cache was rebuilt",
+    file: "src/store/page-table.ts",
+    original: "this.#cached.use((tree) => tree.delete(from));",
+    fault: "",
+    tests: "test/unit/store/cached-pages.slow.test.ts",
+    named: "its neighbor was stopped",
+  },
+  {
+    name: "stops: a torn tree of pages is used again",
+    file: "src/store/page-table.ts",
+    original: "() => cached.use((tree) => tree.delete(page.from))",
+    fault: "() => cached.use((tree) => tree).delete(page.from)",
+    tests: "test/unit/store/cached-pages.slow.test.ts",
+    named: "while it evicts pages",
+  },
+  {
     name: "stops: a client keeps stopped requests in memory",
     file: "src/client/in-worker.ts",
     original: "isWeak ?",

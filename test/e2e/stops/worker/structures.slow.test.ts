@@ -54,7 +54,7 @@ test("a stopped node leaves the others of its isolate their memory, and its limi
         memory.reserve(item.store, 5);
         memory.reserve(item.store, 10);
       }
-      memory.evict(items[4] ?? {});
+      memory.release(items[4] ?? {});
       return items;
     };
     stopIn(use);
