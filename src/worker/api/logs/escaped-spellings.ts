@@ -4,41 +4,57 @@
 
 import { encodeIdAt } from "../../../client/log-definition.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../../log/limits.ts";
-import { take } from "../../../log/state-machine/typed-keys.ts";
 import { type ErasureSelection, erasureCovers } from "../../../protocol/transport/erasure.ts";
 import type { RequestContext } from "../../../routing/context.ts";
 import { firstLogName } from "./logs.ts";
 
-/** Each spelling costs a query in each shard. A name of five parts has at most this many. */
-const SPELLINGS_MAX = 16;
+/** Each lookup costs a query in each shard. A name takes about one for each part, and again after each id. */
+const LOOKUPS_MAX = 32;
 
-/** The escaped spellings of a name or a prefix that have logs which its erasure leaves. */
-export async function findEscapedSpellings(
+/**
+ * The escaped spellings of a name or a prefix that have logs which its erasure leaves.
+ *
+ * We don't know which parts are ids, and an id may have slashes. So the number of spellings at least doubles
+ * with each part, and the search follows only those that some log begins with.
+ */
+export function findEscapedSpellings(
   ctx: RequestContext,
   selection: ErasureSelection,
 ): Promise<readonly string[]> {
-  const lookups = [...new Set(take(spellingsOf(selection.name), SPELLINGS_MAX))]
-    .filter((name) => name.length <= LOG_NAME_LENGTH_MAX && !erasureCovers(selection, name))
-    .map(async (name) => {
-      const log = await firstLogName(ctx, name);
-      return log !== null && erasureCovers({ ...selection, name }, log) ? [name] : [];
-    });
-  return (await Promise.all(lookups)).flat();
-}
+  const end = selection.name.endsWith("/") ? "/" : "";
+  let lookups = 0;
 
-/**
- * We don't know which parts are ids. So this escapes all parts, then each one alone, and then each run of
- * parts, because an id may have slashes.
- */
-function* spellingsOf(name: string): Generator<string> {
-  const end = name.endsWith("/") ? "/" : "";
-  const parts = name.replace(/\/$/, "").split("/");
-  const encode = (id: string, at: number): string => id && encodeIdAt(id, at);
-  yield parts.map(encode).join("/") + end;
-  for (let count = 1; count <= parts.length; count += 1)
-    for (let at = 0; at + count <= parts.length; at += 1) {
-      const id = parts.slice(at, at + count).join("/");
-      const part = encode(id, at);
-      if (part !== id) yield parts.toSpliced(at, count, part).join("/") + end;
+  async function lookUp(prefix: string): Promise<string | null> {
+    if (prefix.length > LOG_NAME_LENGTH_MAX || lookups === LOOKUPS_MAX) return null;
+    lookups += 1;
+    return firstLogName(ctx, prefix);
+  }
+
+  /** Finds the spellings that begin with the parts `spelled`, and go on with any spelling of `rest`. */
+  async function search(spelled: readonly string[], rest: readonly string[]): Promise<string[]> {
+    if (rest.length > 0) {
+      const unescaped = search([...spelled, ...rest.slice(0, 1)], rest.slice(1));
+      return (await Promise.all([unescaped, searchIds(spelled, rest)])).flat();
     }
+    const name = spelled.join("/") + end;
+    const log = erasureCovers(selection, name) ? null : await lookUp(name);
+    return log !== null && erasureCovers({ ...selection, name }, log) ? [name] : [];
+  }
+
+  /** Like `search`, if `rest` begins with an id that is escaped. */
+  async function searchIds(spelled: readonly string[], rest: readonly string[]): Promise<string[]> {
+    const found: string[] = [];
+    for (let count = 1; count <= rest.length; count += 1) {
+      const id = rest.slice(0, count).join("/");
+      const part = id && encodeIdAt(id, spelled.length);
+      if (part === id) continue;
+      const parts = [...spelled, part];
+      if ((await lookUp(parts.join("/"))) !== null) found.push(...(await search(parts, rest.slice(count))));
+      // Longer ids begin like this one, unless it has no slash: `.` becomes `0:.`, but `./a` becomes `.:2Fa`.
+      else if (count > 1) break;
+    }
+    return found;
+  }
+
+  return search([], selection.name.replace(/\/$/, "").split("/"));
 }

@@ -67,44 +67,54 @@ test("fails if each of five rounds ends with a new log", async () => {
   expect(passes.filter((pass) => pass === "logs")).toHaveLength(5 * 4);
 });
 
-test("an erasure by the plain id is refused, deletes the family's log, or names its spelling", async () => {
-  const api = await fourShards();
-  const erase = async (selection: object) => {
-    const escaped: string[] = [];
-    let cursor: string | undefined;
-    do {
-      const { status, json } = await api.sendJson("POST", "/v1/erase", { ...selection, cursor });
-      if (status === 400) return null;
-      escaped.push(...json.escaped);
-      cursor = json.cursor ?? undefined;
-    } while (cursor !== undefined);
-    return escaped;
-  };
-  const ids = fc.string({ unit: fc.constantFrom(..."a|@_.:~/"), minLength: 1, maxLength: 3 });
+test("an erasure by the plain ids is refused, deletes the family's log, or names its spelling", async () => {
+  const id = fc.string({ unit: fc.constantFrom(..."a|@_.:~/"), minLength: 1, maxLength: 3 });
+  const ids = fc.record({ id, too: id });
   const patterns = fc.constantFrom(
-    ":id/orders",
-    "users/:id/orders",
-    "eu~1/:id/orders",
+    ":id/:too/orders",
+    "users/:id/:too/orders",
+    "eu~1/:id/:too/orders",
     "a/:too/b/:id/orders",
   );
-  const property = fc.asyncProperty(patterns, ids, fc.boolean(), async (pattern, id, isPrefix) => {
-    const { name } = defineLog(pattern, z.int()).of({ id, too: id.replaceAll("/", "a") });
-    const plain = pattern.replace(":id", id).replace(":too", id.replaceAll("/", "a"));
+  const property = fc.asyncProperty(patterns, ids, fc.boolean(), async (pattern, ids, isPrefix) => {
+    const api = await fourShards();
+    const erase = async (log: string) => {
+      const selection = isPrefix ? { prefix: spelling(log) } : { log };
+      const escaped: string[] = [];
+      let cursor: string | undefined;
+      do {
+        const { status, json } = await api.sendJson("POST", "/v1/erase", { ...selection, cursor });
+        if (status === 400) return null;
+        escaped.push(...json.escaped);
+        cursor = json.cursor ?? undefined;
+      } while (cursor !== undefined);
+      return escaped;
+    };
+    const { name } = defineLog(pattern, z.int()).of(ids);
+    const plain = pattern.replace(":id", ids.id).replace(":too", ids.too);
     const spelling = (log: string) => (isPrefix ? log.replace(/orders$/, "") : log);
-    const key = isPrefix ? "prefix" : "log";
     const path = `/v1/logs/${encodeURIComponent(name)}`;
     expect((await api.send("PUT", path)).status).toBe(201);
 
-    const escaped = await erase({ [key]: spelling(plain) });
+    const escaped = await erase(plain);
     if (escaped !== null) expect(escaped).toEqual(name === plain ? [] : [spelling(name)]);
-    if (escaped?.length !== 0) expect(await erase({ [key]: spelling(name) })).toEqual([]);
+    if (escaped?.length !== 0) expect(await erase(name)).toEqual([]);
     expect((await api.send("GET", path)).status).toBe(404);
   });
   await fc.assert(property, {
     numRuns: searchSize({ usual: 20, nightly: 200 }),
     examples: [
-      ["users/:id/orders", "auth0|123", true],
-      ["users/:id/orders", "a:b/c", false],
+      ["users/:id/:too/orders", { id: "auth0|123", too: "a" }, true],
+      ["users/:id/:too/orders", { id: "a:b/c", too: "urn:ada" }, false],
+      ["eu~1/:id/:too/orders", { id: "urn:ada", too: "urn:bob" }, false],
+      ["a/:too/b/:id/orders", { id: "https://example.com/users/ada", too: "./a" }, true],
     ],
   });
+});
+
+test("the search for spellings stays cheap for the name with the most parts", async () => {
+  const api = await fourShards();
+  const { status } = await api.sendJson("POST", "/v1/erase", { log: `${"a/".repeat(127)}a` });
+  expect(status).toBe(200);
+  expect(api.nodes.asked.length).toBeLessThan(200);
 });
