@@ -49,9 +49,11 @@ export function findEscapedSpellings(
       const part = id && encodeIdAt(id, spelled.length);
       if (part === id) continue;
       const parts = [...spelled, part];
-      if ((await lookUp(parts.join("/"))) !== null) found.push(...(await search(parts, rest.slice(count))));
-      // Longer ids begin like this one, unless it has no slash: `.` becomes `0:.`, but `./a` becomes `.:2Fa`.
-      else if (count > 1) break;
+      const hasLogs = (await lookUp(parts.join("/"))) !== null;
+      if (hasLogs) found.push(...(await search(parts, rest.slice(count))));
+      // If no log begins with `a:2Fb`, none begins with `a:2Fb:2Fc`. An id without a slash rules nothing out:
+      // `.` becomes `0:.`, but `./a` becomes `.:2Fa`.
+      if (!hasLogs && count > 1) break;
     }
     return found;
   }

@@ -71,6 +71,9 @@ test("an erasure by the plain ids is refused, deletes the family's log, or names
   const id = fc.string({ unit: fc.constantFrom(..."a|@_.:~/"), minLength: 1, maxLength: 3 });
   const ids = fc.record({ id, too: id });
   const patterns = fc.constantFrom(
+    ":id/orders",
+    "users/:id/orders",
+    "eu~1/:id/orders",
     ":id/:too/orders",
     "users/:id/:too/orders",
     "eu~1/:id/:too/orders",
@@ -104,7 +107,8 @@ test("an erasure by the plain ids is refused, deletes the family's log, or names
   await fc.assert(property, {
     numRuns: searchSize({ usual: 20, nightly: 200 }),
     examples: [
-      ["users/:id/:too/orders", { id: "auth0|123", too: "a" }, true],
+      ["users/:id/orders", { id: "auth0|123", too: "a" }, true],
+      ["users/:id/orders", { id: "a:b/c", too: "a" }, false],
       ["users/:id/:too/orders", { id: "a:b/c", too: "urn:ada" }, false],
       ["eu~1/:id/:too/orders", { id: "urn:ada", too: "urn:bob" }, false],
       ["a/:too/b/:id/orders", { id: "https://example.com/users/ada", too: "./a" }, true],
