@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { hasSlot, slotOf } from "../../../src/log/slot.ts";
 import { isBeingRestored } from "../../../src/log/state.ts";
+import type { NameRange } from "../../../src/log/state-machine/ranges.ts";
 import { BlocksMissing } from "../../../src/node/archive/reading.ts";
 import type { Replica } from "../../../src/node/reading/replica.ts";
 import type {
@@ -121,11 +122,11 @@ function gistDue(query: Query, result: QueryResult, index: number, ledger: Ledge
     ledger.pointer(name, index) === null &&
     !hasExpired(name);
   if (query.kind === "ends") return query.names.filter(isThere);
-  if (query.kind === "logs" && result.kind === "logs") {
-    const isInPage = (name: string): boolean =>
-      name.startsWith(query.prefix) && name > (query.after ?? "") && name <= (result.next ?? name);
-    return ledger.names.filter(isInPage).filter(isThere);
-  }
+  const listed = ({ prefix, after }: NameRange): string[] =>
+    ledger.names.filter((name) => name.startsWith(prefix) && name > (after ?? "")).filter(isThere);
+  if (query.kind === "names") return listed(query).slice(0, query.limit);
+  if (query.kind === "logs" && result.kind === "logs")
+    return listed(query).filter((name) => name <= (result.next ?? name));
   if (!("name" in query)) return ledger.names.filter(isThere);
   const movedTo = ledger.pointer(query.name, index);
   if (movedTo !== null) return { movedTo };
