@@ -42,7 +42,7 @@ export async function runErasure(connection: Connection, options: EraseOptions):
     const request = { json: { log, prefix, cursor }, signal, history, isRepeatable: true };
     const part = await connection.ask<Erased & { readonly cursor: string | null }>("POST", "erase", request);
     const forks = [...new Set([...all.forks, ...part.forks])];
-    const escaped = [...all.escaped, ...part.escaped];
+    const escaped = [...new Set([...all.escaped, ...part.escaped])];
     all = { logs: all.logs + part.logs, keptOutputs: all.keptOutputs + part.keptOutputs, forks, escaped };
     cursor = part.cursor ?? undefined;
   } while (cursor !== undefined);

@@ -2,6 +2,7 @@
 //
 // All shards finish a pass before any begins the next. So no backup has a log without its waiting outputs,
 // and the check comes after the last of those is gone. If it finds a new log, another round follows.
+// The last pass erases nothing: it searches for escaped spellings.
 
 import { logName, logPrefix } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
@@ -22,25 +23,32 @@ import {
   type ShardPositions,
   stepInEachShard,
 } from "../cluster/steps.ts";
-import { findEscapedSpellings } from "./escaped-spellings.ts";
+import { searchSpellings } from "./escaped-spellings.ts";
 
 /** The most steps that one request takes in each shard. */
-const STEPS_MAX = 8;
+const STEPS_MAX = 12;
 
 const ROUNDS_MAX = 5;
 
 /** How soon a step is tried again while a backup holds its shard. */
 const HELD_MS = 1_000;
 
+const passes = [...erasurePasses, "spellings"] as const;
+
 const positionSchema = z.object({
   round: z.int(),
-  pass: z.enum(erasurePasses),
+  pass: z.enum(passes),
   after: z.string(),
   nonce: z.number().nullable(),
 });
 
 type Position = z.infer<typeof positionSchema>;
 type Progress = ShardPositions<Position>;
+
+interface Step extends Omit<ErasureStep, "next"> {
+  readonly escaped: readonly string[];
+  readonly next: Position | null;
+}
 
 const startOf = (round: number, pass: Position["pass"]): Progress => [
   [0, { round, pass, after: "", nonce: null }],
@@ -69,9 +77,7 @@ const erasedOutput = z
     forks: z
       .array(z.string())
       .describe("Some forks that were not selected. They keep erased records until you erase them too."),
-    escaped: z
-      .array(z.string())
-      .describe("In the first response: other spellings, by `encodeId`, that have logs. Those are kept."),
+    escaped: z.array(z.string()).describe("Other spellings, by `encodeId`, that have logs. Those are kept."),
     cursor: z.string().nullable().describe("Send the request again with this cursor, until it is null."),
   })
   .meta({
@@ -93,14 +99,13 @@ export const eraseLogs = route({
   async handle({ c, body: { log, prefix = "", cursor }, context }) {
     const selection = { name: log ?? prefix, isPrefix: log === undefined };
     const ctx = await context();
-    const escaped = cursor === undefined ? await findEscapedSpellings(ctx, selection) : [];
     const { steps, progress } = await takeSteps(ctx, selection, cursor ?? startOf(1, "logs"));
     if (log !== undefined && isFinished(progress)) purgeCachedPages(c, log);
     return c.json({
       logs: steps.reduce((sum, { logs }) => sum + logs, 0),
       kept_outputs: steps.reduce((sum, { keptOutputs }) => sum + keptOutputs, 0),
       forks: [...new Set(steps.flatMap(({ forks }) => forks))],
-      escaped,
+      escaped: [...new Set(steps.flatMap(({ escaped }) => escaped))],
       cursor: encodePositionsCursor(progress),
     });
   },
@@ -109,7 +114,7 @@ export const eraseLogs = route({
 /** Works for at most half of the request's time. */
 async function takeSteps(ctx: RequestContext, selection: ErasureSelection, start: Progress) {
   const spareMs = remainingMs(ctx) / 2;
-  const steps: ErasureStep[] = [];
+  const steps: Step[] = [];
   let progress = start;
   for (let taken = 0; taken < STEPS_MAX; taken += 1) {
     const [current] = progress.flatMap(([, position]) => position ?? []);
@@ -136,19 +141,27 @@ async function takeStep(
   const ask = ({ api, scope, shard }: RequestContext, step: Pick<EraseRequest, "position" | "fences">) =>
     api.router.toLeader(scope, shard, { kind: "erase", ...selection, ...step });
   const beginsCheck = current.pass === "check" && current.after === "";
-  const answers = beginsCheck ? await inEachShard(ctx, (shard) => ask(shard, { position: current })) : [];
+  const check = { ...current, pass: "check" } as const;
+  const answers = beginsCheck ? await inEachShard(ctx, (shard) => ask(shard, { position: check })) : [];
   const fences = answers.map(({ end }) => end);
-  return stepInEachShard(ctx, progress, async (shard, position) => {
-    const step = await ask(shard, { position, ...(fences.length > 1 && { fences }) });
-    return { ...step, next: step.next && { ...step.next, round: current.round } };
+  return stepInEachShard(ctx, progress, async (shard, position): Promise<Step> => {
+    const { pass } = position;
+    if (pass === "spellings") {
+      const { escaped, after } = await searchSpellings(shard, selection, position.after);
+      return {
+        logs: 0,
+        keptOutputs: 0,
+        forks: [],
+        escaped,
+        next: after === null ? null : { ...position, after },
+      };
+    }
+    const step = await ask(shard, { position: { ...position, pass }, ...(fences.length > 1 && { fences }) });
+    return { ...step, escaped: [], next: step.next && { ...step.next, round: current.round } };
   });
 }
 
-function progressAfter(
-  { round, pass }: Position,
-  steps: readonly ErasureStep[],
-  reached: Progress,
-): Progress {
+function progressAfter({ round, pass }: Position, steps: readonly Step[], reached: Progress): Progress {
   if (steps.some(({ obstacle }) => obstacle === "log")) {
     if (round < ROUNDS_MAX) return startOf(round + 1, "logs");
     throw new ProblemError(
@@ -156,6 +169,6 @@ function progressAfter(
       "New logs keep appearing. Stop their writers, and erase again.",
     );
   }
-  const next = erasurePasses[erasurePasses.indexOf(pass) + 1];
+  const next = passes[passes.indexOf(pass) + 1];
   return next !== undefined && isFinished(reached) ? startOf(round, next) : reached;
 }

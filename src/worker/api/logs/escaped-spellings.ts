@@ -1,62 +1,90 @@
 // Suppose that the family `users/:id/orders` has the id `urn:ada`, and an operator erases `users/urn:ada/`.
 // The records are under `users/urn:3Aada/`, and stay. We can't just erase those too: after an erasure by the
 // right spelling, the escaped one belongs to another customer. So an erasure reports them.
+//
+// We don't know which parts are ids, and an id may have slashes. So the number of spellings at least doubles
+// with each part. The search is a skip scan: from the last log that it saw, it jumps to the next place where
+// a spelling could be.
 
 import { encodeIdAt } from "../../../client/log-definition.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../../log/limits.ts";
 import { type ErasureSelection, erasureCovers } from "../../../protocol/transport/erasure.ts";
-import type { RequestContext } from "../../../routing/context.ts";
-import { firstLogName } from "./logs.ts";
+import { linearizableRead, queryShard, type RequestContext } from "../../../routing/context.ts";
 
-/** Each lookup costs a query in each shard. A name takes about one for each part, and again after each id. */
-const LOOKUPS_MAX = 32;
+/** A spelling of the selection's name, or only of its first parts. */
+interface Spelling {
+  readonly name: string;
+  readonly isWhole: boolean;
+}
 
 /**
- * The escaped spellings of a name or a prefix that have logs which its erasure leaves.
- *
- * We don't know which parts are ids, and an id may have slashes. So the number of spellings at least doubles
- * with each part, and the search follows only those that some log begins with.
+ * One step of the search in one shard, with at most one query. It looks at one log whose name sorts after
+ * `after`. It returns the escaped spellings that cover this log, and the next `after`, or null at the end.
  */
-export function findEscapedSpellings(
-  ctx: RequestContext,
+export async function searchSpellings(
+  shard: RequestContext,
   selection: ErasureSelection,
-): Promise<readonly string[]> {
+  after: string,
+): Promise<{ escaped: readonly string[]; after: string | null }> {
+  const from = firstAfter(spellingsAlong(selection, after), after);
+  const log = from === undefined ? undefined : await firstLogFrom(shard, from);
+  if (log === undefined) return { escaped: [], after: null };
+
+  const spellings = spellingsAlong(selection, log);
+  const found = spellings.filter(
+    ({ name, isWhole }) => isWhole && erasureCovers({ ...selection, name }, log),
+  );
+  return {
+    escaped: found.map(({ name }) => name),
+    after: firstAfter(spellings, log) === undefined ? null : log,
+  };
+}
+
+const firstAfter = (spellings: readonly Spelling[], log: string): string | undefined =>
+  spellings
+    .map(({ name }) => name)
+    .sort()
+    .find((name) => name > log);
+
+/**
+ * Each spelling that the erasure does not cover, up to its first part that differs from the name `log`. There
+ * are few of those, however many spellings begin with them.
+ */
+function spellingsAlong(selection: ErasureSelection, log: string): readonly Spelling[] {
+  const parts = selection.name.replace(/\/$/, "").split("/");
   const end = selection.name.endsWith("/") ? "/" : "";
-  let lookups = 0;
 
-  async function lookUp(prefix: string): Promise<string | null> {
-    if (prefix.length > LOG_NAME_LENGTH_MAX || lookups === LOOKUPS_MAX) return null;
-    lookups += 1;
-    return firstLogName(ctx, prefix);
-  }
-
-  /** Finds the spellings that begin with the parts `spelled`, and go on with any spelling of `rest`. */
-  async function search(spelled: readonly string[], rest: readonly string[]): Promise<string[]> {
-    if (rest.length > 0) {
-      const unescaped = search([...spelled, ...rest.slice(0, 1)], rest.slice(1));
-      return (await Promise.all([unescaped, searchIds(spelled, rest)])).flat();
+  /** Goes on from `start`, which has `depth` parts and spells the first `done` of `parts`. */
+  function* from(start: string, depth: number, done: number): Generator<Spelling> {
+    for (const [part, count] of nextParts(parts.slice(done), depth)) {
+      const isWhole = done + count === parts.length;
+      const name = start + part + (isWhole ? end : "/");
+      if (name.length > LOG_NAME_LENGTH_MAX) break;
+      if (!isWhole && log.startsWith(name)) yield* from(name, depth + 1, done + count);
+      else if (!erasureCovers(selection, name)) yield { name, isWhole };
     }
-    const name = spelled.join("/") + end;
-    const log = erasureCovers(selection, name) ? null : await lookUp(name);
-    return log !== null && erasureCovers({ ...selection, name }, log) ? [name] : [];
   }
+  return [...from("", 0, 0)];
+}
 
-  /** Like `search`, if `rest` begins with an id that is escaped. */
-  async function searchIds(spelled: readonly string[], rest: readonly string[]): Promise<string[]> {
-    const found: string[] = [];
-    for (let count = 1; count <= rest.length; count += 1) {
-      const id = rest.slice(0, count).join("/");
-      const part = id && encodeIdAt(id, spelled.length);
-      if (part === id) continue;
-      const parts = [...spelled, part];
-      const hasLogs = (await lookUp(parts.join("/"))) !== null;
-      if (hasLogs) found.push(...(await search(parts, rest.slice(count))));
-      // If no log begins with `a:2Fb`, none begins with `a:2Fb:2Fc`. An id without a slash rules nothing out:
-      // `.` becomes `0:.`, but `./a` becomes `.:2Fa`.
-      if (!hasLogs && count > 1) break;
-    }
-    return found;
+/** The ways to spell the first `count` of `rest` as one part with the index `at`. The shortest come first. */
+function* nextParts(rest: readonly string[], at: number): Generator<[part: string, count: number]> {
+  for (let count = 1; count <= rest.length; count += 1) {
+    const id = rest.slice(0, count).join("/");
+    if (count === 1) yield [id, count];
+    const part = id && encodeIdAt(id, at);
+    if (part !== id) yield [part, count];
   }
+}
 
-  return search([], selection.name.replace(/\/$/, "").split("/"));
+/** The first log of the shard whose name is `from`, or sorts after it. */
+async function firstLogFrom(shard: RequestContext, from: string): Promise<string | undefined> {
+  // A listing begins after a name. Names are printable ASCII, so none sorts between this text and `from`.
+  const after = from.slice(0, -1) + String.fromCharCode(from.charCodeAt(from.length - 1) - 1, 0x7f);
+  const { result } = await queryShard(
+    shard,
+    { kind: "names", prefix: "", after, limit: 1 },
+    linearizableRead,
+  );
+  return result.names[0];
 }

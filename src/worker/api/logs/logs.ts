@@ -28,7 +28,6 @@ import {
   executeCommand,
   type Freshness,
   inEachShard,
-  linearizableRead,
   notOlderThan,
   queryShard,
   type RequestContext,
@@ -222,18 +221,6 @@ export const listLogs = route({
     return c.json({ logs, prefix, actions: grant.actions, cursor: last ? encodeListCursor(last) : null });
   },
 });
-
-/** The name of the first log that begins with `prefix`, or null if there is none. */
-export async function firstLogName(ctx: RequestContext, prefix: string): Promise<string | null> {
-  let after: string | null = null;
-  do {
-    const query: Listing = { kind: "logs", prefix, contains: "", forksOf: null, after };
-    const { logs, next } = await listed(ctx, query, 1, linearizableRead);
-    if (logs[0] !== undefined) return logs[0].name;
-    after = next;
-  } while (after !== null);
-  return null;
-}
 
 type Listing = Omit<LogsQuery, "limit">;
 type Listed = Pick<LogsResult, "logs" | "next">;

@@ -67,6 +67,19 @@ test("fails if each of five rounds ends with a new log", async () => {
   expect(passes.filter((pass) => pass === "logs")).toHaveLength(5 * 4);
 });
 
+/** Follows the cursor, and returns all that is named under `escaped`. Returns null if it is refused. */
+async function eraseToEnd(api: Awaited<ReturnType<typeof fourShards>>, selection: object) {
+  const escaped = new Set<string>();
+  let cursor: string | undefined;
+  do {
+    const { status, json } = await api.sendJson("POST", "/v1/erase", { ...selection, cursor });
+    if (status === 400) return null;
+    for (const spelling of json.escaped) escaped.add(spelling);
+    cursor = json.cursor ?? undefined;
+  } while (cursor !== undefined);
+  return [...escaped].sort();
+}
+
 test("an erasure by the plain ids is refused, deletes the family's log, or names its spelling", async () => {
   const id = fc.string({ unit: fc.constantFrom(..."a|@_.:~/"), minLength: 1, maxLength: 3 });
   const ids = fc.record({ id, too: id });
@@ -78,21 +91,11 @@ test("an erasure by the plain ids is refused, deletes the family's log, or names
     "users/:id/:too/orders",
     "eu~1/:id/:too/orders",
     "a/:too/b/:id/orders",
+    `${"a/".repeat(40)}:id/:too/orders`,
   );
   const property = fc.asyncProperty(patterns, ids, fc.boolean(), async (pattern, ids, isPrefix) => {
     const api = await fourShards();
-    const erase = async (log: string) => {
-      const selection = isPrefix ? { prefix: spelling(log) } : { log };
-      const escaped: string[] = [];
-      let cursor: string | undefined;
-      do {
-        const { status, json } = await api.sendJson("POST", "/v1/erase", { ...selection, cursor });
-        if (status === 400) return null;
-        escaped.push(...json.escaped);
-        cursor = json.cursor ?? undefined;
-      } while (cursor !== undefined);
-      return escaped;
-    };
+    const erase = (log: string) => eraseToEnd(api, isPrefix ? { prefix: spelling(log) } : { log });
     const { name } = defineLog(pattern, z.int()).of(ids);
     const plain = pattern.replace(":id", ids.id).replace(":too", ids.too);
     const spelling = (log: string) => (isPrefix ? log.replace(/orders$/, "") : log);
@@ -112,8 +115,31 @@ test("an erasure by the plain ids is refused, deletes the family's log, or names
       ["users/:id/:too/orders", { id: "a:b/c", too: "urn:ada" }, false],
       ["eu~1/:id/:too/orders", { id: "urn:ada", too: "urn:bob" }, false],
       ["a/:too/b/:id/orders", { id: "https://example.com/users/ada", too: "./a" }, true],
+      [`${"a/".repeat(40)}:id/:too/orders`, { id: "urn:ada", too: "a" }, false],
     ],
   });
+});
+
+test("an erasure names every spelling that has a log, however many there are, and no other", async () => {
+  const parts = [..."abcdefg"];
+  const separators = fc.array(fc.constantFrom("/", ":2F"), { minLength: 6, maxLength: 6 });
+  const spelling = separators.map((between) => parts.map((part, at) => part + (between[at] ?? "")).join(""));
+  const log = fc.record({ spelling, end: fc.constantFrom("", "", "/orders", "-2", "~2") });
+  const logs = fc.array(log, { maxLength: 120, size: "max" });
+  const property = fc.asyncProperty(logs, fc.boolean(), async (logs, isPrefix) => {
+    const api = await fourShards();
+    for (const { spelling, end } of logs)
+      await api.send("PUT", `/v1/logs/${encodeURIComponent(spelling + end)}`);
+
+    const plain = parts.join("/");
+    const kept = logs.filter(
+      ({ spelling, end }) => spelling !== plain && end === (isPrefix ? "/orders" : ""),
+    );
+    const expected = new Set(kept.map(({ spelling }) => (isPrefix ? `${spelling}/` : spelling)));
+    const escaped = await eraseToEnd(api, isPrefix ? { prefix: `${plain}/` } : { log: plain });
+    expect(escaped).toEqual([...expected].sort());
+  });
+  await fc.assert(property, { numRuns: searchSize({ usual: 6, nightly: 60 }) });
 });
 
 test("the search for spellings stays cheap for the name with the most parts", async () => {
