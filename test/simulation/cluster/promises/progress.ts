@@ -43,11 +43,15 @@ function untilServed(cluster: Cluster, ledger: Ledger): Promise<void> {
     },
   });
   const names = namesIn(ledger);
+  // A workload may fill a tiny storage with logs that no split can part. That shard only has to serve reads.
+  const { options, vars } = cluster.world.plan;
+  const mayBeFull = options.storageBytesMax < nodeOptionsFrom(vars).storageBytesMax;
   return cluster.world.eventually("a slow majority serves", PROMISED_MS, async () => {
     for (let round = 0; round < ROUNDS; round += 1) {
       const { value: name } = names.next();
       const written = await client.command(createCommand(name));
-      const last = written instanceof ProblemError ? written : await client.query({ kind: "describe", name });
+      const hasFailed = written instanceof ProblemError && !(mayBeFull && written.kind === "storage-full");
+      const last = hasFailed ? written : await client.query({ kind: "describe", name });
       if (last instanceof ProblemError) return `${name} in ${ledger.shard} gets ${last.kind}`;
     }
     return null;
