@@ -11,6 +11,12 @@ import type { Ledger } from "../ledger.ts";
 /** Nothing may fail after this long, which is how long the client retries. */
 const PROMISED_MS = 60_000;
 
+/** One round trip and one write, both as slow as the fault model allows. */
+const SLOW_PULL_MS = slowdowns.links.linkMs + slowdowns.writes.writeMs;
+
+/** A message of this size has room for only a few entries. */
+const TINY_MESSAGE_BYTES = 1_000;
+
 /** One success could be luck, between two elections. */
 const ROUNDS = 2;
 
@@ -46,7 +52,8 @@ function untilServed(cluster: Cluster, ledger: Ledger): Promise<void> {
   // A workload may fill a tiny storage with logs that no split can part. That shard only has to serve reads.
   const { options, vars } = cluster.world.plan;
   const mayBeFull = options.storageBytesMax < nodeOptionsFrom(vars).storageBytesMax;
-  return cluster.world.eventually("a slow majority serves", PROMISED_MS, async () => {
+  const withinMs = PROMISED_MS + tinyPullsOf(ledger, options) * SLOW_PULL_MS;
+  return cluster.world.eventually("a slow majority serves", withinMs, async () => {
     for (let round = 0; round < ROUNDS; round += 1) {
       const { value: name } = names.next();
       const written = await client.command(createCommand(name));
@@ -56,6 +63,17 @@ function untilServed(cluster: Cluster, ledger: Ledger): Promise<void> {
     }
     return null;
   });
+}
+
+/**
+ * The most pulls that a new shard still needs, if messages are tiny. Suppose that 40 entries commit just
+ * before the `split` step. In a deployment they fit into one message, but here each takes its own round trip.
+ */
+function tinyPullsOf(ledger: Ledger, { appendBytesMax }: NodeOptions): number {
+  const planned = ledger.step(ledger.from, "planned");
+  const hasStarted = ledger.last > ledger.initializedAt;
+  if (planned === null || hasStarted || appendBytesMax > TINY_MESSAGE_BYTES) return 0;
+  return ledger.initializedAt - planned;
 }
 
 function* namesIn(ledger: Ledger): Generator<string, never> {
