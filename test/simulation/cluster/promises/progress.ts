@@ -7,6 +7,7 @@ import { slowdowns } from "../../world/sickness.ts";
 import type { Cluster } from "../cluster.ts";
 import { DIRECT_LOGS, DirectClient } from "../direct-client.ts";
 import type { Ledger } from "../ledger.ts";
+import { isMajority } from "./health.ts";
 
 /** Nothing may fail after this long, which is how long the client retries. */
 const PROMISED_MS = 60_000;
@@ -52,7 +53,7 @@ function untilServed(cluster: Cluster, ledger: Ledger): Promise<void> {
   // A workload may fill a tiny storage with logs that no split can part. That shard only has to serve reads.
   const { options, vars } = cluster.world.plan;
   const mayBeFull = options.storageBytesMax < nodeOptionsFrom(vars).storageBytesMax;
-  const withinMs = PROMISED_MS + tinyPullsOf(ledger, options) * SLOW_PULL_MS;
+  const withinMs = PROMISED_MS + tinyPullsOf(cluster, ledger) * SLOW_PULL_MS;
   return cluster.world.eventually("a slow majority serves", withinMs, async () => {
     for (let round = 0; round < ROUNDS; round += 1) {
       const { value: name } = names.next();
@@ -66,14 +67,20 @@ function untilServed(cluster: Cluster, ledger: Ledger): Promise<void> {
 }
 
 /**
- * The most pulls that a new shard still needs, if messages are tiny. Suppose that 40 entries commit just
- * before the `split` step. In a deployment they fit into one message, but here each takes its own round trip.
+ * The most pulls that a majority of a new shard still needs, if messages are tiny. Suppose that 40 entries
+ * commit just before the `split` step. In a deployment they fit into one message, but here each takes its own
+ * round trip.
  */
-function tinyPullsOf(ledger: Ledger, { appendBytesMax }: NodeOptions): number {
+function tinyPullsOf(cluster: Cluster, ledger: Ledger): number {
   const planned = ledger.step(ledger.from, "planned");
   const hasStarted = ledger.last > ledger.initializedAt;
+  const { appendBytesMax } = cluster.world.plan.options;
   if (planned === null || hasStarted || appendBytesMax > TINY_MESSAGE_BYTES) return 0;
-  return ledger.initializedAt - planned;
+  const voters = cluster.votersOf(ledger).filter(({ isDead }) => !isDead);
+  const holdersOf = (index: number) => voters.filter(({ disk }) => disk.onDisk.log.lastIndex >= index);
+  let pulled = ledger.initializedAt;
+  while (pulled > planned && !isMajority(holdersOf(pulled), ledger)) pulled -= 1;
+  return ledger.initializedAt - pulled;
 }
 
 function* namesIn(ledger: Ledger): Generator<string, never> {
