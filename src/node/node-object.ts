@@ -152,6 +152,7 @@ export class NodeObject extends DurableObject<NodeEnv> {
         address: () => this.#node?.identity ?? null,
         until: (work) => this.#host.until(work),
         guard: (run) => this.#guard(run),
+        after: (ms, run) => this.#host.after(ms, run),
       }),
       bucket: env.TIMBERLINE_ARCHIVE ?? null,
       sync: () => ctx.storage.sync(),

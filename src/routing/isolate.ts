@@ -1,7 +1,7 @@
 // The production implementation of `World`: real Durable Objects, the real clock and real timers.
 
 import { Clock, timerReportingSlow } from "../isolate/time.ts";
-import { startPlainTimer } from "../isolate/timers.ts";
+import { type StartTimer, startPlainTimer } from "../isolate/timers.ts";
 import type { Outcome } from "../log/outcome.ts";
 import type { AppendCommand } from "../log/types.ts";
 import type { Env } from "../protocol/platform/env.ts";
@@ -64,36 +64,53 @@ export function objectNodes(env: NodesEnv): Nodes {
   };
 }
 
-/** The world around an isolate of the Worker or of an object. */
-export const isolateWorld: World = {
-  nodes: objectNodes,
-  now: () => Date.now(),
-  random: () => Math.random(),
-  sleep: (ms, signal) =>
+const sleepWith =
+  (after: StartTimer): World["sleep"] =>
+  (ms, signal) =>
     new Promise((resolve) => {
       const end = (): void => {
         cancelTimer();
         signal?.removeEventListener("abort", end);
         resolve();
       };
-      const cancelTimer = startPlainTimer(ms, end);
+      const cancelTimer = after(ms, end);
       signal?.addEventListener("abort", end);
-    }),
+    });
+
+/** The world around an isolate of the Worker. */
+export const isolateWorld: World = {
+  nodes: objectNodes,
+  now: () => Date.now(),
+  random: () => Math.random(),
+  sleep: sleepWith(startPlainTimer),
 };
+
+/**
+ * A Durable Object that sends RPCs. Suppose that another shard is down, and 32 appends keep retrying with a
+ * timer each. In a busy object, one of those is always overdue, so its clock all but stops, and a leader
+ * misses its heartbeats. So their waits and answers go through the object's `Deadlines` (decision 70).
+ */
+interface CallingObject {
+  readonly id: DurableObjectId;
+  readonly env: Env;
+  readonly after: StartTimer;
+  /** Awaits an RPC, whose end begins an event. */
+  readonly until: <T>(work: Promise<T>) => Promise<T>;
+}
 
 /**
  * Returns a function with which a Durable Object can append to any log of its cluster. Each append needs a
  * producer, because it may be sent twice. The RPCs stay in the object's own jurisdiction, whatever
  * `TIMBERLINE_JURISDICTION` says now.
  */
-export function appenderForObject({ jurisdiction }: DurableObjectId, bindings: Env, timeoutMs: number) {
-  const env = { ...bindings, TIMBERLINE_JURISDICTION: jurisdiction ?? "" };
-  const nodes = { ...objectNodes(env), ask: overKeptLinks(nodeNamespace(env)) };
+export function appenderForObject(object: CallingObject, timeoutMs: number) {
+  const env = { ...object.env, TIMBERLINE_JURISDICTION: object.id.jurisdiction ?? "" };
+  const nodes = { ...objectNodes(env), ask: overKeptLinks(nodeNamespace(env), object) };
   // Suppose that the wall clock is set back by an hour, and an RPC then hangs. No client would end that RPC,
   // so it would keep the object in memory for that hour, and probe its node twice a second.
   const clock = new Clock(isolateWorld.now);
   const startedAt = isolateWorld.now();
-  const world = { ...isolateWorld, now: () => startedAt + clock.now() };
+  const world = { ...isolateWorld, now: () => startedAt + clock.now(), sleep: sleepWith(object.after) };
   const { shards } = createApi(world);
   return (command: AppendCommand, version: number): Promise<Outcome> => {
     const deadline = world.now() + timeoutMs;
@@ -107,16 +124,16 @@ export function appenderForObject({ jurisdiction }: DurableObjectId, bindings: E
  * object's latest event, and Cloudflare refuses the 16th RPC in a chain. Two leaders that append to each
  * other's logs in turn would soon reach that depth if each RPC used a new stub.
  */
-function overKeptLinks(namespace: DurableObjectNamespace): Nodes["ask"] {
+function overKeptLinks(namespace: DurableObjectNamespace, { after, until }: CallingObject): Nodes["ask"] {
   const links = new Map<string, NodeLink>();
   return async (address, request, { mayForward, slow, timeoutMs, knownIndex }) => {
     const name = `${address.shard}/${address.id}`;
     const link = links.get(name) ?? linkTo(namespace, address);
-    const timed = { ...link, ...(slow && { after: timerReportingSlow(slow) }) };
+    const timed = { ...link, after: slow ? timerReportingSlow(slow, after) : after };
     links.set(name, link);
     let isReusable = false;
     try {
-      const reply = await askNode(timed, request, { timeoutMs, knownIndex, forwarded: !mayForward });
+      const reply = await until(askNode(timed, request, { timeoutMs, knownIndex, forwarded: !mayForward }));
       // When the platform refuses an RPC, the stub breaks too, but we see a failure instead of an exception.
       isReusable = !isFailure(reply.answer);
       return reply;

@@ -199,4 +199,6 @@ export interface LayerObject {
   readonly until: <T>(work: Promise<T>) => Promise<T>;
   /** Runs code as an event of the node. If the code throws, the object is reset. */
   readonly guard: (run: () => void) => void;
+  /** Sets one of the object's deadlines. Unlike timers, many of them can't hold its clock back. */
+  readonly after: Host["after"];
 }

@@ -79,4 +79,20 @@ export const platformMutants: readonly TestedMutant[] = [
       named: "always overlap",
     },
   ]),
+  ...foundBy("test/simulation/held-clock.slow.test.ts", [
+    {
+      name: "platform: each retry of an output has its own timer",
+      file: "src/routing/isolate.ts",
+      original: "sleepWith(object.after)",
+      fault: "sleepWith(startPlainTimer)",
+      named: "the clock keeps up",
+    },
+    {
+      name: "platform: each slow RPC of an output has its own timer",
+      file: "src/routing/isolate.ts",
+      original: "timerReportingSlow(slow, after)",
+      fault: "timerReportingSlow(slow)",
+      named: "the clock keeps up",
+    },
+  ]),
 ];

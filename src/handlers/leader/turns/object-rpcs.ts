@@ -140,7 +140,7 @@ export class ObjectRpcs implements HandlerHost {
   }
 
   async #append(command: AppendCommand, version: number): Promise<Outcome> {
-    this.#send ??= appenderForObject(this.#deps.id, this.#deps.env, DELIVERY_MS);
+    this.#send ??= appenderForObject(this.#deps, DELIVERY_MS);
     return this.#send(command, version);
   }
 }

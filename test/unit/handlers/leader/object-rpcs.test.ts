@@ -3,6 +3,7 @@ import { declarations } from "../../../../src/handlers/isolate/declarations.ts";
 import { ObjectRpcs } from "../../../../src/handlers/leader/turns/object-rpcs.ts";
 import type { RunnerReport } from "../../../../src/handlers/rules/invocation.ts";
 import { encodeReportFrame } from "../../../../src/handlers/wire/reports.ts";
+import { startPlainTimer } from "../../../../src/isolate/timers.ts";
 import type { Env } from "../../../../src/protocol/platform/env.ts";
 import { refusalMessages } from "../../../../src/tools/strict/rules.ts";
 import { eachRecord, jobOf, runner } from "../runner/invoking.ts";
@@ -14,6 +15,7 @@ const rpcsOf = (shard: string, env: object) =>
     address: () => ({ shard, id: 1, region: "weur" }),
     until: (work) => work,
     guard: (run) => run(),
+    after: startPlainTimer,
   });
 
 it("the nodes of an earlier TIMBERLINE_CLUSTER run no handlers", () => {

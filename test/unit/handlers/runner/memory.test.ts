@@ -6,6 +6,7 @@ import { pack, unpack } from "../../../../src/base/packed.ts";
 import { ObjectRpcs } from "../../../../src/handlers/leader/turns/object-rpcs.ts";
 import type { Invocation, RunnerReport } from "../../../../src/handlers/rules/invocation.ts";
 import { encodeReportFrame } from "../../../../src/handlers/wire/reports.ts";
+import { startPlainTimer } from "../../../../src/isolate/timers.ts";
 import type { Env } from "../../../../src/protocol/platform/env.ts";
 import { unpackWire } from "../../../../src/protocol/transport/wire-format.ts";
 import { eachRecord, jobOf, runner } from "./invoking.ts";
@@ -38,6 +39,7 @@ it("a job that hangs keeps nothing of its invocation in memory, at the leader or
     address: () => ({ shard: "main", id: 1, region: "" }),
     until: (work) => work,
     guard: (run) => run(),
+    after: startPlainTimer,
   });
   const invocation = (): Invocation => {
     const jobs = [jobOf(["hang"]), jobOf(["x".repeat(100_000)])];
