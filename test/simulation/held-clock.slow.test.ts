@@ -1,4 +1,4 @@
-/** However another shard fails, a busy leader's wait for it does not hold its clock back (decision 70). */
+/** While its outputs wait for another shard, a busy leader's clock lags by under a second (decision 70). */
 
 import { expect, test } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
@@ -72,7 +72,8 @@ test.each(cases)("the clock keeps up while outputs %s (%d nodes, events of %d ms
         lagsMs.push(leader.clock.now() - (leader.instance?.now() ?? Number.NaN));
       }
       expect(handled.size).toBe(LOGS);
-      // The clock does lag while timers wait in the queue. That must stay far from what deposes a leader.
+      // Time limits that fire only once still have their own timers. Suppose that 80 are due together,
+      // and each event takes 10 ms. The clock then lags by 0.8 s, until the last of them has run.
       expect(Math.max(...lagsMs)).toBeLessThan(world.timeoutMs / 2);
       expect(leader.status).toMatchObject({ role: "leader", currentTerm: term });
     },
