@@ -22,7 +22,8 @@ const askedBound: Bound = { trips: 6, syncs: 6 };
 const roundsJudged = 2;
 
 /**
- * A round shows nothing if leadership moves in it, or a node has no room for another reader. Neither lasts.
+ * A round shows nothing if leadership moves in it, a node has no room for another reader, or a node has
+ * reason to think that it is cut off. None of these lasts.
  */
 const roundsMax = 20;
 
@@ -37,6 +38,11 @@ interface Heard {
 
 const hadNoRoom = ({ answer }: Heard): boolean =>
   answer?.kind === "failure" && ["too-many-readers", "too-many-requests"].includes(answer.reason);
+
+const wasSentAway = ({ answer }: Heard): boolean =>
+  answer?.kind === "failure" && answer.reason === "not-leader";
+
+const isAsleep = ({ disk }: Machine): boolean => disk.onDisk.sleepState !== null;
 
 /**
  * A record is appended. Each follower has a reader that waited for it before, or one that comes just after,
@@ -83,6 +89,7 @@ export class WaitingReaders {
     const followers = members.filter((machine) => machine !== leader);
     const snapshots = this.#snapshots;
     const refusedBefore = followers.map((machine) => machine.refusedReadIndexes);
+    const isAwakeAlone = followers.map((machine) => isAsleep(leader) && !isAsleep(machine));
     const early = isEarly ? followers.map((machine) => this.#read(machine, { at: "tail" })) : [];
     const record = this.#ground.histories.newRecords(1)[0] as number;
     const append = this.#append(leader, record);
@@ -101,6 +108,9 @@ export class WaitingReaders {
     const readers = [...early, ...late];
     until(() => readers.every(({ answer }) => answer !== null));
     if (!leader.leads || leader.status?.currentTerm !== term || readers.some(hadNoRoom)) return false;
+    // Suppose that a late message wakes a follower while its leader sleeps. It hears nothing until it
+    // campaigns, so it may count as cut off, and send its reader to another node (decision 73).
+    if (readers.some((reader, at) => isAwakeAlone[at] && wasSentAway(reader))) return false;
     const { network, disk, options } = this.#ground.world.plan;
     // A log that keeps only one row for its members leaves the slower follower behind at each checkpoint.
     if (options.store.catchUpMax.rows === 1 && this.#snapshots > snapshots) return false;
