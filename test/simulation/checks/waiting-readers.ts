@@ -22,7 +22,7 @@ const askedBound: Bound = { trips: 6, syncs: 6 };
 const roundsJudged = 2;
 
 /**
- * A round shows nothing if leadership moves in it, a node has no room for another reader, or a node has
+ * A round is repeated if leadership moves in it, a node has no room for another reader, or a node has
  * reason to think that it is cut off. None of these lasts.
  */
 const roundsMax = 20;
@@ -81,7 +81,7 @@ export class WaitingReaders {
     this.#until(() => isOver);
   }
 
-  /** False if it shows nothing. */
+  /** False if it must be repeated. */
   #round(members: readonly Machine[], isEarly: boolean): boolean {
     const leader = members.find((machine) => machine.leads);
     const term = leader?.status?.currentTerm;
@@ -108,9 +108,6 @@ export class WaitingReaders {
     const readers = [...early, ...late];
     until(() => readers.every(({ answer }) => answer !== null));
     if (!leader.leads || leader.status?.currentTerm !== term || readers.some(hadNoRoom)) return false;
-    // Suppose that a late message wakes a follower while its leader sleeps. It hears nothing until it
-    // campaigns, so it may count as cut off, and send its reader to another node (decision 73).
-    if (readers.some((reader, at) => isAwakeAlone[at] && wasSentAway(reader))) return false;
     const { network, disk, options } = this.#ground.world.plan;
     // A log that keeps only one row for its members leaves the slower follower behind at each checkpoint.
     if (options.store.catchUpMax.rows === 1 && this.#snapshots > snapshots) return false;
@@ -119,13 +116,17 @@ export class WaitingReaders {
     // briefly (decision 31).
     const ignoredMs = isSuspected && options.pingMs < 2 * network.latencyMsMax ? 2 * options.pingMs : 0;
     const boundMs = trips * network.latencyMsMax + syncs * disk.syncMsMax + ignoredMs;
+    // Suppose that a late message wakes a follower while its leader sleeps. It hears nothing until it
+    // campaigns, so it may count as cut off, and send its reader to another node (decision 73).
+    const isExcused = readers.map((reader, at) => isAwakeAlone[at] && wasSentAway(reader));
     for (const [at, reader] of readers.entries()) {
+      if (isExcused[at]) continue;
       // A full leader refuses the request that tells it of the reader. The slower follower of a busy shard
       // then gets the record with the next heartbeat (decision 90).
       const isUnknown = followers[at]?.refusedReadIndexes !== refusedBefore[at];
       this.#judge(reader, record, append.at, boundMs + (isUnknown ? options.heartbeatMs : 0));
     }
-    return true;
+    return !isExcused.includes(true);
   }
 
   get #snapshots(): number {
