@@ -30,6 +30,9 @@ const roundsMax = 20;
 /** Longer than any bound, in election timeouts. */
 const waitTimeouts = 10;
 
+/** A follower may count as cut off after this many election timeouts without news (decision 73). */
+const cutOffTimeouts = 2.5;
+
 /** An answer, and when it came, in milliseconds. */
 interface Heard {
   answer: Answer | null;
@@ -90,6 +93,7 @@ export class WaitingReaders {
     const snapshots = this.#snapshots;
     const refusedBefore = followers.map((machine) => machine.refusedReadIndexes);
     const isAwakeAlone = followers.map((machine) => isAsleep(leader) && !isAsleep(machine));
+    const heardLeaderAt = followers.map((machine) => machine.heardLeaderAt);
     const early = isEarly ? followers.map((machine) => this.#read(machine, { at: "tail" })) : [];
     const record = this.#ground.histories.newRecords(1)[0] as number;
     const append = this.#append(leader, record);
@@ -118,7 +122,12 @@ export class WaitingReaders {
     const boundMs = trips * network.latencyMsMax + syncs * disk.syncMsMax + ignoredMs;
     // Suppose that a late message wakes a follower while its leader sleeps. It hears nothing until it
     // campaigns, so it may count as cut off, and send its reader to another node (decision 73).
-    const isExcused = readers.map((reader, at) => isAwakeAlone[at] && wasSentAway(reader));
+    const isExcused = readers.map((reader, at) => {
+      // A node's clock shows whole milliseconds, so it may count up to one more than has passed.
+      const silentMs = Math.ceil(reader.at - (heardLeaderAt[at] as number));
+      const mayBeCutOff = isAwakeAlone[at] && silentMs >= cutOffTimeouts * options.electionTimeoutMs;
+      return mayBeCutOff && wasSentAway(reader);
+    });
     for (const [at, reader] of readers.entries()) {
       if (isExcused[at]) continue;
       // A full leader refuses the request that tells it of the reader. The slower follower of a busy shard

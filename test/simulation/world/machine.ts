@@ -29,6 +29,8 @@ export class Machine extends BaseMachine<Disk> {
   readonly watch: Watch;
   /** How often a leader had no room for this node's request for a read index. */
   refusedReadIndexes = 0;
+  /** When a leader's message last arrived that was not of an older term, in the scheduler's milliseconds. */
+  heardLeaderAt = 0;
   readonly #world: World;
   readonly #wire: Wire;
   /** The status after the last step, because checks ask for it often. Null during a step. */
@@ -78,6 +80,9 @@ export class Machine extends BaseMachine<Disk> {
       (node) => {
         this.#mayCheckLeader ||= messages.some(({ type }) => type === "PreVote");
         this.#hasDamagedEntry = messages.some((one) => hasEntries(one) && !one.entries.every(isIntact));
+        const { currentTerm } = this.disk.written.hardState;
+        if (messages.some(({ type, term }) => type === "AppendEntries" && term >= currentTerm))
+          this.heardLeaderAt = this.#world.scheduler.now;
         node.receive(messages, (answer) => this.leave(() => reply(answer)));
       },
       (staleTerm) => messages.every(({ term }) => term === staleTerm),
