@@ -32,6 +32,7 @@ export const stepsOf = (seed: number): readonly Step[] => [
   tests("unit", ["unit", "isolated"]),
   tests("e2e", ["cluster", "e2e"]),
   tests("chaos"),
+  tests("releases"),
   tests("package"),
   tests("workerd"),
   tests("browser"),

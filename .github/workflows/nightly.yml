@@ -54,6 +54,8 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+          # The step `releases` builds earlier commits. 0 fetches all of them.
+          fetch-depth: ${{ matrix.name == 'releases' && '0' || '1' }}
       - if: matrix.isTest
         run: |
           npm install --global npm@11

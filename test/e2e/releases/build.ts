@@ -8,6 +8,7 @@ import { dirname, join } from "node:path";
 import type * as client from "../../../src/client/index.ts";
 import type * as local from "../../../src/tools/local/cluster.ts";
 import { type Ended, Run } from "../../support/cli/program.ts";
+import { runInReusedProcess } from "../../support/cli/reused-process.ts";
 import type { Release } from "../../support/releases/releases.ts";
 
 const root = join(import.meta.dirname, "../../..");
@@ -21,7 +22,7 @@ export interface StartOptions {
   readonly data: string;
   /**
    * A Worker of this repository, such as `test/e2e/releases/worker/worker.ts`. Its folder is copied into the
-   * build, so its imports of `src/` get that version's code.
+   * build, with `test/support/releases`. So its imports of `src/` get that version's code.
    */
   readonly worker?: string;
   readonly nodes?: number;
@@ -106,6 +107,7 @@ export class Build implements Disposable {
       TIMBERLINE_URL: url,
       TIMBERLINE_TOKEN: ADMIN_TOKEN,
     };
+    if (this.directory === root) return runInReusedProcess(args, env);
     const program = join(this.directory, "src/tools/cli/cli.ts");
     return new Run(spawn(process.execPath, [program, ...args], { env })).feed("").ended;
   }
@@ -120,9 +122,9 @@ export class Build implements Disposable {
   }
 
   #adopt(worker: string): string {
-    const folder = dirname(worker);
     if (this.directory !== root)
-      cpSync(join(root, folder), join(this.directory, folder), { recursive: true });
+      for (const folder of [dirname(worker), "test/support/releases"])
+        cpSync(join(root, folder), join(this.directory, folder), { recursive: true });
     return join(this.directory, worker);
   }
 }
