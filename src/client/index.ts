@@ -62,9 +62,10 @@ export type {
   RecordActivity,
   SlowLog,
 } from "./handler-status.ts";
+export type { IdSpelling } from "./id-spelling.ts";
 export type { TailOptions } from "./live-reader.ts";
 export type { ForkOptions, Log, LogChanged, SnapshotOptions, SnapshotSaved } from "./log.ts";
-export { defineLog, encodeId, type LogDefinition, type LogFamily } from "./log-definition.ts";
+export { defineLog, encodeId, type LogDefinition, type LogFamily, withSpelling } from "./log-definition.ts";
 export type { LogCreated, LogDescription, LogSettings } from "./log-description.ts";
 export type { Attempt, Duration, Signalled, TimberlineOptions, TokenSource, TrimOptions } from "./options.ts";
 export type { Producer, ProducerOptions } from "./producer.ts";

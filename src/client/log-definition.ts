@@ -2,6 +2,7 @@
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { ArgumentError, anObject, anyOfRules, aString, checkedValue } from "./arguments.ts";
+import { type IdSpelling, idSpellings, namePart, spellId } from "./id-spelling.ts";
 
 /** A log's name with its schema. `In` is the type of appended values, and `Out` of those that are read. */
 export interface LogDefinition<In = unknown, Out = In> {
@@ -29,7 +30,6 @@ type ParamsIn<Pattern extends string> = Pattern extends `${infer First}/${infer 
     ? Param
     : never;
 
-const namePart = /^(?!(\.\.?|__ds)$)[\w.@|+=-][\w.@|+=~:-]*$/;
 const NAME_PART_RULE =
   "has only letters, digits and ._-@|+=~:, and can't begin with ~ or :, or be ., .. or __ds";
 
@@ -53,8 +53,8 @@ export const parseParamName = (part: string): string | undefined => /^:([A-Za-z]
  * edited the record, you may get `batch-mismatch` with its position instead.
  *
  * A family's handler only runs for names that `of` can produce. In another log, such as `users/a~1/feed`,
- * calls fail and records become dead letters. To handle any name, use a pattern with `*` and the option
- * `schema`.
+ * calls fail and records become dead letters. If the name has another spelling of an id, its records wait
+ * instead: see `withSpelling`. To handle any name, use a pattern with `*` and the option `schema`.
  * @param name a log's name, or a pattern such as `users/:id/feed` to define a family
  * @param schema a Standard Schema, such as Zod's, for each record's `json`
  * @example
@@ -66,6 +66,12 @@ export function defineLog<Name extends string, In, Out>(
   schema: StandardSchemaV1<In, Out>,
 ): [ParamsIn<Name>] extends [never] ? LogDefinition<In, Out> : LogFamily<ParamsIn<Name>, In, Out>;
 export function defineLog(name: string, schema: StandardSchemaV1): LogDefinition | LogFamily {
+  return define(name, schema, () => "default");
+}
+
+type SpellingOf = (id: string) => IdSpelling;
+
+function define(name: string, schema: StandardSchemaV1, spellingOf: SpellingOf): LogDefinition | LogFamily {
   const invalid = (rule: string) => new ArgumentError(`The log "${name}": ${rule}.`);
   if (schema?.["~standard"] === undefined) throw invalid("it needs a Standard Schema, such as z.object({})");
   if (name.startsWith("_")) throw invalid("a name can't begin with _");
@@ -81,7 +87,7 @@ export function defineLog(name: string, schema: StandardSchemaV1): LogDefinition
     if (param === undefined) return part;
     const value = values[param];
     if (!isId(value)) throw invalid(`${part} ${ID_RULE}`);
-    return encodeIdAt(value, at);
+    return spellId(String(value), at, spellingOf(String(value)));
   };
   return {
     pattern: name,
@@ -106,30 +112,40 @@ const isId = (id: unknown): id is string | number =>
  * @example const prefix = `users/${encodeId("urn:ada")}/`; // users/urn:3Aada/
  */
 export function encodeId(id: string | number): string {
+  return encode(id, () => "default");
+}
+
+function encode(id: string | number, spellingOf: SpellingOf): string {
   if (!isId(id)) throw new ArgumentError(`An id ${ID_RULE}.`);
-  // The hash of a name ends at its first `~`. With that as the escape, all ids like `urn:ada` would share a
-  // shard, and no split could part them.
-  const hex = (byte: number): string => `:${byte.toString(16).toUpperCase().padStart(2, "0")}`;
-  const part = String(id).replace(/[^\w.@|+=-]+/g, (run) =>
-    Array.from(new TextEncoder().encode(run), hex).join(""),
-  );
-  return namePart.test(part) ? part : `0:${part}`;
+  return spellId(String(id), 1, spellingOf(String(id)));
 }
 
-/** Encodes an id for the part of a name with the index `at`. Only our own logs begin with `_`. */
-export function encodeIdAt(id: string | number, at: number): string {
-  const part = encodeId(id);
-  return at === 0 && part.startsWith("_") ? `0:${part}` : part;
-}
-
-/** The reverse of `encodeIdAt`. Returns null for any other part, so that `ad:61` can't pass for `ada`. */
-export function decodeId(part: string, at: number): string | null {
-  try {
-    const id = decodeURIComponent(part.replace(/^0:(?=[._:])/, "").replaceAll(":", "%"));
-    return encodeIdAt(id, at) === part ? id : null;
-  } catch {
-    return null;
-  }
+/**
+ * Returns `defineLog` and `encodeId` for a cluster whose logs were named by a build from before 0.1.0. Use
+ * them instead of the usual two, in all code that names these logs. No data moves. `timberline doctor` shows
+ * which spelling a cluster has. Throws a `TypeError` for an unknown spelling.
+ *
+ * If a cluster has logs in both `colon` and `default`, pass a function that chooses for each id. It must
+ * always give the same answer for an id. It can't choose `tilde`, because two ids could then share a log.
+ * @example export const { defineLog, encodeId } = withSpelling("colon"); // a@b.c becomes a:40b.c
+ */
+export function withSpelling(spelling: IdSpelling | ((id: string) => "default" | "colon")): {
+  readonly defineLog: typeof defineLog;
+  readonly encodeId: typeof encodeId;
+} {
+  if (typeof spelling !== "function" && !idSpellings.includes(spelling))
+    throw new ArgumentError('A spelling must be "default", "colon", "tilde" or a function.');
+  const spellingOf: SpellingOf = (id) => {
+    if (typeof spelling !== "function") return spelling;
+    // These two never write different ids alike. But `a:3Ab` is `a:b` in them, and itself in `tilde`.
+    const chosen = spelling(id);
+    if (chosen === "default" || chosen === "colon") return chosen;
+    throw new ArgumentError('The function of withSpelling must return "default" or "colon".');
+  };
+  return {
+    defineLog: ((name, schema) => define(name, schema, spellingOf)) as typeof defineLog,
+    encodeId: (id) => encode(id, spellingOf),
+  };
 }
 
 /** Normalizes a name to a definition. Throws a `TypeError` for a family or any other value. */

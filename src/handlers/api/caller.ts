@@ -7,6 +7,7 @@ import { fingerprintOf } from "../../log/fingerprint.ts";
 import { allows, type Grant } from "../../protocol/auth/grant.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { callProducerId } from "../../protocol/http/producer-id.ts";
+import type { WorkerDeclaration } from "../isolate/declarations.ts";
 import { mayInspectHandlers } from "../wire/exposure.ts";
 
 /**
@@ -26,6 +27,12 @@ export const isCallerName = (name: unknown): boolean =>
   name.length <= NAME_LENGTH_MAX &&
   name.isWellFormed() &&
   encodeId(name).length <= NAME_LENGTH_MAX;
+
+/** Throws `forbidden` if the name is too long in the spelling of the handler's family. */
+export function assertCallerFits({ name }: Caller, handler: WorkerDeclaration): void {
+  if (name !== null && handler.encodeId(name).length > NAME_LENGTH_MAX)
+    throw new ProblemError("forbidden", `To call ${handler.name}, the caller ${CALLER_RULE}.`);
+}
 
 interface Caller {
   /** What the handler gets as `caller`. */

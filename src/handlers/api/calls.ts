@@ -26,7 +26,7 @@ import { whyNotCall } from "../isolate/running-handler.ts";
 import { handlesLog } from "../rules/plan.ts";
 import { mayInspectHandlers } from "../wire/exposure.ts";
 import { callBatch, encodeBySchema } from "./call-record.ts";
-import { CALLER_RULE, callerOf, isCallerName, producerIdOf, rateOf } from "./caller.ts";
+import { assertCallerFits, CALLER_RULE, callerOf, isCallerName, producerIdOf, rateOf } from "./caller.ts";
 import { handlerNotFound, handlerParams } from "./operations.ts";
 import { encodeUserValue, readUserCall } from "./user-call.ts";
 
@@ -151,6 +151,7 @@ export async function performCall({
   const caller = callerOf(grant, log, query.caller);
   const declaration = findDeclaration(params, caller.isUser ? "call" : null);
   const isHandled = !(declaration instanceof ProblemError);
+  if (isHandled) assertCallerFits(caller, declaration);
   const nesting = whyNotCall();
   if (nesting !== null) throw new ProblemError("nested-call", nesting);
 

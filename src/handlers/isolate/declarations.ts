@@ -16,6 +16,8 @@ export interface StateShape {
 export interface WorkerDeclaration extends Declaration {
   readonly schema: StandardSchemaV1 | undefined;
   readonly stateShape: StateShape | null;
+  /** Spells an id as the handler's family does. Without a family, the spelling is the default. */
+  encodeId(id: string): string;
   /** What users may send, and which fields they may see. Null if they may not call, or not read. */
   readonly expose: {
     readonly call: StandardSchemaV1 | null;

@@ -18,7 +18,7 @@ import {
   notNull,
 } from "../../client/arguments.ts";
 import type { LogRecord, RecordInput } from "../../client/codec.ts";
-import { type LogDefinition, type LogFamily, parseParamName } from "../../client/log-definition.ts";
+import { encodeId, type LogDefinition, type LogFamily, parseParamName } from "../../client/log-definition.ts";
 import { type Duration, toMs } from "../../client/options.ts";
 import { BATCH_RECORDS_MAX } from "../../log/limits.ts";
 import { LOOKS_LIKE_SECONDS, looksLikeSeconds } from "../../protocol/http/instant.ts";
@@ -27,7 +27,7 @@ import type { WorkerDeclaration } from "../isolate/declarations.ts";
 import { handlerNamePattern } from "../rules/state.ts";
 import { checkExposure, DEFAULT_CALL_BYTES, type Exposure } from "./expose.ts";
 import { type Migrations, stateShapeOf } from "./migration.ts";
-import { logNameParam } from "./params.ts";
+import { type FamilyNames, familyNamesOf } from "./params.ts";
 import { stateJson } from "./state.ts";
 import type { EmitOptions, TimerSchedule } from "./timer-options.ts";
 
@@ -230,7 +230,7 @@ export interface HandlerDefinition extends WorkerDeclaration {
   readonly allowLoops: boolean;
   /** Whether a call that throws fails at once. */
   readonly failsFast: boolean;
-  /** Extracts the parameters from a log's name. Throws a `NonRetryableError` if none give this name. */
+  /** Extracts the parameters from a log's name. Throws if none give this name: see `FamilyNames`. */
   paramsOf(log: string): HandlerContext["params"];
   /** The user's function. Depending on `form`, `input` is one record or an array of records. */
   run(input: unknown, context: HandlerContext): unknown;
@@ -294,7 +294,7 @@ export function defineHandler(
   { form, run }: Pick<HandlerDefinition, "form" | "run">,
 ): HandlerDefinition {
   checkTypes(name, options, run);
-  const { pattern: logs, params, schema = options.schema } = sourceOf(options.logs);
+  const { pattern: logs, names, schema = options.schema } = sourceOf(options.logs);
   const { from = "earliest", onFailure = "dead-letter", allowLoops = false, maxConcurrency, state } = options;
   const check = (holds: boolean, rule: string): void => {
     if (!holds) throw new TypeError(`The handler "${name}": ${rule}.`);
@@ -337,7 +337,9 @@ export function defineHandler(
     failsFast: options.maxRetries === undefined && onFailure !== "stop",
     hasState: state !== undefined,
     stateShape: state === undefined ? null : stateShapeOf(state, version, migrations),
-    paramsOf: (log) => Object.fromEntries(params.map(([param, at]) => [param, logNameParam(log, at)])),
+    paramsOf: () => ({}),
+    encodeId,
+    ...names,
     run,
   };
 }
@@ -345,20 +347,13 @@ export function defineHandler(
 /** The logs of a handler. */
 interface Source {
   readonly pattern: string;
-  /** The name of each parameter, and the index of its part in a log's name. */
-  readonly params: readonly (readonly [string, number])[];
+  readonly names?: FamilyNames;
   readonly schema?: StandardSchemaV1 | undefined;
 }
 
 function sourceOf(logs: HandlerOptions["logs"]): Source {
-  if (typeof logs !== "object" || logs === null) return { pattern: logs, params: [] };
-  if (!("pattern" in logs)) return { pattern: logs.name, params: [], schema: logs.schema };
-  const params: [string, number][] = [];
-  const parts = logs.pattern.split("/").map((part, at) => {
-    const param = parseParamName(part);
-    if (param === undefined) return part;
-    params.push([param, at]);
-    return "*";
-  });
-  return { pattern: parts.join("/"), params, schema: logs.schema };
+  if (typeof logs !== "object" || logs === null) return { pattern: logs };
+  if (!("pattern" in logs)) return { pattern: logs.name, schema: logs.schema };
+  const parts = logs.pattern.split("/").map((part) => (parseParamName(part) === undefined ? part : "*"));
+  return { pattern: parts.join("/"), names: familyNamesOf(logs), schema: logs.schema };
 }

@@ -48,12 +48,16 @@ export class OldCodeError extends Error {}
  */
 export class RolloutError extends Error {}
 
+/** Thrown when a log's name spells an id in another way than the handler's family. Its records wait. */
+export class SpellingError extends Error {}
+
 /**
  * Classifies a thrown value. An invalid argument would be the same in a retry. Any other `TypeError` may be a
  * failed `fetch`.
  */
 function failureOf(thrown: unknown): RecordFailure {
   if (thrown instanceof RolloutError) return { error: thrown.message, cause: "rollout", delayMs: null };
+  if (thrown instanceof SpellingError) return { error: thrown.message, cause: "state", delayMs: null };
   const isPermanent =
     thrown instanceof ArgumentError ||
     isProblem(thrown, "nested-call") ||
@@ -78,7 +82,7 @@ export function classifyThrown(
   failsFast: boolean,
 ): RecordFailure {
   const failure = failureOf(anything);
-  if (failure.cause === "rollout") return failure;
+  if (failure.cause === "rollout" || failure.cause === "state") return failure;
   const deservesRetry = wasOutage || anything instanceof RetryAfterError || lacksSubrequests(failure);
   if (failure.cause === "permanent" || (failsFast && !deservesRetry))
     return count === 1 ? { ...failure, cause: "permanent" } : { ...failure, cause: "batch", delayMs: 0 };

@@ -6,7 +6,7 @@ import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
  */
 const PART = String.raw`(?!(?:\.\.?|__ds)(?:/|$))[\w.@|+=-][\w.@|+=~:-]*`;
 
-/** Only our own logs begin with `_`. `client/log-definition.ts` has the same rule. */
+/** Only our own logs begin with `_`. `client/id-spelling.ts` has the same rule. */
 export const logNamePattern = new RegExp(`^(?!_)${PART}(?:/${PART})*$`);
 
 /** Whether a value can be the name of a log. It is faster than the schema `logName`. */

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, expectTypeOf, it, onTestFinished, vi } from "vitest";
 import { z } from "zod";
+import { decodeId } from "../../../src/client/id-spelling.ts";
 import { defineLog, encodeId, type Log, Timberline } from "../../../src/client/index.ts";
-import { decodeId } from "../../../src/client/log-definition.ts";
 import { slotOf } from "../../../src/log/slot.ts";
 import { isLogName } from "../../../src/protocol/http/log-name.ts";
 import { FakeServer } from "./fake-server.ts";
@@ -65,14 +65,15 @@ describe("a family", () => {
       const { name } = feed.of({ id });
       expect(isLogName(name)).toBe(true);
       expect(name.split("/")).toEqual(["users", encodeId(id), "feed"]);
-      expect(decodeId(encodeId(id), 1)).toBe(id);
+      expect(decodeId(encodeId(id), 1, "default")).toBe(id);
       const { name: first } = defineLog(":id", Order).of({ id });
-      expect([isLogName(first), decodeId(first, 0)]).toEqual([true, id]);
+      expect([isLogName(first), decodeId(first, 0, "default")]).toEqual([true, id]);
     });
     fc.assert(property, { numRuns: 1_000, examples: [["a/b"], [".."], ["0:_"], ["0@"], ["a:40"]] });
     const pinned = { "..": "0:..", __ds: "0:__ds", "a|b:c": "a|b:3Ac", "~": "0::7E", "@é": "@:C3:A9" };
     expect(Object.keys(pinned).map(encodeId)).toEqual(Object.values(pinned));
-    for (const part of ["ad:61", "a:", "a:7Cb", "0:_a", "0:-a", "0:.a"]) expect(decodeId(part, 1)).toBeNull();
+    for (const part of ["ad:61", "a:", "a:7Cb", "0:_a", "0:-a", "0:.a"])
+      expect(decodeId(part, 1, "default")).toBeNull();
   });
 
   it("keeps an id that is valid in its part of the name, unless it has : or ~", () => {

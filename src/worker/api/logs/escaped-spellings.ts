@@ -1,12 +1,13 @@
 // Suppose that the family `users/:id/orders` has the id `urn:ada`, and an operator erases `users/urn:ada/`.
 // The records are under `users/urn:3Aada/`, and stay. We can't just erase those too: after an erasure by the
 // right spelling, the escaped one belongs to another customer. So an erasure reports them.
+// The same goes for the other spellings of an id: `users/a@b/` may have its logs under `users/a:40b/`.
 //
 // We don't know which parts are ids, and an id may have slashes. So the number of spellings at least doubles
 // with each part. The search is a skip scan: from the last log that it saw, it jumps to the next place where
 // a spelling could be.
 
-import { encodeIdAt } from "../../../client/log-definition.ts";
+import { idSpellings, idsOfPart, spellId } from "../../../client/id-spelling.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../../log/limits.ts";
 import { type ErasureSelection, erasureCovers } from "../../../protocol/transport/erasure.ts";
 import { linearizableRead, queryShard, type RequestContext } from "../../../routing/context.ts";
@@ -56,10 +57,10 @@ function spellingsAlong(selection: ErasureSelection, log: string): readonly Spel
 
   /** Goes on from `start`, which has `depth` parts and spells the first `done` of `parts`. */
   function* from(start: string, depth: number, done: number): Generator<Spelling> {
-    for (const [part, count] of nextParts(parts.slice(done), depth)) {
+    for (const [part, count] of nextParts(parts.slice(done), depth, start.length)) {
       const isWhole = done + count === parts.length;
       const name = start + part + (isWhole ? end : "/");
-      if (name.length > LOG_NAME_LENGTH_MAX) break;
+      if (name.length > LOG_NAME_LENGTH_MAX) continue;
       if (!isWhole && log.startsWith(name)) yield* from(name, depth + 1, done + count);
       else if (!erasureCovers(selection, name)) yield { name, isWhole };
     }
@@ -67,13 +68,22 @@ function spellingsAlong(selection: ErasureSelection, log: string): readonly Spel
   return [...from("", 0, 0)];
 }
 
-/** The ways to spell the first `count` of `rest` as one part with the index `at`. The shortest come first. */
-function* nextParts(rest: readonly string[], at: number): Generator<[part: string, count: number]> {
+/**
+ * The ways to spell the first `count` of `rest` as one part with the index `at`, after `used` characters of a
+ * name. A single part may be an id, or some spelling of one.
+ */
+function* nextParts(
+  rest: readonly string[],
+  at: number,
+  used: number,
+): Generator<[part: string, count: number]> {
   for (let count = 1; count <= rest.length; count += 1) {
-    const id = rest.slice(0, count).join("/");
-    if (count === 1) yield [id, count];
-    const part = id && encodeIdAt(id, at);
-    if (part !== id) yield [part, count];
+    const text = rest.slice(0, count).join("/");
+    // An escaped slash has three characters.
+    if (count > 1 && used + text.length + 2 * (count - 1) > LOG_NAME_LENGTH_MAX) return;
+    const ids = count === 1 ? [text, ...idsOfPart(text, at)] : [text];
+    const spelled = ids.flatMap((id) => idSpellings.map((spelling) => id && spellId(id, at, spelling)));
+    for (const part of new Set(count === 1 ? [text, ...spelled] : spelled)) yield [part, count];
   }
 }
 

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { SignJWT } from "jose";
 import { expect, test } from "vitest";
 import * as z from "zod";
-import { defineLog } from "../../../../src/client/index.ts";
+import { defineLog, withSpelling } from "../../../../src/client/index.ts";
 import { producerIdOf } from "../../../../src/handlers/api/caller.ts";
 import {
   defineHandler,
@@ -68,6 +68,15 @@ test("each caller can have a log in a family whose other parts have 55 character
     numRuns: 25,
     examples: [["я".repeat(41)], ["a".repeat(200)], ["a".repeat(201)]],
   });
+});
+
+test("a caller's name must also fit in the spelling of the handler's family", async () => {
+  const logs = withSpelling("colon").defineLog("in/:id", z.int());
+  const { as } = await setUp({ logs, expose: { call: z.int() } });
+  const call = (user: string) =>
+    as(["call", "create"], "in/", user).sendJson("POST", `${path}/calls`, { json: 1 });
+  expect(await call("@".repeat(66))).toMatchObject({ status: 200 });
+  expect(await call("@".repeat(67))).toMatchObject({ status: 403 });
 });
 
 test("no write can forge a caller with the stored header", async () => {

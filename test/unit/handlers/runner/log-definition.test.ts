@@ -1,13 +1,14 @@
 import fc from "fast-check";
 import { expect, expectTypeOf, it, onTestFinished } from "vitest";
 import * as z from "zod";
-import { defineLog, encodeId, Timberline } from "../../../../src/client/index.ts";
+import { defineLog, encodeId, Timberline, withSpelling } from "../../../../src/client/index.ts";
 import { declarations } from "../../../../src/handlers/isolate/declarations.ts";
 import type { HandlerContext, HandlerDefinition } from "../../../../src/handlers/runner/definition.ts";
 import { registeredHandler } from "../../../../src/handlers/runner/registry.ts";
 import { valuesIn } from "../../../support/handlers/rules/records.ts";
+import { anyId, anySpelling, releasedEncodeId } from "../../../support/id-spellings.ts";
 import { handle, handleBatch } from "./declaring.ts";
-import { eachRecord, jobOf, runner } from "./invoking.ts";
+import { eachBatch, eachRecord, jobOf, runner } from "./invoking.ts";
 
 const Order = z.object({ price: z.number() });
 const orders = defineLog("shops/:shop/orders/:user", Order);
@@ -58,14 +59,53 @@ it("`of(params)` is the record's own log, or the function does not run", async (
   const parts = ends.map((end) => `0${end}`);
 
   const property = fc.asyncProperty(parts, async (part) => {
-    const { skipped } = await run(part);
+    const { skipped, failure } = await run(part);
+    const refusals = failure === null ? skipped : [failure];
     await run(encodeId(part));
     const encoded = `lots/${encodeId(part)}`;
-    expect(named.splice(0)).toEqual(skipped.length > 0 ? [encoded] : [`lots/${part}`, encoded]);
+    expect(named.splice(0)).toEqual(refusals.length > 0 ? [encoded] : [`lots/${part}`, encoded]);
     for (const { error } of skipped) expect(error).toContain(encodeId(part));
   });
   await fc.assert(property, { examples: [["2027:vase"], ["sale~7"]] });
 });
+
+it("a family runs for an id in its own spelling. In another, the record waits and names the step", async () => {
+  const mixable = fc.constantFrom("default", "colon");
+  const spellings = fc.oneof(
+    fc.tuple(mixable, mixable),
+    fc.tuple(anySpelling, fc.constant("tilde" as const)),
+  );
+  const forms = fc.constantFrom(eachRecord, eachBatch);
+  const property = fc.asyncProperty(anyId, spellings, forms, async (id, [own, stored], form) => {
+    const part = releasedEncodeId[stored](id);
+    // Such a part can't be told from a name that was never encoded, or from another id.
+    fc.pre(own === stored || stored !== "tilde" || part.includes("~"));
+    const ids: unknown[] = [];
+    const logs = withSpelling(own).defineLog("users/:id/notes", z.int());
+    const handler = form((_, { params }) => ids.push(params.id), { logs });
+    const { next, skipped, failure } = await runner().run(
+      handler,
+      jobOf([1, 2], { log: `users/${part}/notes` }),
+    );
+
+    expect(skipped).toEqual([]);
+    if (part === releasedEncodeId[own](id)) expect([new Set(ids), next]).toEqual([new Set([id]), 12]);
+    else {
+      expect([ids, next]).toEqual([[], 10]);
+      expect(failure).toMatchObject({ cause: "state", error: expect.stringContaining('0.2.0, "Upgrading"') });
+    }
+  });
+  await fc.assert(property, { numRuns: 300 });
+});
+
+it.each(["2027:vase", "sale~7", "ad:61", "a~61"])(
+  "a record in lots/%s, which is no escaped id, becomes a dead letter",
+  async (part) => {
+    const handler = eachRecord(() => {}, { logs: defineLog("lots/:lot", z.int()) });
+    const handled = await runner().run(handler, jobOf([1], { log: `lots/${part}` }));
+    expect(handled).toMatchObject({ skipped: [{ seq: 10 }], failure: null });
+  },
+);
 
 it("a client's typed log is a source too", () => {
   const logs = new Timberline({ url: "https://log.test" }).log("orders", { schema: Order });

@@ -4,6 +4,7 @@ import { z } from "zod";
 import { defineLog, Timberline } from "../../../../../src/client/index.ts";
 import { narrowAnswer } from "../../../../../src/protocol/transport/answers.ts";
 import type { ErasurePosition, ErasureStep } from "../../../../../src/protocol/transport/erasure.ts";
+import { anyId, anySpelling, releasedEncodeId } from "../../../../support/id-spellings.ts";
 import { searchSize } from "../../../../support/suite/nightly.ts";
 import { fourShards } from "../../../../support/worker/api/cluster/four-shards.ts";
 import { problem } from "../../../../support/worker/api/harness.ts";
@@ -116,6 +117,28 @@ test("an erasure by the plain ids is refused, deletes the family's log, or names
       ["eu~1/:id/:too/orders", { id: "urn:ada", too: "urn:bob" }, false],
       ["a/:too/b/:id/orders", { id: "https://example.com/users/ada", too: "./a" }, true],
       [`${"a/".repeat(40)}:id/:too/orders`, { id: "urn:ada", too: "a" }, false],
+    ],
+  });
+});
+
+test("an erasure by one released spelling of an id names the logs under the others", async () => {
+  const property = fc.asyncProperty(anyId, anySpelling, fc.boolean(), async (id, used, isPrefix) => {
+    const api = await fourShards();
+    const parts = new Set(Object.values(releasedEncodeId).map((spell) => spell(id)));
+    for (const part of parts) await api.send("PUT", `/v1/logs/${encodeURIComponent(`users/${part}/notes`)}`);
+
+    const nameOf = (part: string) => `users/${part}/${isPrefix ? "" : "notes"}`;
+    const own = releasedEncodeId[used](id);
+    parts.delete(own);
+    const escaped = await eraseToEnd(api, { [isPrefix ? "prefix" : "log"]: nameOf(own) });
+    expect(escaped).toEqual([...parts].map(nameOf).sort());
+  });
+  await fc.assert(property, {
+    numRuns: searchSize({ usual: 15, nightly: 200 }),
+    examples: [
+      ["auth0|123", "default", true],
+      ["-abc", "colon", false],
+      ["a@b:c/d", "default", true],
     ],
   });
 });
