@@ -55,18 +55,16 @@ function resultOf(found: Found): IdHealth {
   const idsIn = (spelling: IdSpelling): string[] => [...found[spelling].keys()];
   const both = idsIn("default").filter((id) => earlier.some((spelling) => found[spelling].has(id)));
   const ids = { default: idsIn("default"), colon: idsIn("colon"), tilde: idsIn("tilde"), both };
-  const example = (spelling: IdSpelling, [id = ""]: readonly string[]): string =>
-    `as in ${found[spelling].get(id)}`;
+  const counted = (some: readonly string[], spelling: IdSpelling): string =>
+    `${formatCount(some.length, "id")}, as in ${found[spelling].get(some[0] ?? "")}`;
   const lines = [
     ...earlier.map(
       (spelling) =>
-        `Found ${formatCount(ids[spelling].length, "id")} in the earlier spelling "${spelling}", ` +
-        `${example(spelling, ids[spelling])}. Only code that uses withSpelling("${spelling}") reaches them by id.`,
+        `The earlier spelling "${spelling}" has ${counted(ids[spelling], spelling)}. ` +
+        `Only code that uses withSpelling("${spelling}") finds such names by id.`,
     ),
-    ids.default.length > 0 &&
-      `Found ${formatCount(ids.default.length, "id")} in the default spelling too, ${example("default", ids.default)}.`,
-    both.length > 0 &&
-      `Two spellings have data for ${formatCount(both.length, "id")}, ${example("default", both)}.`,
+    ids.default.length > 0 && `The default spelling has ${counted(ids.default, "default")}.`,
+    both.length > 0 && `Two spellings have data for ${counted(both, "default")}.`,
     `${SPELLING_STEP} \`--json\` lists the ids.`,
     "If you took that step, or chose these names yourself, nothing is wrong.",
   ];

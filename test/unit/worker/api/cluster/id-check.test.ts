@@ -2,10 +2,10 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { Timberline } from "../../../../src/client/timberline.ts";
-import { idCheck } from "../../../../src/tools/cli/commands/id-check.ts";
-import { anyId, releasedEncodeId } from "../../../support/id-spellings.ts";
-import { Harness } from "../../../support/worker/api/harness.ts";
+import { Timberline } from "../../../../../src/client/timberline.ts";
+import { idCheck } from "../../../../../src/tools/cli/commands/id-check.ts";
+import { anyId, releasedEncodeId } from "../../../../support/id-spellings.ts";
+import { Harness } from "../../../../support/worker/api/harness.ts";
 
 const url = "http://timberline.localhost";
 
@@ -48,7 +48,7 @@ test("finds exactly the ids whose logs the usual `of` misses, and those that hav
 
 test("names the spelling, a log and the step", async () => {
   const { text } = await check(await clusterWith(["users/auth0~7C123/notes", "users/auth0~7C123/feed"]));
-  expect(text).toContain('1 id in the earlier spelling "tilde", as in users/auth0~7C123/feed');
+  expect(text).toContain('"tilde" has 1 id, as in users/auth0~7C123/feed');
   expect(text).toMatch(/withSpelling\("tilde"\)[\s\S]*CHANGELOG\.md, under 0\.2\.0, "Upgrading"/);
 });
 
