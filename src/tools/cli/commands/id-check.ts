@@ -68,5 +68,5 @@ function resultOf(found: Found): IdHealth {
     `${SPELLING_STEP} \`--json\` lists the ids.`,
     "If you took that step, or chose these names yourself, nothing is wrong.",
   ];
-  return { ...warningHealth(lines.filter((line) => line !== false).join("\n")), ids };
+  return { ...warningHealth(lines.filter((line) => line !== false).join(" ")), ids };
 }
