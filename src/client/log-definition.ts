@@ -127,7 +127,7 @@ function encode(id: string | number, spellingOf: SpellingOf): string {
  *
  * If a cluster has logs in both `colon` and `default`, pass a function that chooses for each id. It must
  * always give the same answer for an id. It can't choose `tilde`, because two ids could then share a log.
- * @example export const { defineLog, encodeId } = withSpelling("colon"); // a@b.c becomes a:40b.c
+ * @example const { defineLog, encodeId } = withSpelling("colon"); // a@b.c becomes a:40b.c
  */
 export function withSpelling(spelling: IdSpelling | ((id: string) => "default" | "colon")): {
   readonly defineLog: typeof defineLog;

@@ -19,7 +19,7 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const given = `
 import { z } from "zod";
 import type * as api from "${folder}/index.ts";
-import { defineLog, encodeId, isProblem, Timberline } from "${folder}/index.ts";
+import { defineLog, encodeId, isProblem, Timberline, withSpelling } from "${folder}/index.ts";
 declare const client: Timberline, log: api.Log, producer: api.Producer, consumer: api.Consumer, cluster: api.Cluster;
 declare const ledger: api.DeclaredHandler<{ amount: number }, { balance: number }, { paid: boolean }, "id">;
 declare const request: Request, error: unknown;
