@@ -10,6 +10,7 @@ import type { RecordRange } from "../log/needed.ts";
 import { hasSlot, type Slots, shardIdOf, slotOf, slotsHoldLog } from "../log/slot.ts";
 import type { LogId, LogState } from "../log/types.ts";
 import { firstReadableSeq, type Incarnation } from "../log/view.ts";
+import { convertFormat2 } from "./format-2.ts";
 import { type FoundLog, trimPastGaps } from "./found-logs.ts";
 import { decodeSectionChanges, FoundShard } from "./found-shard.ts";
 import { BackupError } from "./frames.ts";
@@ -33,7 +34,7 @@ export interface BackupContents {
 }
 
 /** Finds the layer's keys. It is called for each shard in slot order, and its result for each log there. */
-type LayerReader = (shard: FoundShard, slots: Slots) => (log: Incarnation) => LayerPart;
+type LayerReader = (shard: FoundShard, whole: WholeShard) => (log: Incarnation) => LayerPart;
 
 /** A cluster-wide key for an incarnation. Log ids are only unique within a shard. */
 export const logKey = (shard: string, id: LogId): string => `${shard} ${id}`;
@@ -46,7 +47,7 @@ export async function readBackupContents(
   sections: AsyncIterable<Section>,
   readLayer: LayerReader,
 ): Promise<BackupContents> {
-  const read = await readShards(sections);
+  const read = await readShards(convertFormat2(sections));
   const [first] = read;
   if (first === undefined) throw new BackupError("truncated", "It is empty.");
   const shards = read.map(({ head, end }) => ({ head, end }));
@@ -95,7 +96,7 @@ async function readShards(sections: AsyncIterable<Section>): Promise<readonly Re
 function contentsOfShard({ head, end, found, losses: reported }: ReadShard, readLayer: LayerReader) {
   // After a split, each half deletes the other half's logs. Those deletions must not be restored.
   const own = found.finish().filter((log) => !systemLogs.includes(log.name) && slotsHoldLog(end.slots, log));
-  const partOf = readLayer(found, end.slots);
+  const partOf = readLayer(found, { head, end });
   const logs = own.sort((a, b) => a.id - b.id).map((log) => found.logOf(log, partOf(log)));
   const losses = reported.map(({ cause, at, keys }) => {
     return { shard: head.shard, cause, at, logs: keys === null ? [] : found.namesIn(keys) };

@@ -10,10 +10,10 @@ import { crc32c } from "../raft/crc32c.ts";
  * - `truncated`: its end is missing.
  * - `damaged`: it differs from what was written.
  * - `foreign`: the file is not a backup.
- * - `newer`: a later version wrote it.
+ * - `format`: this version can't read its format.
  * - `other`: a download was resumed with another cluster or another survivor.
  */
-type Fault = "truncated" | "damaged" | "foreign" | "newer" | "other";
+type Fault = "truncated" | "damaged" | "foreign" | "format" | "other";
 
 /** Thrown when a backup can't be downloaded or read to its end. */
 export class BackupError extends Error {

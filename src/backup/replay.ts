@@ -17,6 +17,7 @@ import { isBeingRestored, keepAll } from "../log/state.ts";
 import { nonDefaultSettings } from "../log/state-codec.ts";
 import { type LogId, type RestoreCommand, type RestoreStep, type Seq, toSeq } from "../log/types.ts";
 import { logKey, type RestoreSelection, type RestoreSource, type RestoreTarget } from "./contents.ts";
+import { convertFormat2 } from "./format-2.ts";
 import { type DecodedChange, decodeSectionChanges, type FoundBatch } from "./found-shard.ts";
 import { BackupError } from "./frames.ts";
 import { type RestoreScope, SoughtPositions } from "./layer.ts";
@@ -187,7 +188,7 @@ class Replay {
     const isWanted = (item: DecodedChange): item is DecodedChange & { kind: Kind; log: LogId } =>
       item.kind === kind;
     let shard = "";
-    for await (const section of this.#read()) {
+    for await (const section of convertFormat2(this.#read())) {
       if (section.kind === "head") shard = section.shard;
       for (const item of decodeSectionChanges(section).filter(isWanted)) {
         const source = this.#selection.sources.get(logKey(shard, item.log));

@@ -13,6 +13,7 @@
  */
 
 import type { KeyRange } from "../base/map-change.ts";
+import { describeFormats, SEE_UPGRADING } from "../base/other-format.ts";
 import {
   CodecError,
   listCodec,
@@ -35,6 +36,8 @@ import { BackupError, encodeFrame, readFrames } from "./frames.ts";
 
 /** The version of the file format. It includes the keys and values of `schema.ts`. */
 export const BACKUP_VERSION = 9;
+/** The earlier versions that can be restored. */
+const EARLY_VERSIONS: readonly number[] = [2, 5, 6];
 const MAGIC = "timberline-backup";
 
 /** The payload of one frame. Raft indexes, and therefore log ids, are only unique within a shard. */
@@ -57,6 +60,8 @@ export interface HeadSection {
   readonly since: number;
   /** Set in a salvage. */
   readonly salvagedFrom?: SalvagedFrom;
+  /** The version of the file, unless it is `BACKUP_VERSION`. */
+  readonly earlyFormat?: number;
 }
 
 /**
@@ -72,6 +77,7 @@ const fieldsOfSource = ({ salvagedFrom: from }: HeadSection): readonly (string |
 export const isSameSource = (head: HeadSection, earlier: HeadSection): boolean =>
   head.shard === earlier.shard &&
   head.since === earlier.since &&
+  head.earlyFormat === earlier.earlyFormat &&
   String(fieldsOfSource(head)) === String(fieldsOfSource(earlier));
 
 /** Batches of one log that are in its archive. The changes that add their segment come after them. */
@@ -149,8 +155,10 @@ export const encodeSectionPayload = (section: Section): Uint8Array => pack(field
 
 function fieldsOf(section: Section): readonly unknown[] {
   switch (section.kind) {
-    case "head":
-      return [MAGIC, BACKUP_VERSION, section.shard, section.since, ...fieldsOfSource(section)];
+    case "head": {
+      const { earlyFormat = BACKUP_VERSION, shard, since } = section;
+      return [MAGIC, earlyFormat, shard, since, ...fieldsOfSource(section)];
+    }
     case "changes":
       return codecs.changes.write(section);
     case "archived":
@@ -289,13 +297,24 @@ export function decodeSection(payload: Uint8Array, isFirst: boolean): Section {
 }
 
 function toHead([version, shard, since, from, lastTerm]: readonly unknown[]): HeadSection {
-  if (toNatural(version) > BACKUP_VERSION)
-    throw new BackupError("newer", "It was written by a newer version of Timberline. Upgrade to read it.");
-  if (version !== BACKUP_VERSION) throw new CodecError("this format was never released");
-  const head = { kind: "head", shard: toText(shard), since: toNatural(since) } as const;
+  const format = toNatural(version);
+  if (format !== BACKUP_VERSION && !EARLY_VERSIONS.includes(format)) throw otherFormat(format);
+  const early = format !== BACKUP_VERSION && { earlyFormat: format };
+  const head = { kind: "head", shard: toText(shard), since: toNatural(since), ...early } as const;
   if (from === undefined) return head;
   if (from === "leader" || from === "nobody") return { ...head, salvagedFrom: from };
   return { ...head, salvagedFrom: { node: toNatural(from), lastTerm: toNatural(lastTerm) } };
+}
+
+function otherFormat(format: number): BackupError {
+  const wayOut =
+    format > BACKUP_VERSION
+      ? "Upgrade Timberline to read it"
+      : "Restore it with the version that wrote it, and " +
+        (format === 1 ? "copy that cluster with scripts/copy-cluster.ts" : "export its logs") +
+        `: ${SEE_UPGRADING}`;
+  const formats = describeFormats(format, [...EARLY_VERSIONS, BACKUP_VERSION]);
+  return new BackupError("format", `It ${formats}. ${wayOut}.`);
 }
 
 function toCause(field: unknown): SalvageLoss["cause"] {

@@ -189,7 +189,7 @@ async function* received(
     // Our position is beyond the end of the shard's log, so the existing data can't have come from there.
     const isBeyond = position.copied.index > 0 && isProblem(error, "invalid-request");
     if (isBeyond || isProblem(error, "not-found")) throw otherBackupError();
-    const isFinal = error instanceof BackupError && (error.fault === "other" || error.fault === "newer");
+    const isFinal = error instanceof BackupError && (error.fault === "other" || error.fault === "format");
     // An address that has never answered may be wrong.
     const isWrongAddress = !isKnown && position.isEmpty && !isTemporary(error);
     if (isWrongAddress || isRefusal(error) || isProblem(error, "misconfigured") || isFinal) throw error;

@@ -20,6 +20,7 @@ import {
   type TargetLog,
   trimChange,
 } from "./decision.ts";
+import { earlyProducerOf, isEarlyFingerprint, sharedId } from "./early-batches.ts";
 import { epochBefore } from "./epochs.ts";
 import { BATCH_RECORDS_MAX, PRODUCER_MEMORY_MS } from "./limits.ts";
 import type { AlteredOutcome, AppendOutcome, Outcome, Refusal } from "./outcome.ts";
@@ -50,7 +51,7 @@ export function decideAppend(command: AppendCommand, subject: TargetLog): Decisi
   if (tooLarge !== null) return refuse(tooLarge);
   // Look for a retry before checking the conditions. If the first attempt succeeded and its answer was lost,
   // it has moved the tail, and the retry would fail its own `expectedSeq`.
-  const verdict = producer && checkProducer(producer, subject);
+  const verdict = producer && checkProducer(asFirstSent(producer, command.records, subject), subject);
   if (verdict !== null) return answerWith(verdict);
   const unmet = unmetCondition(command, subject);
   return unmet === null ? proposeAppend(command, subject) : refuse(unmet);
@@ -152,6 +153,16 @@ function appended(
     producerSeq,
     closed,
   };
+}
+
+/** A retry's producer, as its first attempt had it. The two only differ for an early batch. */
+function asFirstSent(tuple: ProducerTuple, records: Uint8Array, subject: TargetLog): ProducerTuple {
+  const { view, incarnation } = subject;
+  if (incarnation.state.restored === null || tuple.fingerprint === undefined) return tuple;
+  const first = view.batch(incarnation.id, sharedId(tuple.id), tuple.epoch, tuple.seq);
+  const isEarly =
+    first !== null && isEarlyFingerprint(first.fingerprint) && !isBatchForgotten(first, subject);
+  return isEarly ? earlyProducerOf(tuple, records) : tuple;
 }
 
 /**

@@ -222,7 +222,9 @@ function tailMismatch(expectedSeq: Seq, { incarnation, tail }: TargetLog): Refus
   return { reason: "sequence-mismatch", expectedSeq, tail: tail.seq, fencingToken };
 }
 
-export const isLaterProducerTuple = (a: Omit<ProducerTuple, "id">, b: Omit<ProducerTuple, "id">): boolean =>
+type BatchNumber = Pick<ProducerTuple, "epoch" | "seq">;
+
+export const isLaterProducerTuple = (a: BatchNumber, b: BatchNumber): boolean =>
   a.epoch > b.epoch || (a.epoch === b.epoch && a.seq > b.seq);
 
 function skip({ to }: SkipStep, subject: TargetLog): Decision {

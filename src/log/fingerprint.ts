@@ -25,8 +25,10 @@ export const FINGERPRINT_PATTERN = /^[A-Za-z0-9+/]{28}$/;
  * The hash must resist collisions. Suppose that a customer finds a payment of 1 and one of 9,999 with the
  * same fingerprint, and sends both with one id. The second would get the result of the first: "paid".
  */
-export const fingerprintOf = (bytes: Uint8Array): string =>
-  btoa(String.fromCharCode(...hashOf(bytes).subarray(0, HASH_BYTES)));
+export const fingerprintOf = (bytes: Uint8Array): string => fingerprintOfHash(hashOf(bytes));
+
+export const fingerprintOfHash = (hash: Uint8Array): string =>
+  btoa(String.fromCharCode(...hash.subarray(0, HASH_BYTES)));
 
 /** Below this size, a call into the runtime takes longer than hashing in JavaScript. */
 const NATIVE_BYTES_MIN = 1_024;

@@ -22,7 +22,7 @@ import {
 import { toPosition } from "./position-codec.ts";
 import { isShallowEqual, type Settings } from "./settings.ts";
 import { defaultSettings } from "./state.ts";
-import type { ChangeTimes, Epoch, FencedAt, Fork, LogState, ProducerTuple } from "./types.ts";
+import type { ChangeTimes, Epoch, FencedAt, Fork, LogState, ProducerTuple, Seq } from "./types.ts";
 import { laterFields } from "./verbatim.ts";
 
 /** Most appends have a producer, so this is coded by hand, and leaves out the fields that are not set. */
@@ -68,6 +68,9 @@ type StoredState = Omit<LogState, keyof Settings | RareField | "changedAt"> & {
   changedAt: ChangeTimes | null;
 };
 
+/** Backups of format 2 have another field here, which may be null. No restore reads it. */
+const trimmedTo = (field: unknown): Seq => toPosition(field ?? 0);
+
 const layout: Layout<StoredState> = {
   start: toPosition,
   createdAt: toNatural,
@@ -79,7 +82,7 @@ const layout: Layout<StoredState> = {
   fork: nullable(forkCodec),
   trimmedBytes: toNatural,
   beyond: toPosition,
-  restored: nullable(tuple({ from: toText, denseFrom: nullable(toPosition), trimmedTo: toPosition })),
+  restored: nullable(tuple({ from: toText, denseFrom: nullable(toPosition), trimmedTo })),
   archived: toPosition,
   changedAt: nullable(tuple({ incarnation: toNatural, fencingToken: toNatural, settings: toNatural })),
 };

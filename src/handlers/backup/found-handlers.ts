@@ -5,12 +5,14 @@
 
 import type { FoundShard } from "../../backup/found-shard.ts";
 import { BackupError } from "../../backup/frames.ts";
-import { decodeWith } from "../../base/packed.ts";
+import { decodeWith, encodeWith } from "../../base/packed.ts";
 import { LAYER_LOG, LAYER_PREFIX } from "../../log/limits.ts";
+import { hasEarlyKeys } from "../../log/state-machine/origin.ts";
 import type { Incarnation, MetadataEntry } from "../../log/view.ts";
 import { mapKeys } from "../map/map-keys.ts";
 import type { AcceptedVersions } from "../rules/accepted.ts";
 import * as codecs from "../rules/codecs.ts";
+import { currentOrigin } from "../rules/early-letters.ts";
 import { type KindName, keyKindNamed, type RestoredKind, restoredKinds } from "../rules/key-table.ts";
 import { handlerKeys, keyFor, kindOfKey, sourceKeys } from "../rules/keys.ts";
 import { handlesLog } from "../rules/plan.ts";
@@ -89,7 +91,10 @@ function knownEntries(shard: FoundShard, log: string, prefix: string): readonly 
 }
 
 const unknownKey = (key: string): BackupError =>
-  new BackupError("newer", `The backup has "${key}" from a newer version of Timberline. Upgrade to read it.`);
+  new BackupError(
+    "format",
+    `The backup has "${key}" from a newer version of Timberline. Upgrade to read it.`,
+  );
 
 function reachedBy({ kind, value }: KnownEntry): number {
   const { codec, backup } = keyKindNamed(kind);
@@ -107,7 +112,7 @@ function handlerOf(
   const passes = handlerKeys.progress(name).get(view)?.value ?? { scans: [], replay: null };
   const stored = mapKeys.cursors(id).at(name).get(view.map);
   const pending = handlerKeys.pending(name).at(log).get(view)?.value ?? null;
-  const values = restoredKinds.flatMap((kind) => valuesOf(kind, shard, name, log));
+  const values = restoredKinds.flatMap((kind) => valuesOf(kind, shard, name, incarnation));
 
   const isHandled = !deleted && passes.scans.some((one) => handlesLog(one, log));
   if (!isHandled && stored === null && pending === null && values.length === 0) return null;
@@ -119,10 +124,18 @@ function valuesOf(
   kind: RestoredKind,
   shard: FoundShard,
   handler: string,
-  name: string,
+  incarnation: Incarnation,
 ): readonly StepValue[] {
-  const { log, key } = keyFor(kind, handler, name);
+  const { log, key } = keyFor(kind, handler, incarnation.name);
   const only = shard.entry(log, key);
   const entries = only === null ? shard.metadata(log, `${key} `) : [only];
-  return entries.map(({ value }) => [kind, value]);
+  const isEarly = kind === "letter" && hasEarlyKeys(shard.view.map);
+  return entries.map((entry) => [kind, isEarly ? convertLetter(entry, incarnation) : entry.value]);
+}
+
+/** A restore stores each letter under a new key, so the origin itself can change. */
+function convertLetter({ value, version }: MetadataEntry, log: Incarnation): Uint8Array {
+  const stored = decodeWith(codecs.letter, value);
+  const { epoch: _, ...letter } = stored;
+  return encodeWith(codecs.letter, { ...letter, origin: currentOrigin(stored, version, log) });
 }

@@ -7,6 +7,7 @@ import type { Section } from "../../backup/sections.ts";
 import type { Slots } from "../../log/slot.ts";
 import { uncoveredPatterns } from "../rules/admission.ts";
 import type { HandlerControl } from "../rules/state.ts";
+import { withMissingFacts, withMissingFields } from "./format-2.ts";
 import {
   type Controls,
   type FoundHandler,
@@ -29,10 +30,14 @@ interface ShardControls {
 /** Like `readBackupContents`, and also decodes the handlers' keys. Throws `BackupError`. */
 export async function readBackup(sections: AsyncIterable<Section>): Promise<Backup> {
   const shards: ShardControls[] = [];
-  const contents = await readBackupContents(sections, (shard, slots) => {
+  const contents = await readBackupContents(withMissingFields(sections), (shard, { head, end }) => {
     const controls = readHandlerControls(shard);
-    shards.push({ slots, controls });
-    return (log) => new HandlersPart(findHandlersOfLog(log, shard, controls));
+    shards.push({ slots: end.slots, controls });
+    return (log) => {
+      const { handlers, ...found } = findHandlersOfLog(log, shard, controls);
+      const converted = head.earlyFormat === 2 ? handlers.map(withMissingFacts) : handlers;
+      return new HandlersPart({ ...found, handlers: converted });
+    };
   });
 
   // A handler with a suspect state must decide nothing before an operator has checked that state.

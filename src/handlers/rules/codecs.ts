@@ -92,6 +92,7 @@ export const letter = objectCodec<Letter>({
   log: toText,
   seq: toNatural,
   origin: toText,
+  epoch: optional(toText),
   count: toNatural,
   timestamp: nullable(toNumber),
   record: nullable(toBytes),

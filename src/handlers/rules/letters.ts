@@ -14,6 +14,11 @@ export interface Letter {
    * reuses a deleted log's name can repeat its positions. Each output gets a unique one.
    */
   readonly origin: string;
+  /**
+   * Only set in a shard with early keys, where it replaces `origin` as the record's epoch. An early letter
+   * keeps its `origin`, which is a part of its key: see `early-letters.ts`.
+   */
+  readonly epoch?: string;
   /** More than 1 only for records that were trimmed or have expired. */
   readonly count: number;
   /** The record's timestamp. Null for an output, and for records that the handler never got. */

@@ -191,8 +191,8 @@ export function letterBaseFields({ name, state }: Incarnation, seq: number, fail
  * Whether a letter is for one of this log's own records, and not for one of an earlier log with its name.
  * The next position counts too, because a fork that is restored without its source forgets where it began.
  */
-export const isLetterOf = ({ seq, origin }: Letter, { state }: Incarnation): boolean =>
-  seq >= state.start && [seq, seq + 1].some((at) => originAt(state, at) === origin);
+export const isLetterOf = ({ seq, origin, epoch = origin }: Letter, { state }: Incarnation): boolean =>
+  seq >= state.start && [seq, seq + 1].some((at) => originAt(state, at) === epoch);
 
 /** Moves past records that are trimmed. The whole gap gets a single dead letter. */
 export function skipGap(before: Cursor, incarnation: Incarnation, until: number, now: number): JobEffects {

@@ -102,7 +102,7 @@ it("a backup is whole only with all shards of one cluster, in their order", asyn
 it("other files, and backups of a later version, are told apart", async () => {
   expect((await read(encodeFrame(pack(["something else"]))))[1]).toBe("foreign");
   expect((await read(encodeFrame(pack(["timberline-backup", BACKUP_VERSION + 1, "main", 0]))))[1]).toBe(
-    "newer",
+    "format",
   );
   expect(await read(encodeSection({ kind: "head", shard: "main", since: 1 }))).toEqual([1, "truncated"]);
 });

@@ -1,5 +1,7 @@
 /** Reads and changes a handler's dead letters. */
 
+import { hasEarlyKeys } from "../../../log/state-machine/origin.ts";
+import { currentOrigin } from "../../rules/early-letters.ts";
 import { handlerKeys } from "../../rules/keys.ts";
 import { type Letter, type LetterChange, reopenLetter } from "../../rules/letters.ts";
 import type { Cursors } from "../cursors/cursors.ts";
@@ -16,8 +18,12 @@ export function* scanDeadLetters(
   prefix: string,
   after: string | null = null,
 ): Generator<Letter> {
-  for (const [, letter] of cursors.store.scan(handlerKeys.letters(cursors.handler), prefix, after))
-    yield letter;
+  const { store, handler } = cursors;
+  const { logs } = store.deps;
+  for (const [, letter, version] of store.scan(handlerKeys.letters(handler), prefix, after))
+    yield hasEarlyKeys(logs.map)
+      ? { ...letter, epoch: currentOrigin(letter, version, logs.incarnation(letter.log)) }
+      : letter;
 }
 
 /** Opens, updates and closes letters. Must be called in a transaction of their handler. */
@@ -28,7 +34,14 @@ export function changeDeadLetters(cursors: Cursors, changes: readonly LetterChan
     const before = store.get(key);
     if (letter === null && before === null) continue;
     if (letter === null) store.delete(key);
-    else store.put(key, reopenLetter(before, letter));
+    else store.put(key, reopenLetter(before, withEpoch(cursors, letter)));
     cursors.count({ letters: Number(letter !== null) - Number(before !== null) });
   }
 }
+
+/**
+ * Keeps `currentOrigin` from judging a letter by the time of this write. Suppose that a deleted log's letter
+ * is retried, and refused. It is now newer than the log that has taken the name, and would pass for its own.
+ */
+const withEpoch = ({ store }: Cursors, letter: Letter): Letter =>
+  hasEarlyKeys(store.deps.logs.map) ? { ...letter, epoch: letter.epoch ?? letter.origin } : letter;

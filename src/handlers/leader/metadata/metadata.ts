@@ -100,14 +100,14 @@ export class HandlerMetadata {
     family: MetadataFamily<Value>,
     prefix = "",
     after: string | null = null,
-  ): Generator<readonly [id: string, value: Value]> {
+  ): Generator<readonly [id: string, value: Value, version: number]> {
     const { logs } = this.deps;
     const log = logs.incarnation(family.log)?.id;
     if (log === undefined) return;
     const range = { log, prefix: family.prefix + prefix, after: after && family.prefix + after, limit: 1 };
     for (let [entry] = logs.listMetadata(range); entry; [entry] = logs.listMetadata(range)) {
       const id = entry.key.slice(family.prefix.length);
-      yield [id, family.at(id).decode(entry.value)];
+      yield [id, family.at(id).decode(entry.value), entry.version];
       range.after = entry.key;
     }
   }

@@ -7,6 +7,7 @@ import { createReadStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { JSON_TYPE } from "../../../log/decide-append.ts";
 import { isLaterProducerTuple } from "../../../log/decide-restore.ts";
+import { asEarlyProducer, isOfSchema2 } from "../../../log/early-batches.ts";
 import {
   BATCH_BYTES_MAX,
   BATCH_RECORDS_MAX,
@@ -146,7 +147,7 @@ const PRODUCERS_MAX = 500_000;
 
 /** Finds a producer's batch that the log would refuse, which would leave the import unfinished. */
 class ProducerCheck {
-  readonly #last = new Map<string, ProducerTuple>();
+  readonly #last = new Map<string, Pick<ProducerTuple, "epoch" | "seq">>();
   /** An upper bound on the encoded size of the current batch. */
   #bytes = 0;
 
@@ -199,12 +200,23 @@ function isTogether(a: ImportedRecord, b: ImportedRecord): boolean {
 /** The step for a batch. `end` is the position after its last record. */
 function stepOf(batch: readonly ImportedRecord[], end: number, { now }: ImportTarget): BatchStep {
   const [first] = batch;
+  const records = encodeRecords(batch.map(({ record }) => record));
   return {
     kind: "batch",
     start: toSeq(end - batch.length),
     count: batch.length,
     timestamp: first?.timestamp ?? now,
-    records: encodeRecords(batch.map(({ record }) => record)),
-    producer: first?.producer ?? null,
+    records,
+    producer: first?.producer ? convertProducer(first.producer, records) : null,
   };
+}
+
+/** Gives a batch of schema 1 or 2 a fingerprint that its retry will match. */
+function convertProducer(
+  { fingerprint, ...producer }: NonNullable<ImportedRecord["producer"]>,
+  records: Uint8Array,
+): ProducerTuple {
+  if (fingerprint === undefined) return producer;
+  const isEarly = typeof fingerprint === "number" || isOfSchema2({ ...producer, fingerprint }, records);
+  return isEarly ? asEarlyProducer(producer, records) : { ...producer, fingerprint };
 }

@@ -25,7 +25,10 @@ const recordLine = z.object({
       id: z.string().refine(isStoredProducerId, "is not the name of a producer"),
       epoch: natural,
       seq: natural,
-      fingerprint: z.string().regex(FINGERPRINT_PATTERN, "must be the fingerprint of a batch").optional(),
+      // Schema 1 has a number.
+      fingerprint: z
+        .union([z.string().regex(FINGERPRINT_PATTERN), natural], "must be the fingerprint of a batch")
+        .optional(),
       nonce: natural.optional(),
     })
     .optional(),

@@ -2,11 +2,13 @@
  * The first line of an export says which records follow, so that a reader notices a file that was cut between
  * two lines. A last line could not do that: without it, the rest would look like a file written by hand.
  */
+import { describeFormats } from "../../../base/other-format.ts";
 import type { LinesPage } from "../../../client/reading.ts";
 import { formatCount } from "../../../wording/text.ts";
 import { CliError } from "../failure.ts";
 
-/** The value of `timberline_export` is the number of the format. */
+/** The value of `timberline_export`. */
+const FORMAT = 1;
 const headerStart = Buffer.from('{"timberline_export":');
 const headerPattern = /^\{"timberline_export":1,"from":(\d+),"until":(\d+)\}$/;
 
@@ -14,7 +16,7 @@ const headerPattern = /^\{"timberline_export":1,"from":(\d+),"until":(\d+)\}$/;
 export async function* withExportHeader(pages: AsyncIterable<LinesPage>): AsyncGenerator<LinesPage> {
   let isFirst = true;
   for await (const page of pages) {
-    const header = { timberline_export: 1, from: page.next - page.records.length, until: page.tail };
+    const header = { timberline_export: FORMAT, from: page.next - page.records.length, until: page.tail };
     yield isFirst ? { ...page, records: [JSON.stringify(header), ...page.records] } : page;
     isFirst = false;
   }
@@ -60,9 +62,15 @@ export class ExportCheck {
     // Several exports may have been joined with `cat`.
     this.assertComplete();
     const match = headerPattern.exec(header.replaceAll(/\s/g, ""));
-    if (match === null)
-      throw new CliError(`Line ${number} begins an export that is damaged, or from a newer version.`);
+    if (match === null) throw new CliError(`Line ${number} begins an export that ${faultOf(header)}.`);
     this.#range = { from: Number(match[1]), until: Number(match[2]) };
     this.#count = 0;
   }
+}
+
+function faultOf(header: string): string {
+  const format = Number.parseInt(header.slice(headerStart.length), 10);
+  return format > FORMAT
+    ? `${describeFormats(format, [FORMAT])}. Upgrade Timberline to read it`
+    : "is damaged";
 }
