@@ -175,6 +175,12 @@ export function nullable<T>(form: Form<T>): Codec<T | null> {
   };
 }
 
+/** A field at the end of a list, which an earlier format lacks. */
+export function missingAs<T>(fallback: NoInfer<T>, form: Form<T>): Codec<T> {
+  const { write, read } = codecOf(form);
+  return { write, read: (field) => (field === undefined ? fallback : read(field)) };
+}
+
 export function listCodec<T>(form: Form<T>): Codec<readonly T[]> {
   const { write, read } = codecOf(form);
   return { write: (values) => values.map(write), read: (field) => toList(field).map(read) };

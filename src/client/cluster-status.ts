@@ -50,6 +50,15 @@ export interface ClusterStatus {
   readonly split?: ShardSplit | undefined;
   /** Present if the shard has been over a threshold for minutes, but does not split automatically. */
   readonly overload?: ShardOverload | undefined;
+  /** Whether you can go back to an earlier release. Absent if no node has answered. */
+  readonly rollback?:
+    | {
+        /** False once no earlier release can read the stored data. */
+        readonly possible: boolean;
+        /** The newest storage format of any node. A version must read it to start. */
+        readonly format: number;
+      }
+    | undefined;
   /** The limit of the Cloudflare account that keeps nodes from answering. */
   readonly accountLimit?: AccountLimit | undefined;
   /** The newest known configuration, or null if no node can be reached. */
@@ -176,6 +185,15 @@ export interface ShardSummary {
   readonly split?: ShardSplit | undefined;
   /** Present if the shard has been over a threshold for minutes, but does not split automatically. */
   readonly overload?: ShardOverload | undefined;
+  /** Whether you can go back to an earlier release. Absent if no node has answered. */
+  readonly rollback?:
+    | {
+        /** False once no earlier release can read the stored data. */
+        readonly possible: boolean;
+        /** The newest storage format of any node. A version must read it to start. */
+        readonly format: number;
+      }
+    | undefined;
   /** The newest known configuration, or null if no node can be reached. */
   readonly configuration: ClusterConfiguration | null;
   /** The shard's members, with only the fields about their health. */

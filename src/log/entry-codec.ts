@@ -148,7 +148,9 @@ export const continuesTransaction = ({ kind, data }: Entry): boolean =>
 
 /** The inverse of `encodeLogEntry`. Records are a view on `data`. Throws `CodecError`. */
 export function decodeLogEntry(data: Uint8Array): LogEntry {
-  const [tag, time, changes, packedIds, ...fields] = unpack(data);
+  const [tag, time, changes, ...fields] = unpack(data);
+  // Schemas 6 and 8 have no ids. The first field of their kind comes here instead: a name, or a log's id.
+  const packedIds = typeof fields[0] === "object" ? fields.shift() : null;
   const kind = kinds.get(tag);
   if (kind === undefined) throw new CodecError("an entry's kind is not known");
   const entry = fromFields(kind, toNatural(time), fields);

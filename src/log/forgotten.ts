@@ -9,7 +9,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { concat, dataViewOf } from "../base/bytes.ts";
 import { CodecError, pack, toBytes, toList, toNatural, toRaftIndex, unpack } from "../base/packed.ts";
-import { type Index, toIndex } from "../raft/types.ts";
+import type { Index } from "../raft/types.ts";
 import { FORGOTTEN_LOG, LAYER_LOG, LAYER_PREFIX, systemLogs } from "./limits.ts";
 import { toPosition } from "./position-codec.ts";
 import { slotOf } from "./slot.ts";
@@ -154,7 +154,8 @@ export function forgottenUpTo(view: LogView): number {
 /** The latest entry that deleted a log whose tombstone is gone, or 0 if there is none. */
 export function forgottenIndex(view: LogView): Index {
   const value = forgottenValue(TIME_KEY, view);
-  return value === undefined ? toIndex(0) : toRaftIndex(unpack(value)[1]);
+  // Schemas 6 and 8 have only the time. They had no cursors, so none can be older than their deletions.
+  return toRaftIndex((value && unpack(value)[1]) ?? 0);
 }
 
 /** The write, if any, that raises `forgottenUpTo` to `time`, and `forgottenIndex` to `index`. */

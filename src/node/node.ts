@@ -42,7 +42,7 @@ import type { Replica } from "./reading/replica.ts";
 import { becomeRedirector, bootStateAsRemoved, isRedirector } from "./redirector.ts";
 import { isSalvage, salvage } from "./salvage.ts";
 import { BootstrappingNode } from "./splits/bootstrapping.ts";
-import { buildNodeStatus } from "./status.ts";
+import { buildNodeStatus, rollbackOf } from "./status.ts";
 import { leaderRankOf } from "./tasks/placement.ts";
 import { createMember, type Member } from "./wiring.ts";
 
@@ -387,7 +387,9 @@ export class Node {
     const status = this.status();
     if (status === null) return null;
     const layer = this.#member?.layer.status() ?? null;
-    return { ...status, ...(layer !== null && { layer }), recent: this.#host.history.status(status.clock) };
+    const recent = this.#host.history.status(status.clock);
+    const rollback = rollbackOf(status, this.#host.storage);
+    return { ...status, ...(layer !== null && { layer }), recent, rollback };
   }
 
   /** Null for a node that belongs to no shard. */

@@ -1,5 +1,6 @@
 import { softInvariants } from "../base/soft-invariant.ts";
 import type { RateLimiter } from "../isolate/rate-limiter.ts";
+import { hasEarlyKeys } from "../log/state-machine/origin.ts";
 import type {
   CatchUpStatus,
   DifferingMember,
@@ -7,6 +8,7 @@ import type {
   LoadStatus,
   MemberMeasures,
   PeerStatus,
+  Rollback,
   Status,
 } from "../protocol/transport/status.ts";
 import { membersOf, suffrageOf } from "../raft/configuration.ts";
@@ -14,9 +16,11 @@ import { NEWEST_FORMAT } from "../raft/format.ts";
 import type { Progress } from "../raft/progress.ts";
 import { SCAN_START } from "../raft/snapshot.ts";
 import { toIndex } from "../raft/types.ts";
+import { nullIfDamaged } from "../store/errors.ts";
 import type { Comparison } from "./comparison/comparison.ts";
 import { type Divergence, nodesDifferingFrom } from "./comparison/divergence.ts";
-import type { BootState } from "./database/node-tables.ts";
+import { SCHEMA_VERSION, UPGRADED_SCHEMA } from "./database/node-row.ts";
+import type { BootState, NodeTables } from "./database/node-tables.ts";
 import type { NodeDeps } from "./host.ts";
 import type { Load } from "./requests/load.ts";
 import type { WaitingRequests } from "./requests/waiting.ts";
@@ -42,6 +46,9 @@ interface Deps extends Pick<NodeDeps, "raft" | "storage" | "splits" | "options" 
   readonly growth: AutoSplitter;
   readonly splitter: Splitter;
 }
+
+/** The newest formats that the previous release reads. */
+const PREVIOUS = { schema: 11, entries: 1 };
 
 /** How many tenants a node reports. Each one adds series to the metrics. */
 const TENANTS_MAX = 20;
@@ -93,6 +100,16 @@ export function buildNodeStatus(boot: BootState, member: Deps | null, clock: num
   const split = member.splitter.status;
   const rare = { ...(isRemoved && { isRemoved }), ...(split && { split }), ...(overload && { overload }) };
   return { ...status, splitPoints, plannedSlots: member.splits.all.map(({ at }) => at), ...rare };
+}
+
+/**
+ * Whether the previous release can read a node's storage. A node that has joined an upgraded shard has the
+ * schema of a new node, but has copied early keys. So the leader looks at its map too.
+ */
+export function rollbackOf({ role, configuration }: Status, storage: NodeTables): Rollback {
+  const map = role === "leader" && storage.schema === SCHEMA_VERSION ? storage.store.map : null;
+  const format = map !== null && nullIfDamaged(() => hasEarlyKeys(map)) ? UPGRADED_SCHEMA : storage.schema;
+  return { possible: format <= PREVIOUS.schema && configuration.format <= PREVIOUS.entries, format };
 }
 
 function differingOf({ raft, divergence: { differences, divergedNodes } }: Deps): readonly DifferingMember[] {

@@ -8,7 +8,7 @@
  * - An older node stops at such a configuration, and does not start with one: `assertReadable` in
  *   `configuration.ts`.
  * - An older node also refuses a newer entry (`unpack` in `base/packed.ts`), and a newer schema
- *   (`checkSchema` in `node/database/node-row.ts`).
+ *   (`readSchema` in `node/database/node-row.ts`).
  */
 
 /** The format that every version understands, and that a cluster begins with. */

@@ -1,6 +1,15 @@
 /** What a node stores for the comparison of replicas (`../node/comparison/`). */
 
-import { listCodec, nullable, toBoolean, toNatural, toRaftIndex, toText, tuple } from "../base/packed.ts";
+import {
+  listCodec,
+  missingAs,
+  nullable,
+  toBoolean,
+  toNatural,
+  toRaftIndex,
+  toText,
+  tuple,
+} from "../base/packed.ts";
 import { type Index, type NodeId, toIndex } from "../raft/types.ts";
 
 /** How far the comparison has come. A *pass* goes over all keys, one range at a time. */
@@ -76,5 +85,6 @@ export const comparisonCodec = tuple<StoredComparison>({
 });
 
 export const differencesCodec = listCodec(
-  tuple<Difference>({ low: toNatural, high: toNatural, copies: nodeIds }),
+  // Schema 6 has no `copies`.
+  tuple<Difference>({ low: toNatural, high: toNatural, copies: missingAs([], nodeIds) }),
 );

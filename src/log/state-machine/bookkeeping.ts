@@ -10,6 +10,7 @@ import type { Incarnation } from "../view.ts";
 import { type EntryId, logOfEntry, tailOfEntry } from "./apply.ts";
 import { viewAfter } from "./derived.ts";
 import type { LayerKeys } from "./layer-keys.ts";
+import { originOf } from "./origin.ts";
 import { MapReads } from "./reads.ts";
 import { schema } from "./schema.ts";
 import { usageChanges } from "./usage.ts";
@@ -23,7 +24,7 @@ export function withBookkeeping(entry: LogEntry, id: EntryId, latest: MapView, l
   invariant(log !== null, "an entry has no log");
 
   const isIndexed = entry.kind === "metadata" && log.name === LAYER_LOG;
-  const isFirstLog = entry.kind === "create" && schema.origin().get(latest) === null;
+  const isFirstLog = entry.kind === "create" && originOf(latest) === 0;
   const changes = [
     ...(isFirstLog ? [schema.origin().put(entry.state.changedAt.incarnation)] : []),
     ...(isIndexed ? layer.indexChanges(entry, latest) : []),

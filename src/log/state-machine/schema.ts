@@ -9,6 +9,7 @@
 import type { KeyRange } from "../../base/map-change.ts";
 import {
   type Codec,
+  missingAs,
   nullable,
   toBoolean,
   toBytes,
@@ -40,7 +41,7 @@ import {
 export const schema = {
   /**
    * When the shard's first log was created, in ms since the epoch. A split copies this, but a restore does
-   * not. So two shards with the same origin count the same Raft log.
+   * not. So two shards with the same origin count the same Raft log. Read it with `originOf`.
    */
   origin: () => new TypedKey("c/", time),
   /** The metadata entries that come due, by `dueId`. Those of a deleted log stay until `cleanup.ts` runs. */
@@ -157,7 +158,8 @@ const usage = tuple<NameUsage>({
   records: toNatural,
   keys: toNatural,
   layer: toNatural,
-  changed: toRaftIndex,
+  // Schemas 6 and 8 have no stamp. With the lowest one, a reader's first pass lists their logs.
+  changed: missingAs(toIndex(1), toRaftIndex),
 });
 
 const incarnation = tuple<Incarnation>({

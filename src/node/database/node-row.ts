@@ -1,13 +1,25 @@
 /** The row that says who a node is, and the version of the tables. Both change very rarely. */
 
+import { describeFormats, SEE_UPGRADING } from "../../base/other-format.ts";
 import { toBoolean, toText, tuple } from "../../base/packed.ts";
 import type { Identity } from "../../raft/configuration.ts";
 import { damageError, encodeWithChecksum, readChecked } from "../../store/checksums.ts";
 import { queryFirstValue, type Sql } from "../../store/database.ts";
 import { StorageError, type SuspectRow } from "../../store/errors.ts";
 
-/** Read docs/development/formats.md before you change this. Earlier versions were never released. */
+/** The schema of a new node. Read docs/development/formats.md before you change this. */
 export const SCHEMA_VERSION = 11;
+
+/** The earlier schemas that open in place. Their rows are converted wherever they are decoded. */
+const EARLY_SCHEMAS: readonly number[] = [6, 8];
+
+/**
+ * An early schema to which this version has written. It has rows of both kinds, so it needs a number that
+ * all earlier versions refuse: each could only read one kind.
+ */
+export const UPGRADED_SCHEMA = 12;
+
+const READABLE_SCHEMAS = [...EARLY_SCHEMAS, SCHEMA_VERSION, UPGRADED_SCHEMA];
 
 export interface NodeRow {
   readonly identity: Identity;
@@ -35,13 +47,29 @@ export function createSchema(sql: Sql): void {
   sql.exec("REPLACE INTO ballast VALUES (0, x'')");
 }
 
-/** Throws `StorageError` unless the tables are those of this version. */
-export function checkSchema(sql: Sql): void {
-  const version = queryFirstValue(sql, "SELECT version FROM schema_version");
+/** The version of the tables. Throws `StorageError` if this version can't read it. */
+export function readSchema(sql: Sql): number {
+  const version = queryFirstValue<number>(sql, "SELECT version FROM schema_version");
   if (version === null) throw damageError("the schema has no version");
-  if (version === SCHEMA_VERSION) return;
-  const formats = `the storage has format ${version}, and this version reads format ${SCHEMA_VERSION}`;
-  throw new StorageError("other-format", formats);
+  if (READABLE_SCHEMAS.includes(version)) return version;
+  const formats = describeFormats(version, READABLE_SCHEMAS);
+  throw new StorageError("other-format", `the storage ${formats}. ${wayOut(version)}`);
+}
+
+function wayOut(version: number): string {
+  if (version > UPGRADED_SCHEMA) return "Deploy a newer version";
+  const step =
+    version === 1
+      ? "copy the cluster into a new one with scripts/copy-cluster.ts"
+      : "take a backup with it, and restore that into a new cluster";
+  return `To upgrade, run the old version, and ${step}: ${SEE_UPGRADING}`;
+}
+
+/** Call this before a write of Raft. Returns the version that the tables have from then on. */
+export function upgradeSchema(sql: Sql, version: number): number {
+  if (!EARLY_SCHEMAS.includes(version)) return version;
+  sql.exec("UPDATE schema_version SET version = ?", UPGRADED_SCHEMA);
+  return UPGRADED_SCHEMA;
 }
 
 /** Reads the node's row, with the reason that `writeDamage` has stored, if any. Throws `StorageError`. */

@@ -17,11 +17,13 @@ import { RaftStore, type StoredRaft, type Write } from "../../store/raft-store.t
 import { passesRecheck } from "../../store/recheck.ts";
 import { SalvagedStore } from "../../store/salvaged-store.ts";
 import {
-  checkSchema,
   createSchema,
   hasSchema,
   readNodeRow,
+  readSchema,
   readSuspect,
+  SCHEMA_VERSION,
+  upgradeSchema,
   writeDamage,
   writeNodeRow,
 } from "./node-row.ts";
@@ -68,6 +70,7 @@ export class NodeTables {
   readonly #options: StoreOptions;
   #store: RaftStore | null = null;
   #isCorrupt = false;
+  #schema = SCHEMA_VERSION;
 
   constructor(database: Database, memory: StoreMemory, options: StoreOptions) {
     this.#database = database;
@@ -85,7 +88,7 @@ export class NodeTables {
     this.#isCorrupt ||= found === CORRUPT_FILE;
     if (this.isBlank) return null;
     const { sql } = this.#database;
-    checkSchema(sql);
+    this.#schema = readSchema(sql);
     const { identity, isStarted, isEmptying, damage: marked } = readNodeRow(sql);
     const damage = marked ?? found;
     this.#isCorrupt ||= marked === CORRUPT_FILE;
@@ -98,6 +101,11 @@ export class NodeTables {
 
   protected get isBlank(): boolean {
     return !hasSchema(this.#database.sql);
+  }
+
+  /** The version of the tables. Call `load` first. */
+  get schema(): number {
+    return this.#schema;
   }
 
   /** It is opened at its first use, which throws `StorageError` if the end of the log is damaged. */
@@ -174,6 +182,7 @@ export class NodeTables {
   reset(identity: Identity): boolean {
     const { sql } = this.#database;
     this.#store = null;
+    this.#schema = SCHEMA_VERSION;
     return this.transaction(() => {
       const isEmptying = RaftStore.deleteSome(sql);
       if (!isEmptying) RaftStore.create(this.#database);
@@ -190,6 +199,9 @@ export class NodeTables {
 
   /** Stores what Raft asks for, all of it or none of it. */
   write(write: Write): void {
+    // Not at the start: a full node must first drop its ballast, and a build that fails to start on an early
+    // schema can still be rolled back.
+    this.#schema = upgradeSchema(this.#database.sql, this.#schema);
     this.store.write(write);
   }
 }

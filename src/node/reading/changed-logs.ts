@@ -8,6 +8,7 @@ import { forgottenIndex } from "../../log/forgotten.ts";
 import { hasSlot, type Slots } from "../../log/slot.ts";
 import { isBeingRestored } from "../../log/state.ts";
 import { EntryEffects } from "../../log/state-machine/effects.ts";
+import { originOf } from "../../log/state-machine/origin.ts";
 import { batchBytes, type LogHead } from "../../log/state-machine/ranges.ts";
 import type { MapReads } from "../../log/state-machine/reads.ts";
 import { type NameUsage, schema } from "../../log/state-machine/schema.ts";
@@ -70,7 +71,7 @@ export function changedLogs(query: ChangedLogsQuery, storage: Storage, slots: Sl
     next: names[limit - 1] ?? end,
     upTo,
     slots,
-    origin: schema.origin().get(view.map) ?? 0,
+    origin: originOf(view.map),
     forgottenIndex: forgottenIndex(view),
     work,
   };

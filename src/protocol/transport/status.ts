@@ -70,6 +70,15 @@ export interface Status {
   readonly measures?: Measures;
   /** Only `Node.report` includes it. */
   readonly recent?: RecentStatus;
+  /** Only `Node.report` includes it. */
+  readonly rollback?: Rollback;
+}
+
+export interface Rollback {
+  /** Whether an earlier release can read what the node has stored. */
+  readonly possible: boolean;
+  /** The schema of its storage. */
+  readonly format: number;
 }
 
 /** How far the comparison of replicas has come (decision 57). */

@@ -3,7 +3,7 @@
 
 import { pack, unpack } from "../../base/packed.ts";
 
-/** Read docs/development/formats.md before you change this. Earlier formats were never released. */
+/** Read docs/development/formats.md before you change this. */
 export const WIRE_FORMAT = 8;
 
 export const packWire = (fields: readonly unknown[], packer = pack): Uint8Array =>

@@ -11,9 +11,11 @@ export const outageFields = { level: "down", mustAct: true } as const;
 export const SEE_LOG = "Check the Worker's log in the Cloudflare dashboard.";
 
 /** The start of a sentence. A version that lacks the shard's format would not start (decision 17). */
-export function rollbackAdvice({ configuration }: ShardSummary): string {
+export function rollbackAdvice({ configuration, rollback }: ShardSummary): string {
   const format = configuration?.format ?? FIRST_FORMAT;
-  const limit = format === FIRST_FORMAT ? "" : ` from a version that also understands format ${format}`;
+  const storage = rollback?.possible === false ? `storage format ${rollback.format}` : null;
+  const needed = format === FIRST_FORMAT ? storage : `format ${format}`;
+  const limit = needed === null ? "" : ` from a version that also understands ${needed}`;
   return `If you have just deployed${limit}, roll back`;
 }
 

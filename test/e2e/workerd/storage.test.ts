@@ -4,7 +4,6 @@ import { env } from "cloudflare:workers";
 import { expect, it } from "vitest";
 import { MapReads } from "../../../src/log/state-machine/reads.ts";
 import { toSeq } from "../../../src/log/types.ts";
-import { SCHEMA_VERSION } from "../../../src/node/database/node-row.ts";
 import type { NodeTables } from "../../../src/node/database/node-tables.ts";
 import { OTHER_FORMAT } from "../../../src/protocol/transport/classes.ts";
 import { requestAbort } from "../../../src/protocol/transport/rpcs.ts";
@@ -139,7 +138,10 @@ it("a cluster of another format says so over HTTP", async () => {
     const response = await worker.fetch(request, { ...env, TIMBERLINE_CLUSTER: "old" });
     expect(await response.json()).toMatchObject({
       type: expect.stringContaining("misconfigured"),
-      detail: `${OTHER_FORMAT} The reason: the storage has format 1, and this version reads format ${SCHEMA_VERSION}.`,
+      detail:
+        `${OTHER_FORMAT} The reason: the storage has format 1, and this version reads formats 6, 8, 11 and ` +
+        "12. To upgrade, run the old version, and copy the cluster into a new one with " +
+        'scripts/copy-cluster.ts: see "Upgrading" in CHANGELOG.md.',
     });
   }
 });

@@ -37,6 +37,7 @@ import { CliError, exitCodes, explainError } from "../failure.ts";
 import { formatTable, printOutput, say, styled } from "../output.ts";
 import { comparisonChecks } from "./compare.ts";
 import { handlerColumns, handlerNotes, handlerRow } from "./handler-text.ts";
+import { idCheck } from "./id-check.ts";
 import { socketCheck } from "./socket-check.ts";
 
 /** The refresh interval of `--watch`. */
@@ -78,15 +79,18 @@ export function shardsText(status: ClusterStatus): string {
   return formatTable(["shard", "leader", "term", "state", "storage", "nodes down"], rows);
 }
 
+const rollbackText = ({ possible, format }: NonNullable<ClusterStatus["rollback"]>): string =>
+  `storage format ${format}: ` +
+  (possible ? "you can roll back to a release that reads it" : "you can't roll back to an earlier release");
+
 /** Formats a status. `rate` is the number of batches committed per second. */
 function statusText(status: ClusterStatus, rate: number | null): string {
   const { level, text } = healthOf(status);
   const speed = rate === null ? "" : `  ${rate} batches/s`;
   const where = status.jurisdiction === undefined ? "" : `jurisdiction ${status.jurisdiction}  `;
-  const format = Math.max(...reportedShards(status).map(({ configuration }) => configuration?.format ?? 0));
   const headline = (what: string): string =>
     `${styled("bold", status.name)}  ${where}${what}${speed}  ${styled(colours[level], text)}\n` +
-    (format === 0 ? "\n" : `${styled("dim", `format ${format} in use`)}\n\n`);
+    (status.rollback === undefined ? "\n" : `${styled("dim", rollbackText(status.rollback))}\n\n`);
   if (status.shards !== undefined)
     return (
       headline(`${status.shards.length} shards`) +
@@ -288,8 +292,10 @@ async function* clusterChecks({ target: { token }, timberline, connection }: Cli
     const health = healthOf(status);
     yield { what: "health", ...health };
     // In an outage, a socket that fails says nothing about what is in front of the API.
-    if (health.level !== "down" && reportedShards(status).every(({ leader }) => leader !== null))
+    if (health.level !== "down" && reportedShards(status).every(({ leader }) => leader !== null)) {
       yield { what: "socket", ...(await socketCheck(connection, ANSWER_MS)) };
+      yield { what: "ids", ...(await idCheck(timberline, say)) };
+    }
   } catch (error) {
     if (isProblem(error, "forbidden")) {
       yield accepted;

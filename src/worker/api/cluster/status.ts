@@ -81,6 +81,7 @@ function factsOf({ api, scope, shard }: RequestContext, reports: Reports): Omit<
     ...(jurisdiction && { jurisdiction }),
     ...(api.membership.hasSeveral(shard) && { shard: shardIdOf(shown.shard.name) }),
     ...state,
+    ...rollbackOf(reports),
     ...(limit && { account_limit: describeLimit(limit, Date.now()) }),
     ...(leader?.comparison && { comparison: toComparisonOutput(leader.comparison) }),
     follows_writers: leader?.followsWriters ?? false,
@@ -110,9 +111,18 @@ function stateOf(report: ShardReport): Omit<ShardOutput, "id"> {
     ...(writes && { writes }),
     ...(erasure && { erasure: { waits_for: [...erasure.waitsFor], until: Math.ceil(erasure.until) } }),
     ...toGrowthOutput(report.status),
+    ...rollbackOf([report]),
     configuration: configuration && toConfigurationOutput({ configuration, configurationIndex }),
     members: memberStates(report),
   };
+}
+
+/** One node that the earlier version can't read rules out a rollback. */
+function rollbackOf(reports: readonly ShardReport[]): Pick<ShardOutput, "rollback"> {
+  const all = reports.flatMap(({ status }) => status.statuses.flatMap(({ rollback }) => rollback ?? []));
+  if (all.length === 0) return {};
+  const format = Math.max(...all.map((one) => one.format));
+  return { rollback: { possible: all.every((one) => one.possible), format } };
 }
 
 /** The fields of a member that indicate its health. The summary of a shard has only these. */
@@ -186,6 +196,13 @@ const shardOutput = z
       .optional()
       .describe("Present while erased data stays in the Raft log for members that are down."),
     ...growthOutput.shape,
+    rollback: z
+      .object({
+        possible: z.boolean().describe("False once no earlier release can read the stored data."),
+        format: z.int().describe("The newest storage format of any node. A version must read it to start."),
+      })
+      .optional()
+      .describe("Whether you can go back to an earlier release. Absent if no node has answered."),
     configuration: configurationOutput
       .or(z.null())
       .describe("The newest known configuration, or null if no node can be reached."),

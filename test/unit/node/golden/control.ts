@@ -130,6 +130,7 @@ const status: Required<Status> = {
     refusals: [{ reason: "busy", log, forMs: 4 }],
     refusedSubjects: [{ tenant: "t", subject: "s", refusals: 5, lastAt: at }],
   },
+  rollback: { possible: true, format: 11 },
 };
 
 const range = { index, from: "a", bytesMax: 9 };

@@ -143,7 +143,7 @@ const names = {
     isJson json kind lastTick liveTimers log name next origin output outputs pattern reader records repeat
     results schedule schemas seq skipped state tick timers until version =batch =cluster =old-call
     =permanent =record =rollout =state =version`,
-  handler: `at attempts changedAt clock count createdAt cron emits error everyMs failedAt fields from
+  handler: `at attempts changedAt clock count createdAt cron emits epoch error everyMs failedAt fields from
     handler hasState id index isDeclared isDone isJson isReplaying json kind letters log logs name next
     obstacle operation origin outcomes output pattern position reader record records repeat replayedAt
     result revision schedule schemas seq skipped state states status tick timers timestamp until version
@@ -259,9 +259,9 @@ const names = {
     lastTerm lastTransfer lateMs layer leader leaderChanges leaderlessMs learners leaving leftBytes load log
     logs lostCalls matchIndex mayBeUnwritable measures member members message missed mode name
     needsNewerCode nextId openLetters origin outgoing overdueTimer overload pass pattern peers phase
-    plannedSlots position queuedBytes readers reads reason receivedDamage recent recordBytes recordMs
+    plannedSlots position possible queuedBytes readers reads reason receivedDamage recent recordBytes recordMs
     records refusals refusedSubjects refusesAppends region regions replacement requests retryAt role
-    roundTripsMs rows rowsWritten seq shard shards sickness silentMs since skipTo snapshotChunks
+    rollback roundTripsMs rows rowsWritten seq shard shards sickness silentMs since skipTo snapshotChunks
     snapshotIndex socketMessages sockets split splitPoints startedAt state status step stoppedLogs
     storageBytes storageIsExhausted storageIsFull storageLimitBytes storageObsoleteBytes stranded subject
     suffrage sumMs target tenant tenants threshold timers timestamp to uncommittedBytes until voters waiting
