@@ -19,9 +19,12 @@ const NO_EPOCH = sortableNumber(1);
 export function currentOrigin(letter: Letter, version: number, log: Incarnation | null): string {
   const { epoch, origin, seq, failedAt } = letter;
   if (epoch !== undefined) return epoch;
-  if (log === null || origin !== sortableNumber(log.state.createdAt)) return origin;
-  if (version > log.id) return letterBaseFields(log, seq, failedAt).origin;
-  // The log may have been deleted and restored since. Then its first epoch has this origin, and covers the
+  if (log === null) return origin;
+  const { createdAt, restored, epochs } = log.state;
+  if (version > log.id && origin === sortableNumber(createdAt))
+    return letterBaseFields(log, seq, failedAt).origin;
+  // The letter's log may have been deleted and restored since, and then has an epoch with this origin for the
   // records that came back. Schema 2 has no epochs, so there a restore looks just like a copy.
-  return log.state.epochs === undefined ? NO_EPOCH : origin;
+  const mayBeRestored = restored !== null && epochs !== undefined && origin >= sortableNumber(createdAt);
+  return mayBeRestored ? origin : NO_EPOCH;
 }

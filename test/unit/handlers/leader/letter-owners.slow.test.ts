@@ -1,7 +1,13 @@
 /** A retried dead letter reaches the state of its own log, and never that of a later log with its name. */
-import { describe, expect, it } from "vitest";
+import { afterEach, describe, expect, it, vi } from "vitest";
 import { type BackupContents, selectAllLogs, selectOneLog } from "../../../../src/backup/contents.ts";
+import { sortableNumber } from "../../../../src/base/sortable.ts";
+import { handlerKeys } from "../../../../src/handlers/rules/keys.ts";
+import { letterId } from "../../../../src/handlers/rules/letters.ts";
+import { LAYER_LOG } from "../../../../src/log/limits.ts";
 import { createCommand } from "../../../../src/log/state.ts";
+import { nullCodec, schema } from "../../../../src/log/state-machine/schema.ts";
+import { TypedKey } from "../../../../src/log/state-machine/typed-keys.ts";
 import { toSeq } from "../../../../src/log/types.ts";
 import { stepsFrom } from "../../../support/backup/rounds.ts";
 import { minuteMs } from "../../../support/handlers/leader/handler-app.ts";
@@ -116,4 +122,76 @@ it("a letter does not reach a state that was restored from before its record", a
   app.do({ kind: "delete", name });
   await restore(app, file, name);
   expect(await retry(app)).toEqual({ added: 0, errors: [expect.stringContaining("log is deleted")] });
+});
+
+describe("a letter of schema 8, whose origin is its log's creation time,", () => {
+  afterEach(() => void vi.restoreAllMocks());
+
+  async function withEarlyLetter(kind: string): Promise<Ledger> {
+    const app = await withLetter(kind, 0);
+    const logs = app.cluster.node(app.leader()).deps?.storage.committed ?? expect.fail();
+    const [letter = expect.fail()] = app.letters();
+    const early = { ...letter, origin: sortableNumber(logs.incarnation(name)?.state.createdAt ?? 0) };
+    const put = (id: string, value: Uint8Array | null) =>
+      app.do({ kind: "metadata", name: LAYER_LOG, key: family.at(id).key, value, expectedVersion: null });
+    put(letterId(letter), null);
+    put(letterId(early), family.at("").encode(early));
+    return app;
+  }
+
+  const family = handlerKeys.letters("bill");
+
+  /** From now on, all shards lack the key `origin`, as those of schema 8 do. */
+  const upgrade = () =>
+    vi.spyOn(schema, "origin").mockReturnValue(new TypedKey("c/none", nullCodec) as never);
+
+  async function restoreElsewhere(original: Ledger): Promise<Ledger> {
+    const app = await new Ledger({ nodes: 1 }).open();
+    await restore(app, await fileOf(original));
+    return app;
+  }
+
+  const refused = { added: 0, errors: [expect.stringContaining("log is deleted")] };
+
+  describe.each([
+    ["in place", async (app: Ledger) => app],
+    ["after a restore", restoreElsewhere],
+  ])("%s", (_, carry) => {
+    it.each(kinds.flatMap((first) => kinds.map((next) => [first, next])))(
+      "of %s never reaches %s that takes its name",
+      async (first, next) => {
+        const original = await withEarlyLetter(first);
+        original.do({ kind: "delete", name });
+        await beginnings[next]?.(original);
+        await original.add(4, 8);
+        await original.until(() => (original.state()[0] ?? 0) >= 12);
+        upgrade();
+        const app = await carry(original);
+        // The first refusal writes the letter again.
+        expect([await retry(app), await retry(app)]).toEqual([refused, refused]);
+      },
+    );
+
+    it.each(kinds)("of %s is applied once, even if its first retry fails", async (kind) => {
+      const original = await withEarlyLetter(kind);
+      upgrade();
+      const app = await carry(original);
+      app.broken.add(FAILED);
+      expect(await retry(app)).toEqual({ added: 0, errors: [expect.stringContaining("out of ink")] });
+      app.broken.clear();
+      expect(await retry(app)).toEqual({ added: FAILED, errors: [] });
+    });
+
+    it.each(["a new log", "a fork"])(
+      "of %s is applied after that log was deleted and restored",
+      async (kind) => {
+        const original = await withEarlyLetter(kind);
+        const file = await fileOf(original);
+        original.do({ kind: "delete", name });
+        upgrade();
+        await restore(original, file, name);
+        expect(await retry(await carry(original))).toEqual({ added: FAILED, errors: [] });
+      },
+    );
+  });
 });
