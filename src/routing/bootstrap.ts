@@ -20,7 +20,13 @@ import { TransportError } from "../protocol/transport/transport-error.ts";
 import { bootstrapIdentity, type Identity, isMember } from "../raft/configuration.ts";
 import type { NodeId } from "../raft/types.ts";
 import { withAccountLimit } from "./attempts.ts";
-import { bootstrapRecordAddress, identityShardsField, initialShards, type Shard } from "./shard.ts";
+import {
+  bootstrapRecordAddress,
+  identityShardsField,
+  initialShards,
+  type Shard,
+  shardInRegions,
+} from "./shard.ts";
 import {
   fetchNodeStatus,
   reportedMembers,
@@ -35,7 +41,8 @@ import type { Nodes } from "./world.ts";
  * idempotent: after a failure, the next call continues where the last one stopped.
  *
  * Node 1 is prepared before the others, so if two callers race with different regions, one of them fails
- * there. Node 1 of the first shard also fixes the number of shards, which is why the other shards come later.
+ * there, and takes the other's regions the next time. Node 1 of the first shard also fixes the number of
+ * shards, which is why the other shards come later.
  *
  * @param onNew called if the first shard turns out to have neither nodes nor a bootstrap record
  * @throws the problems `node-lost` and `cluster-incomplete`
@@ -54,9 +61,9 @@ async function setUpAll(nodes: Nodes, shard: Shard, onNew?: () => void): Promise
   // Only its split may initialize a shard that was split off. If we bootstrapped it here, it would own its
   // slots without having their logs.
   if (!initialShards(shard).some(({ name }) => name === shard.name)) return;
-  const shards = await setUp(nodes, shard, onNew);
+  const actual = await setUp(nodes, shard, onNew);
   // We are called for another shard than the first only if an earlier bootstrap did not get that far.
-  const others = clusterNameOf(shard.name) === shard.name ? initialShards(shard, shards).slice(1) : [];
+  const others = clusterNameOf(shard.name) === shard.name ? initialShards(actual).slice(1) : [];
   await Promise.all(others.map((other) => setUp(nodes, other)));
 }
 
@@ -75,12 +82,11 @@ export async function requireAllNodes<T>(
   }
 }
 
-/** Returns how many shards the cluster has. That may differ from the configured number. */
-async function setUp(nodes: Nodes, wanted: Shard, onNew?: () => void): Promise<number> {
+/** Returns the shard as its bootstrap began. The variables may have changed since. */
+async function setUp(nodes: Nodes, wanted: Shard, onNew?: () => void): Promise<Shard> {
   // The steps go on after the caller has stopped waiting. On slow links, each request only gets a few done.
   const seen = await shardStatus(nodes, wanted.members, CONTROL_TIMEOUT_MS);
-  const shards = shardsSeen(seen) ?? wanted.shards;
-  const shard = { ...wanted, shards };
+  const shard = shardSeen(seen) ?? wanted;
   const present = reportedMembers(seen, shard);
   const [error] = present.flatMap(({ id }) => seen.errors.get(id) ?? []);
   if (error !== undefined) throw error;
@@ -100,21 +106,25 @@ async function setUp(nodes: Nodes, wanted: Shard, onNew?: () => void): Promise<n
   } else if (empty.length === present.length && clusterNameOf(shard.name) === shard.name) onNew?.();
   // A membership change proves that the bootstrap finished. The original members may no longer exist.
   const isOver = seen.configurationIndex > 0 || present.every(({ id }) => phaseOf(seen, id) === "started");
-  if (isOver) return shards;
+  if (isOver) return shard;
   // Prepare only the nodes that we found empty. Any other node may have voted by now, and if it then lost its
   // storage, our RPC would bring it back without its vote. That includes a node that had an identity at our
   // second look.
   const [first, ...others] = wasPrepared ? [] : empty;
   if (first !== undefined) await prepare(nodes, shard, first);
   await Promise.all(others.map((member) => prepare(nodes, shard, member)));
-  await nodes.bootstrapRecord(bootstrapRecordAddress(shard), { shards, lastId: shard.members.length });
-  await Promise.all(shard.members.map((member) => startPrepared(nodes, member)));
-  return shards;
+  const { shards, members } = shard;
+  await nodes.bootstrapRecord(bootstrapRecordAddress(shard), { shards, lastId: members.length });
+  await Promise.all(members.map((member) => startPrepared(nodes, member)));
+  return shard;
 }
 
-/** The cluster's initial number of shards according to its nodes, or null if no node has an identity. */
-const shardsSeen = ({ statuses: [status] }: ShardStatus): number | null =>
-  status === undefined ? null : (status.identity.shards ?? 1);
+/** The shard at its bootstrap according to its nodes, or null if no node has an identity. */
+function shardSeen({ statuses: [status] }: ShardStatus): Shard | null {
+  if (status === undefined) return null;
+  const { shard, regions, shards } = status.identity;
+  return shardInRegions(shard, regions, shards);
+}
 
 function phaseOf({ found }: ShardStatus, id: NodeId): Status["phase"] | null {
   const answer = found.get(id);
@@ -189,6 +199,6 @@ export async function leaveRedirectors(
   ]);
 }
 
-/** The problem if the variables have changed since the bootstrap began. */
+/** The problem if callers with different variables have raced. */
 const settingsChanged = ({ name }: Shard): ProblemError =>
   new ProblemError("cluster-incomplete", `The bootstrap of ${name} began with different regions or shards.`);

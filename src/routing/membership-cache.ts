@@ -5,12 +5,18 @@ import { type Members, votersWithRegions } from "../raft/configuration.ts";
 import { type Index, toIndex } from "../raft/types.ts";
 import { initialShards, type Shard, shardFromSplit } from "./shard.ts";
 
+/** Lies before every configuration, so a node replies with its members even if they have never changed. */
+const NONE_KNOWN = toIndex(-1);
+
 /**
  * Caches which shards a cluster has, and the members of each.
  *
  * Every request says which configuration its caller knows, and a node that knows a newer one includes it in
  * the reply. Removed nodes do that too. So a caller can start at any former member, and find the current
  * members step by step.
+ *
+ * Until the first reply, the members are a guess from `TIMBERLINE_REGIONS`, which may have been reordered or
+ * changed since the bootstrap.
  */
 export class MembershipCache {
   readonly #newest = new Map<string, { readonly shard: Shard; readonly index: Index }>();
@@ -57,15 +63,17 @@ export class MembershipCache {
    * can detect it with `===`.
    */
   present(shard: Shard): Shard {
-    return this.#newest.get(shard.name)?.shard ?? shard;
+    const newest = this.#newest.get(shard.name);
+    const isGuessRight = newest?.index === 0 && hasSameRegions(newest.shard, shard);
+    return newest === undefined || isGuessRight ? shard : newest.shard;
   }
 
   /** The index of the configuration that `present` comes from. */
   configurationIndex({ name }: Shard): Index {
-    return this.#newest.get(name)?.index ?? toIndex(0);
+    return this.#newest.get(name)?.index ?? NONE_KNOWN;
   }
 
-  /** Whether the shard's members have changed, or its cluster has split, since the bootstrap. */
+  /** Whether a node has reported the shard's members, or a split of its cluster. */
   hasChanges(shard: Shard): boolean {
     return this.#newest.has(shard.name) || (this.shards(shard) ?? []).some(({ isSplitOff }) => isSplitOff);
   }
@@ -95,3 +103,7 @@ export class MembershipCache {
     this.#newest.set(shard.name, { shard: { ...shard, members: addresses }, index });
   }
 }
+
+const hasSameRegions = ({ members }: Shard, other: Shard): boolean =>
+  members.length === other.members.length &&
+  members.every(({ region }, at) => region === other.members[at]?.region);

@@ -53,7 +53,7 @@ async function noticeWipe({ state, scope, shard }: NodeRpcs, timeoutMs: number):
  */
 async function tryBootstrap({ state, scope, shard }: NodeRpcs, attempts: Attempts): Promise<void> {
   const { membership } = state;
-  // If we have seen the cluster change and it now turns out to be new, it was wiped in the meantime.
+  // If we have seen the cluster and it now turns out to be new, it was wiped in the meantime.
   const onNew = membership.hasChanges(shard) ? () => membership.forgetChanges(shard) : undefined;
   try {
     await bootstrap(scope.nodes, membership.exact(shard), attempts.leftMs() / 2, onNew);

@@ -20,7 +20,7 @@ export interface RequestEnvelope {
   readonly forwarded: boolean;
   /**
    * The index of the newest configuration that the caller knows. If the node has a newer one, its reply
-   * includes the members. Null if the caller does not need them.
+   * includes the members. It is -1 before the first, and null if the caller does not need them.
    */
   readonly knownIndex: Index | null;
 }

@@ -6,6 +6,8 @@
 import type { DurableObject, WorkerEntrypoint } from "cloudflare:workers";
 import { isRegion, locations, regions } from "../../protocol/platform/regions.ts";
 import { internalOriginOf, internalPathOf } from "../../protocol/transport/boundary.ts";
+import { nodePaths } from "../../protocol/transport/rpcs.ts";
+import type { Status } from "../../protocol/transport/status.ts";
 import { overlay } from "../strict/account.ts";
 import { mayControl } from "../strict/rules.ts";
 import { DELAY_HEADER, type Endpoint, fetchOverPaths, network, Path } from "./network.ts";
@@ -22,6 +24,8 @@ interface Program {
 }
 
 interface ObjectEndpoint extends Endpoint {
+  /** Whether this object has answered a request for its status. */
+  hasReported?: true;
   /** Restarts this object through another request's bindings. */
   restart?: (env: Env) => Promise<Response>;
 }
@@ -98,16 +102,29 @@ export function distantObject(Near: ObjectClass): ObjectClass {
     }
 
     override async fetch(request: Request): Promise<Response> {
-      if (internalPathOf(request, internalOriginOf(this.ctx.id)) === RESTART_PATH)
-        this.ctx.abort("a crash was asked for");
+      const path = internalPathOf(request, internalOriginOf(this.ctx.id));
+      if (path === RESTART_PATH) this.ctx.abort("a crash was asked for");
       const delayMs = Number(request.headers.get(DELAY_HEADER));
       if (delayMs > 0) await this.#wait(delayMs);
       if (this.#started === undefined)
         this.#started = network.startMs > 0 ? this.#wait(network.startMs) : null;
       if (this.#started !== null) await this.#started;
-      return super.fetch(request);
+      const response = await super.fetch(request);
+      return path === nodePaths.status ? placeByStatus(endpointOf(this.ctx.id), response) : response;
     }
   };
+}
+
+/**
+ * Puts a node from an earlier run back into its region. Its first hint in this run comes from
+ * `TIMBERLINE_REGIONS`, which may have changed. A local cluster asks for the status when it starts.
+ */
+async function placeByStatus(end: ObjectEndpoint, response: Response): Promise<Response> {
+  if (end.hasReported || !response.ok) return response;
+  end.hasReported = true;
+  const status = await response.json<Status | null>();
+  end.region = status?.identity.region ?? end.region;
+  return Response.json(status);
 }
 
 let chosenRegion: string | undefined;

@@ -6,7 +6,8 @@ import { REGION_HEADER } from "../../../src/tools/distance/protocol.ts";
 import { fetchUntilOk } from "../../../src/tools/local/requests.ts";
 import { useCluster } from "../../support/cluster/local-cluster.ts";
 
-const cluster = useCluster({ vars: { TIMBERLINE_DISTANT: "on" } });
+const vars = { TIMBERLINE_DISTANT: "on", TIMBERLINE_REGIONS: "wnam,enam,weur" };
+const cluster = useCluster({ vars });
 
 /** No node is in eeur. The nearest one is in weur. */
 const headers = { [REGION_HEADER]: "eeur" };
@@ -47,4 +48,12 @@ test("calls and sockets take the way between their regions, and slow down, hang 
 
   const [[closed]] = await Promise.all([once(socket, "close"), distance.fault("weur", "fail")]);
   expect(closed.code).toBe(1011);
+});
+
+test("the nodes keep their regions if the cluster restarts with another list", async () => {
+  await cluster.stop();
+  vars.TIMBERLINE_REGIONS = "weur,wnam,enam";
+  await cluster.start();
+  await cluster.distance.fault("weur", "fail");
+  await expect.poll(unreachable).toEqual(["weur"]);
 });

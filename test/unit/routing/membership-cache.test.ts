@@ -13,7 +13,7 @@ const present = (membership: MembershipCache) => membership.present(shard).membe
 
 test("the members are those of the bootstrap until newer ones are told", () => {
   const membership = new MembershipCache();
-  expect([present(membership), membership.configurationIndex(shard)]).toEqual([[1, 2, 3], 0]);
+  expect([present(membership), membership.configurationIndex(shard)]).toEqual([[1, 2, 3], -1]);
   membership.learn(shard, membersAt(5, 2, 3, 4));
   expect([present(membership), membership.configurationIndex(shard)]).toEqual([[2, 3, 4], 5]);
   expect(membership.present(shard).members[2]).toEqual({ shard: "main", id: 4, region: "oc" });

@@ -74,6 +74,15 @@ export async function statusOfShard(ctx: RequestContext, heard?: () => void): Pr
   return status;
 }
 
+/** Like `statusOfShard`. If no node answers, the report has the members that this isolate last heard of. */
+export function reportOfShard(ctx: RequestContext, heard?: () => void): Promise<ShardReport> {
+  const { api, shard } = ctx;
+  return statusOfShard(ctx, heard).then((status) => ({
+    shard: { ...shard, members: api.membership.present(shard).members },
+    status,
+  }));
+}
+
 /** Waking has no deadline: a leader that hangs may have used up the time of this request. */
 function wake({ api, scope, shard }: RequestContext, node: NodeAddress, waitMs?: number): Promise<boolean> {
   return api.router.wake({ ...scope, deadline: Number.POSITIVE_INFINITY }, shard, node, waitMs);
@@ -151,8 +160,7 @@ export async function statusOfCluster(
 ): Promise<readonly [ShardReport, ...ShardReport[]]> {
   const begun = new Map<string, Promise<ShardReport>>();
   const once = (shard: Shard): Promise<ShardReport> => {
-    const report =
-      begun.get(shard.name) ?? statusOfShard({ ...ctx, shard }, all).then((status) => ({ shard, status }));
+    const report = begun.get(shard.name) ?? reportOfShard({ ...ctx, shard }, all);
     begun.set(shard.name, report);
     return report;
   };

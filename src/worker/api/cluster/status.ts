@@ -17,9 +17,9 @@ import { jsonResponseDoc, queryWithTimeout, route } from "../../http/api-route.t
 import type { LayerStatus } from "../layer-api.ts";
 import {
   contextForShard,
+  reportOfShard,
   type ShardReport,
   statusOfCluster,
-  statusOfShard,
   withSlowNodeGrace,
 } from "./cluster-status.ts";
 import { comparisonOutput, toComparisonOutput } from "./comparison.ts";
@@ -94,7 +94,7 @@ function factsOf({ api, scope, shard }: RequestContext, reports: Reports): Omit<
 
 async function reportOfOne(ctx: RequestContext, id: string): Promise<readonly [ShardReport]> {
   const there = await contextForShard(ctx, id);
-  return [{ shard: there.shard, status: await statusOfShard(there) }];
+  return [await reportOfShard(there)];
 }
 
 function stateOf(report: ShardReport): Omit<ShardOutput, "id"> {

@@ -25,12 +25,12 @@ describe("bootstrap", () => {
     expect(of("main")).toEqual(regions.map((region, at) => [`main/${at + 1}`, region]));
   });
 
-  test("twice changes nothing, and with other regions is refused", async () => {
+  test("twice changes nothing, not even with other regions", async () => {
     await api.bootstrap();
     const prepare = vi.spyOn(api.nodes, "prepare");
     await api.bootstrap();
     api = api.deployed({ TIMBERLINE_REGIONS: "oc,oc,oc,oc,oc" });
-    await refusedAs("cluster-incomplete");
+    await api.bootstrap();
     expect(prepare).not.toHaveBeenCalled();
   });
 
