@@ -7,7 +7,7 @@ import { startPlainTimer } from "../isolate/timers.ts";
 
 /** Times are in ms since the epoch. */
 interface BackupRecord {
-  /** The schedule of the trigger that wrote it. */
+  /** The schedule of the trigger that wrote it. Empty if that is not known, and then any run replaces it. */
   readonly cron: string;
   /** When the next run must have begun. */
   readonly dueAt: number;
@@ -19,7 +19,7 @@ interface BackupRecord {
 }
 
 const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
+export const DAY_MS = 24 * HOUR_MS;
 
 /** The platform ends a cron trigger after 15 minutes. A trigger may also be this late. */
 const RUN_MS_MAX = 900_000;
@@ -38,8 +38,10 @@ const KILLED = "it never ended, and may have run out of time or memory";
  */
 const recordKey = (cluster: string): string => `${cluster}.schedule.json`;
 
+/** A record from before each trigger kept its own backups has no `cron`. */
 async function readRecord(bucket: R2Bucket, cluster: string): Promise<BackupRecord | null> {
-  return (await bucket.get(recordKey(cluster)))?.json<BackupRecord>() ?? null;
+  const stored = await bucket.get(recordKey(cluster));
+  return stored && { cron: "", ...(await stored.json<Omit<BackupRecord, "cron">>()) };
 }
 
 /** Tries twice. If a run's last write is lost, a good backup counts as killed until the next one. */
@@ -89,7 +91,8 @@ export async function runAndRecordBackup(
  * replaces it, and any failure replaces a run that has not ended.
  */
 function hidesTrouble(record: BackupRecord, stored: BackupRecord | null, now: number): boolean {
-  if (stored === null || stored.cron === record.cron || now > stored.dueAt + RUN_MS_MAX) return false;
+  if (stored === null || stored.cron === "" || stored.cron === record.cron) return false;
+  if (now > stored.dueAt + RUN_MS_MAX) return false;
   const hasFailed = record.runningSince === null && record.error !== null;
   if (stored.error === null) return stored.runningSince !== null && !hasFailed;
   return !hasFailed || record.dueAt < stored.dueAt;

@@ -8,7 +8,7 @@ import { downloadBackup } from "../client/download-backup.ts";
 import { clusterNameFrom } from "../protocol/http/cluster-name.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { backupsToKeep } from "../protocol/platform/variables.ts";
-import { runAndRecordBackup } from "./backup-record.ts";
+import { DAY_MS, runAndRecordBackup } from "./backup-record.ts";
 
 /**
  * Backs up the cluster into the bucket `TIMBERLINE_BACKUPS`, and then removes all but the newest
@@ -34,7 +34,7 @@ export async function backUpOnSchedule(
   await runAndRecordBackup(bucket, cluster, cron, async () => {
     const kept = backupsToKeep(env);
     await backUp(connection, bucket, backupObjectKey(cluster, at, cron));
-    await removeOld(bucket, cluster, cron, kept);
+    await removeOld(bucket, { cluster, at, cron, kept });
   });
 }
 
@@ -79,21 +79,44 @@ export const backupObjectKey = (cluster: string, at: number, cron: string): stri
 const keySuffix = (cron: string): string =>
   `.${(crc32c.str(cron) >>> 0).toString(16).padStart(8, "0")}.backup`;
 
-/** Whether `backupObjectKey` gave this key to a backup of this schedule. */
-const isKeyOf = (cron: string, key: string): boolean =>
-  key.replace(/^[^/]+\/\d{4}-\d\d-\d\dT[\d:.]+Z/, "") === keySuffix(cron);
+/** The suffix of the backups from before each trigger kept its own. */
+const SHARED_SUFFIX = ".backup";
 
-/** Removes all but the newest `kept` backups of a schedule. `kept` comes from `backupsToKeep`. */
-async function removeOld(bucket: R2Bucket, cluster: string, cron: string, kept: number): Promise<void> {
-  const prefix = `${cluster}/`;
+/** The time in the name of a cluster's backup with this suffix. Null for any other object. */
+function timeIn(key: string, cluster: string, suffix: string): number | null {
+  const at = Date.parse(key.slice(cluster.length + 1, -suffix.length));
+  return !Number.isNaN(at) && key === `${cluster}/${new Date(at).toISOString()}${suffix}` ? at : null;
+}
+
+/** A run of a schedule, whose backup is complete. `kept` comes from `backupsToKeep`. */
+interface Run {
+  readonly cluster: string;
+  readonly at: number;
+  readonly cron: string;
+  readonly kept: number;
+}
+
+/**
+ * The backups among the sorted `keys` that a run removes: all but the newest `kept` of its schedule, and those
+ * of no schedule once they are `kept` days old. The latter were probably nightly, so they go by their age. If
+ * they counted among the run's own, a trigger every five minutes would remove them within hours.
+ */
+export function expiredBackups(keys: readonly string[], { cluster, at, cron, kept }: Run): string[] {
+  const ofSchedule = keys.filter((key) => timeIn(key, cluster, keySuffix(cron)) !== null);
+  const isOld = (key: string): boolean => (timeIn(key, cluster, SHARED_SUFFIX) ?? at) <= at - kept * DAY_MS;
+  return [...keys.filter(isOld), ...ofSchedule.slice(0, -kept)];
+}
+
+async function removeOld(bucket: R2Bucket, run: Run): Promise<void> {
+  const prefix = `${run.cluster}/`;
   let page = await bucket.list({ prefix });
   const objects = [...page.objects];
   while (page.truncated) {
     page = await bucket.list({ prefix, cursor: page.cursor });
     objects.push(...page.objects);
   }
-  const keys = objects.map(({ key }) => key).filter((key) => isKeyOf(cron, key));
+  const keys = objects.map(({ key }) => key);
   // R2 deletes between 1 and 1,000 keys at a time. The next run takes the rest.
-  const old = keys.slice(0, -kept).slice(0, 1_000);
+  const old = expiredBackups(keys, run).slice(0, 1_000);
   if (old.length > 0) await bucket.delete(old);
 }

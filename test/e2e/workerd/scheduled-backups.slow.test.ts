@@ -68,6 +68,13 @@ it("the newest backups stay, and whatever else is in the bucket", async () => {
   expect((await keys()).filter((key) => key.startsWith("main/"))).toEqual([...newest, "main/notes.txt"]);
 });
 
+it("a backup that names no trigger goes after as many days as backups are kept", async () => {
+  const [old, young] = ["01", "02"].map((day) => `main/2099-01-${day}T03:00:00.000Z.backup`);
+  for (const key of [old, young]) await bucket.put(String(key), "a backup");
+  await fire(night + 4 * dayMs, { TIMBERLINE_BACKUPS_KEEP: "4" });
+  expect((await keys()).filter((key) => key.endsWith("Z.backup"))).toEqual([young]);
+});
+
 it("each trigger keeps its own backups, also if two fire at once and a listing has many pages", async () => {
   const paged = {
     createMultipartUpload: (key: string) => bucket.createMultipartUpload(key),

@@ -47,3 +47,23 @@ test.each([
     ]);
   },
 );
+
+test.each([
+  ["has failed", { runningSince: null, error: "full" }],
+  ["was killed", { runningSince: 0, error: null }],
+])("a record that names no trigger is read, and any run replaces it: its run %s", async (_, run) => {
+  const night = 86_400_000;
+  let stored = JSON.stringify({ dueAt: night, succeededAt: 0, ...run });
+  const bucket = {
+    get: async () => new Response(stored),
+    async put(_: string, value: string) {
+      stored = value;
+    },
+  } as unknown as R2Bucket;
+  expect(await backupStatus(bucket, "main", night)).toMatchObject({ state: "failed", ageMs: night });
+
+  const clock = vi.spyOn(Date, "now").mockReturnValue(night);
+  onTestFinished(() => clock.mockRestore());
+  await runAndRecordBackup(bucket, "main", "0 3 * * *", async () => {});
+  expect(await backupStatus(bucket, "main", night)).toMatchObject({ state: "ok", ageMs: 0 });
+});
