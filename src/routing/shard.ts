@@ -1,6 +1,6 @@
 // Names and addresses of shards and their nodes. They are derived from the Worker's configuration alone, so a
-// new isolate can reach a cluster without looking anything up. For a cluster that exists, the regions are only
-// a guess, which `MembershipCache` corrects.
+// new isolate can reach a cluster without looking anything up. For a cluster that exists, the regions are
+// only a guess, which `MembershipCache` corrects.
 
 import { clusterNameOf, SLOTS, shardNameAt } from "../log/slot.ts";
 import type { SplitPoint } from "../log/splits.ts";

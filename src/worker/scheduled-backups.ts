@@ -97,9 +97,9 @@ interface Run {
 }
 
 /**
- * The backups among the sorted `keys` that a run removes: all but the newest `kept` of its schedule, and those
- * of no schedule once they are `kept` days old. The latter were probably nightly, so they go by their age. If
- * they counted among the run's own, a trigger every five minutes would remove them within hours.
+ * The backups among the sorted `keys` that a run removes: all but the newest `kept` of its schedule, and
+ * those that name no schedule once they are `kept` days old, as nightly ones would get. If they counted among
+ * the run's own, a trigger every five minutes would remove them within hours.
  */
 export function expiredBackups(keys: readonly string[], { cluster, at, cron, kept }: Run): string[] {
   const ofSchedule = keys.filter((key) => timeIn(key, cluster, keySuffix(cron)) !== null);
