@@ -32,7 +32,6 @@ type Values<Takes extends Inputs, All = { [Key in keyof Takes]: ReturnType<Takes
 /** Defines a command. Its name is its key in a `commandSet`. */
 export function command<Takes extends Inputs>(spec: {
   readonly about: string;
-  readonly alias?: string;
   /** More help, below the options. */
   readonly notes?: string;
   /** What follows the command's name in the example of the help. */
@@ -46,7 +45,6 @@ export function command<Takes extends Inputs>(spec: {
     for (const [, { declared }] of inputs)
       if (declared instanceof Option) own.addOption(declared);
       else own.addArgument(declared);
-    if (spec.alias !== undefined) own.alias(spec.alias);
     if (spec.notes !== undefined) own.addHelpText("after", `\n${spec.notes}`);
     addExample(own, spec.example);
     own.description(spec.about).action(() => {
