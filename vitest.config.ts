@@ -32,7 +32,7 @@ const sharing = { ...timeouts, isolate: false, setupFiles: [...setupFiles, "test
 /** A file's path says how it runs. The first of these rules that fits names its project. */
 function projectOf(file: string): string {
   if (tagsOf(file).includes("isolated")) return "isolated";
-  if (tagsOf(file).includes("nightly")) return file.startsWith("test/e2e/releases/") ? "releases" : "chaos";
+  if (tagsOf(file).includes("nightly")) return /\/releases[/.]/.test(file) ? "releases" : "chaos";
   if (/^test\/(unit|simulation)\//.test(file)) return "unit";
   if (/^test\/e2e\/(cluster|apis|library|monitoring|strict)\//.test(file)) return "cluster";
   return /^test\/e2e\/(workerd|browser|package)\//.exec(file)?.[1] ?? "e2e";
@@ -78,7 +78,7 @@ export default defineConfig(({ mode }) => {
           test: { ...project("e2e"), ...ownProcess },
         },
         { resolve: { tsconfigPaths: true }, test: { ...project("chaos"), ...ownProcess } },
-        { test: { ...project("releases"), ...ownProcess } },
+        { resolve: { tsconfigPaths: true }, test: { ...project("releases"), ...ownProcess } },
         // These two use the package as others install it.
         { test: { ...project("package"), ...ownProcess, globalSetup: "test/support/package/archive.ts" } },
         { test: { ...project("browser"), ...sharing, globalSetup: "test/support/package/archive.ts" } },

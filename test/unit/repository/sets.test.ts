@@ -27,7 +27,7 @@ test("no file has a misspelt tag", () => {
   expect(files.filter((file) => tagsOf(file).some((tag) => !tags.includes(tag)))).toEqual([]);
 });
 
-test("only chaos waits for the night", () => {
+test("only chaos and the builds of earlier commits wait for the night", () => {
   const nightly = files.filter((file) => !runsIn("test", file, false));
-  expect(nightly.filter((file) => !file.startsWith("test/e2e/chaos/"))).toEqual([]);
+  expect(nightly.filter((file) => !/^test\/e2e\/(chaos|releases)\//.test(file))).toEqual([]);
 });

@@ -11,9 +11,9 @@ const sources = ["package.json", "src", "test/e2e/chaos/worker", "test/simulatio
 /** The working tree, with its uncommitted changes. */
 export const currentBuild = (): MutatedCopy => new MutatedCopy([...sources, "dist/dashboard"]);
 
-/** Throws if Git does not know the commit, or if the commit is older than the folder `test/e2e`. */
+/** Throws if Git does not know the commit. */
 export function buildAt(ref: string): MutatedCopy {
-  const args = ["archive", "--end-of-options", ref, ...sources];
+  const args = ["archive", "--end-of-options", ref, "package.json", "src", "test"];
   const input = execFileSync("git", args, { cwd: root, maxBuffer: Infinity });
   const copy = new MutatedCopy(["dist/dashboard"]);
   execFileSync("tar", ["-xf", "-", "-C", copy.directory], { input });
@@ -38,8 +38,10 @@ export function formatsOf({ directory }: MutatedCopy): { readonly storage: numbe
 /** Writes the entry point of a Worker with both builds, and returns its path. */
 export function joinBuilds(old: MutatedCopy, next: MutatedCopy): string {
   const path = join(next.directory, "both.ts");
+  const [oldWorker] = globSync(join(old.directory, "test/{e2e/,}chaos/worker/worker.ts"));
+  if (oldWorker === undefined) throw new Error("the earlier build has no chaos Worker");
   const lines = [
-    `import * as old from ${JSON.stringify(join(old.directory, "test/e2e/chaos/worker/worker.ts"))};`,
+    `import * as old from ${JSON.stringify(oldWorker)};`,
     'import * as next from "./test/e2e/chaos/worker/worker.ts";',
     'import { twoBuilds } from "./test/e2e/chaos/worker/two-builds.ts";',
     "const { TimberlineNode, TimberlineRunner, fetch } = twoBuilds(old, next);",

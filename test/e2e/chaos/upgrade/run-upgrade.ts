@@ -1,17 +1,17 @@
 /**
- * Moves the nodes and the Worker to another build one by one, and back, while the usual clients work.
+ * Moves the nodes and the Worker to another build one by one, while the usual clients work.
  *
- * If both builds claim the same formats, each step must serve. If their storage differs, the new build must
- * refuse cleanly. Either way, no node may be replaced, and the checkers must pass after the rollback.
+ * The new build must open the old one's storage. If both claim the same formats, each step must serve, and
+ * so must each step back. Otherwise requests may get 503 until all parts are upgraded. Either way, no node
+ * may be damaged or replaced, and the checkers must pass in the end.
  */
 
 import { createHash } from "node:crypto";
-import { describeError } from "../../../../src/tools/cli/failure.ts";
+import { isDeepStrictEqual } from "node:util";
 import type { MutatedCopy } from "../../../simulation/mutants/mutated-copy.ts";
 import { useDatabases } from "../../../support/cluster/databases.ts";
 import { statusOf } from "../../../support/cluster/requests.ts";
-import { judge } from "../oracle/judge.ts";
-import { play, workByPlan } from "../play.ts";
+import { workByPlan } from "../play.ts";
 import { outcomeInTime, outcomeOf, type Run, runOf } from "../run-seed.ts";
 import { ChaosCluster } from "../world/chaos-cluster.ts";
 import { drawPlan } from "../world/draw-plan.ts";
@@ -23,16 +23,18 @@ const NODES = ["1", "2", "3"];
 const PARTS = [...NODES, "worker"];
 const STEP_TIMEOUT_MS = 30_000;
 
-/** The format in which two builds differ. */
-type Difference = "storage" | "wire" | null;
-
-interface Course {
+export interface Course {
   readonly passes: readonly ("out" | "back")[];
+  /** Whether requests may get 503 while the builds are mixed. */
+  readonly mayPause?: boolean;
   /** Runs after the checkers, which can only read today's format. */
   readonly atEnd?: (url: string) => Promise<void>;
   /** Gets the parts that run the new build. */
   readonly afterStep?: (url: string, upgraded: ReadonlySet<string>) => Promise<void>;
 }
+
+export const outAndBack: Course = { passes: ["out", "back"] };
+export const oneWay: Course = { passes: ["out"], mayPause: true };
 
 /** Upgrades from a commit to the working tree. */
 export async function* runUpgrades(
@@ -55,17 +57,14 @@ export async function runUpgrade(
   next: MutatedCopy,
   seed: number,
   batches: number,
-  course: Course = { passes: ["out", "back"] },
+  course = isDeepStrictEqual(formatsOf(old), formatsOf(next)) ? outAndBack : oneWay,
 ): Promise<Run> {
-  const [from, to] = [formatsOf(old), formatsOf(next)];
-  const difference = (["storage", "wire"] as const).find((format) => from[format] !== to[format]) ?? null;
   const cluster = new UpgradedCluster({ entryPoint: joinBuilds(old, next) });
   const scene = new Scene({ ...drawPlan(seed, batches), faults: [] }, cluster);
-  const work = () => workByPlan(scene, () => new Rollout(scene, cluster, difference).run(batches, course));
+  const work = () => workByPlan(scene, () => new Rollout(scene, cluster, course).run(batches));
   try {
     await cluster.start();
-    const check = difference === "storage" ? outcomeOfClients : outcomeOf;
-    const outcome = await outcomeInTime(scene, () => check(scene, work));
+    const outcome = await outcomeInTime(scene, () => outcomeOf(scene, work));
     if (outcome.findings.length === 0) await course.atEnd?.(cluster.url);
     return runOf(scene, batches, outcome);
   } finally {
@@ -73,17 +72,6 @@ export async function runUpgrade(
     cluster.remove();
   }
 }
-
-/** Like `outcomeOf`, without the comparison of the databases. This code can't read another format. */
-const outcomeOfClients: typeof outcomeOf = async (scene, work) => {
-  try {
-    const history = scene.historyWith(await play(scene, work));
-    return { history, findings: judge(history) };
-  } catch (error) {
-    await scene.end().catch(() => undefined);
-    return { history: null, findings: [`the run broke: ${describeError(error)}`] };
-  }
-};
 
 class UpgradedCluster extends ChaosCluster {
   /** A client rightly gives up on `misconfigured`. So the clients' lines are down meanwhile. */
@@ -97,19 +85,20 @@ class UpgradedCluster extends ChaosCluster {
 class Rollout {
   readonly #scene: Scene;
   readonly #cluster: UpgradedCluster;
-  readonly #difference: Difference;
+  readonly #course: Course;
   readonly #upgraded = new Set<string>();
   /** The nodes that can't start, with a hash of their rows. */
   readonly #refusing = new Map<string, string>();
   #probes = 0;
 
-  constructor(scene: Scene, cluster: UpgradedCluster, difference: Difference) {
+  constructor(scene: Scene, cluster: UpgradedCluster, course: Course) {
     this.#scene = scene;
     this.#cluster = cluster;
-    this.#difference = difference;
+    this.#course = course;
   }
 
-  async run(batches: number, { passes, afterStep }: Course): Promise<void> {
+  async run(batches: number): Promise<void> {
+    const { passes, afterStep } = this.#course;
     const scene = this.#scene;
     const random = scene.randomOf("upgrade");
     const share = Math.ceil(batches / (passes.length * PARTS.length + 2));
@@ -133,14 +122,15 @@ class Rollout {
   }
 
   async #upgrade(part: string): Promise<void> {
-    if (this.#difference !== null || this.#refusing.size > 0) {
+    if (this.#refusing.size > 0) {
       this.#cluster.isHidden = true;
       this.#scene.cutLines();
     }
     this.#upgraded.add(part);
     await this.#restart(part);
     if (NODES.includes(part)) await this.#checkStart(part);
-    if (!this.#cluster.isHidden) await this.#expectAnswer(/^2/);
+    const mayPause = this.#course.mayPause && this.#upgraded.size < PARTS.length;
+    if (!this.#cluster.isHidden) await this.#expectAnswer(mayPause ? /^(2|503)/ : /^2/);
     else if (this.#refusing.size === NODES.length) await this.#expectAnswer(/^500 .*misconfigured/);
   }
 
@@ -170,10 +160,9 @@ class Rollout {
     const answer = await this.#send("GET", `/chaos/damage?place=${node}`);
     const refuses = answer.includes("Nothing was changed");
     coverage.count(refuses ? "a node refused to start" : "a node was upgraded");
-    if (refuses) this.#refusing.set(node, this.#hashOf(node));
-    if (refuses && this.#difference !== "storage")
-      faults.push(`node ${node} refuses its own format: ${answer}`);
-    if (!refuses && this.#difference === "storage") faults.push(`node ${node} accepts another format`);
+    if (!refuses) return;
+    this.#refusing.set(node, this.#hashOf(node));
+    faults.push(`node ${node} refuses its storage: ${answer}`);
   }
 
   /** Repeats a write until its status and text match. */
