@@ -49,6 +49,7 @@ export class Fill extends User {
     await this.#kinds(name, filling);
     await this.#keys(name("keys"));
     await this.#producers(name("producers"));
+    await this.#producersWithoutRecords(name);
     await this.#settings(name);
     await this.#archive(name);
     await this.#forks(name);
@@ -65,6 +66,7 @@ export class Fill extends User {
     await this.#calls(name("accounts/calls"), filling);
     await this.#timers(name, filling);
     await this.#backlogs(name);
+    await this.#replay(name("events"), `replay-${filling.prefix}`);
     await this.#letters(name, filling);
   }
 
@@ -143,6 +145,19 @@ export class Fill extends User {
     this.#note("producers", log, batch("a stale epoch", 0, 1), 403);
     this.#note("producers", log, batch("a gap", 1, 900), 409);
     this.#noteLog(log);
+  }
+
+  /** No conversion can hash the records of these again. */
+  async #producersWithoutRecords(name: Namer): Promise<void> {
+    const [trimmed, closed] = [name("trimmed-key"), name("closed-by")];
+    const key = { "Idempotency-Key": "trimmed" };
+    await this.#once("keys", trimmed, append(trimmed, numbered(2), key));
+    await this.send(append(trimmed, numbered(1)));
+    await this.post(`${logPath(trimmed)}/trim`, { before: 2 });
+    this.#note("keys", trimmed, append(trimmed, [{ json: 1 }, { json: 2 }], key), 422);
+    await this.put(logPath(closed));
+    const close = { method: "POST", path: `${logPath(closed)}/close`, headers: producer("p", 0, 0) };
+    await this.#once("closes", closed, close);
   }
 
   async #settings(name: Namer): Promise<void> {
@@ -302,6 +317,7 @@ export class Fill extends User {
     const [backlog, careful, orders] = [name("backlog"), name("careful"), name("orders")];
     await this.post("/v1/handlers/paused/pause");
     await this.send(append(backlog, [{ json: { add: 1 } }, { json: { add: 2 } }]));
+    assert.equal((await this.ask(call(backlog, { add: 4 }, "waiting", "?wait=0", "paused"))).status, 504);
     this.#note("states", backlog, getState(backlog, "paused"));
     const records = [{ add: 1 }, { add: FAILED, fails: true }, { add: 2 }].map((json) => ({ json }));
     for (const log of [careful, orders]) await this.send(append(log, records));
@@ -313,6 +329,13 @@ export class Fill extends User {
     this.#note("states", careful, getState(careful, "careful"));
     this.#note("letters", orders, list("dead-letters", orders, "billing"));
     this.#noteLog(name("invoices"), "outputs");
+  }
+
+  async #replay(log: string, handler: string): Promise<void> {
+    await this.send(append(log, numbered(3)));
+    await eventually(async () => assert.equal((await this.values(`${log}-seen`)).length, 3));
+    await this.post(`/v1/handlers/${handler}/pause`);
+    await this.post(`/v1/handlers/${handler}/replay`, { log, seq: 1 });
   }
 
   async #letters(name: Namer, { prefix }: Filling): Promise<void> {

@@ -7,7 +7,7 @@ import type { Release } from "../../support/releases/releases.ts";
 import type { Build } from "./build.ts";
 import { exportedLogs, Fill, markerOf, SMALL_SEGMENTS } from "./fill.ts";
 import { nodesWithPage } from "./folder.ts";
-import { append, eventually, type User, WORKER } from "./user.ts";
+import { append, eventually, get, type User, WORKER } from "./user.ts";
 
 export interface Layout {
   readonly nodes: number;
@@ -19,8 +19,9 @@ export interface Layout {
 
 export interface Left {
   readonly data: string;
-  /** Null if the release's backups need not restore. */
-  readonly backup: string | null;
+  readonly backup: string;
+  /** The archive's objects by their names, in Base64. */
+  readonly segments: Readonly<Record<string, string>>;
   /** The files by the names of their logs. */
   readonly exports: ReadonlyMap<string, string>;
   readonly evidence: readonly Exchange[];
@@ -68,12 +69,13 @@ export async function leaveData(
   const exports = new Map<string, string>();
   for (const log of shards > 1 ? [] : exportedLogs)
     exports.set(`${logged}/${log}`, await fill.export(`${logged}/${log}`));
-  const backup = isWhole ? await fill.backUp() : null;
+  const backup = await fill.backUp();
+  const segments = await fill.send(get("/segments"));
   if (opens) await fill.order("last/accounts/alarm", { emit: "alarm", to: ALARM_LOG, delay: "4s" });
   if (shards > 1) await eventually(async () => assert.ok(await isAsleep(fill)));
   await fill.cluster.stop();
   if (opens && shards === 1) assert.equal(nodesWithPage(data, markerOf(logged)), 0, "there was a checkpoint");
-  return { data, backup, exports, evidence };
+  return { data, backup, segments, exports, evidence };
 }
 
 /** An erasure makes each node write its changes to pages. */
@@ -84,5 +86,5 @@ async function checkpoint(user: User, isDone: () => boolean): Promise<void> {
 }
 
 async function isAsleep(user: User): Promise<boolean> {
-  return (await user.send({ method: "GET", path: "/v1/cluster" })).asleep;
+  return (await user.send(get("/v1/cluster"))).asleep;
 }

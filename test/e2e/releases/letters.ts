@@ -1,4 +1,4 @@
-/** The histories of logs that have a dead letter. A retry must reach that log, and no later one of its name. */
+/** Histories of logs with a dead letter. A retry must reach that log, and no later one of its name. */
 
 import { logPath, type User } from "./user.ts";
 

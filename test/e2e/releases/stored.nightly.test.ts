@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { SCHEMA_VERSION } from "../../../src/node/database/node-row.ts";
 import { expectSameAnswers, importedPart, partOf } from "../../support/releases/evidence.ts";
+import { expectWayOut } from "../../support/releases/refusals.ts";
 import { type Release, releases } from "../../support/releases/releases.ts";
 import { Build } from "./build.ts";
 import { markerOf } from "./fill.ts";
@@ -55,10 +56,6 @@ class Case {
 
   startEmpty(): Promise<User> {
     return this.start(this.folder(), Build.current, { ...this.layout, nodes: 1 });
-  }
-
-  get backup(): string {
-    return this.left.backup ?? expect.fail("there is no backup");
   }
 }
 
@@ -132,6 +129,8 @@ function testOpening(given: Case): void {
 
   test("it is whole after an append and a restart", async () => {
     await held.user.send(append("new", [{ json: "by today's build" }]));
+    const { rollback } = await held.user.send(get("/v1/cluster"));
+    expect(rollback).toMatchObject({ possible: given.release.duties.includes("roll back") });
     await held.user.cluster.stop();
     const stopped = given.folder(data);
     held.user = await given.start(data);
@@ -197,8 +196,7 @@ function testRefusal(given: Case): void {
     const refusal = await given
       .start(data)
       .then((user) => user.cluster.stop().then(() => "it has started"), String);
-    for (const format of [release.schema, SCHEMA_VERSION]) expect.soft(refusal).toContain(`format ${format}`);
-    expect.soft(refusal).toMatch(release.duties.includes("restore") ? /back ?up/i : /copy|export/i);
+    expectWayOut(refusal, release, { old: release.schema, today: SCHEMA_VERSION });
     expect(hashesOf(data)).toEqual(hashesOf(left.data));
     await using user = await given.start(data, given.build);
     await expectSameAnswers(user.ask, left.evidence, "in place");
@@ -219,7 +217,7 @@ function testSingleLogs(given: Case): void {
       "accounts/new-never",
     ];
     for (const log of logs.map((log) => `logged/${log}`)) {
-      await user.run("restore", given.backup, "--log", log, "--yes");
+      await user.run("restore", given.left.backup, "--log", log, "--yes");
       await expectSameAnswers(user.ask, partOf(given.left.evidence, log), "restore");
     }
     await user.post("/mend");
@@ -246,7 +244,7 @@ for (const release of releases)
     describe(`${release.name} with ${title}`, () => {
       const given = new Case(release, layout);
       if (must("open")) describe("opened in place", () => testOpening(given));
-      if (must("restore")) describe("restored", () => testRestore(given, () => given.backup));
+      if (must("restore")) describe("restored", () => testRestore(given, () => given.left.backup));
       if (layout.shards > 1) return;
       if (!must("open")) testRefusal(given);
       if (must("restore")) testSingleLogs(given);

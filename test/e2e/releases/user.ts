@@ -30,9 +30,9 @@ const handledPath = (handler: string, log: string): string =>
 export const getState = (log: string, handler = "ledger"): Question =>
   get(`${handledPath(handler, log)}/state`);
 
-export const call = (log: string, json: Order, id: string, query = ""): Question => ({
+export const call = (log: string, json: Order, id: string, query = "", handler = "ledger"): Question => ({
   method: "POST",
-  path: `${handledPath("ledger", log)}/calls${query}`,
+  path: `${handledPath(handler, log)}/calls${query}`,
   headers: { "Idempotency-Key": id },
   body: { json },
 });

@@ -83,10 +83,20 @@ const backlogs: Work = async (user, { prefixes }) => {
   for (const handler of ["paused", "careful"]) await user.post(`/v1/handlers/${handler}/resume`);
   for (const prefix of prefixes)
     await eventually(async () => {
-      expect((await user.account(`${prefix}/backlog`, "paused")).sum).toBe(3);
+      const waiting = call(`${prefix}/backlog`, { add: 4 }, "waiting", "?wait=0", "paused");
+      expect(await user.send(waiting)).toMatchObject({ seq: 2, duplicate: true, result: 7 });
+      expect((await user.account(`${prefix}/backlog`, "paused")).sum).toBe(7);
       expect((await user.account(`${prefix}/careful`, "careful")).sum).toBe(FAILED + 3);
     });
 };
+
+const replays = inEach(async (user, prefix) => {
+  const [handler, log] = [`/v1/handlers/replay-${prefix}`, `${prefix}/events`];
+  expect(await user.send(get(handler))).toMatchObject({ status: "paused", lag: 2 });
+  await user.post(`${handler}/resume`);
+  await user.send(append(log, [{ json: "new" }]));
+  await eventually(async () => expect(await user.values(`${log}-seen`)).toEqual([0, 1, 2, 3]));
+});
 
 const lettersOfOutputs = inEach(async (user, prefix) => {
   await mend(user);
@@ -135,6 +145,7 @@ export const workOf = ({ hasNamedTimers }: Filled): [string, Work][] =>
     "timers fire once": timers,
     ...(hasNamedTimers && { "named timers fire, repeat, and can be cancelled": namedTimers }),
     "a paused and a stopped handler go on where they were": backlogs,
+    "a replay goes on, and emits nothing again": replays,
     "a retry stores the outputs of a dead letter once": lettersOfOutputs,
     "a retried dead letter reaches the state of its log": ownLetters,
     "a retried dead letter does not reach a later log of its name": foreignLetters,

@@ -8,6 +8,7 @@ import { catchUpMutants } from "./catch-up-mutants.ts";
 import { testedChangesMutants } from "./changes-mutants.ts";
 import { comparisonMutants } from "./comparison-mutants.ts";
 import { controlFlowMutants } from "./control-flow-mutants.ts";
+import { conversionMutants } from "./conversion-mutants.ts";
 import { cursorMutants } from "./cursor-mutants.ts";
 import { deploymentMutants } from "./deployment-mutants.ts";
 import { diskMutants } from "./disk-mutants.ts";
@@ -38,6 +39,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...testedChangesMutants,
   ...cursorMutants,
   ...controlFlowMutants,
+  ...conversionMutants,
   ...fairnessMutants,
   ...expiryMutants,
   ...sicknessMutants,

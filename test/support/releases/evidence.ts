@@ -4,6 +4,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import { expect } from "vitest";
 
 export interface Question {
@@ -79,16 +80,23 @@ const changedByRestore: Readonly<Record<string, readonly string[]>> = {
   states: ["epoch"],
 };
 
-function without(fields: readonly string[], answer: Answer): Answer {
-  // A user's own values are compared whole, whatever their fields are called.
-  const strip = (value: unknown): unknown => {
-    if (Array.isArray(value)) return value.map(strip);
+/** The answer as a pattern, in which these fields are free. A user's own values are compared whole. */
+function patternOf(free: readonly string[], { status, body, headers }: Answer): Answer {
+  const loosen = (value: unknown): unknown => {
+    // An offset of Durable Streams is opaque, and has gained an epoch. The old ones are also sent back.
+    if (typeof value === "string" && /^\d{16}_\d{16}$/.test(value)) return expect.stringMatching(`^${value}`);
+    if (Array.isArray(value)) return value.map(loosen);
     if (typeof value !== "object" || value === null) return value;
-    const kept = Object.entries(value).filter(([name]) => !fields.includes(name));
-    return Object.fromEntries(kept.map(([name, part]) => [name, isUsers(name) ? part : strip(part)]));
+    const kept = Object.entries(value).filter(([name]) => !free.includes(name));
+    return Object.fromEntries(
+      kept.map(([name, part]) => [name, isUsers(name) ? exactly(part) : loosen(part)]),
+    );
   };
-  return { ...answer, body: strip(answer.body) };
+  return { status, body: loosen(body), headers: loosen(headers) as Answer["headers"] };
 }
+
+const exactly = (value: unknown): unknown =>
+  expect.toSatisfy((actual) => isDeepStrictEqual(actual, value), JSON.stringify(value));
 
 const isUsers = (field: string): boolean => ["json", "state", "result", "headers"].includes(field);
 
@@ -98,7 +106,7 @@ export async function expectSameAnswers(ask: Ask, exchanges: readonly Exchange[]
   for (const { topic, question, answer } of exchanges) {
     const free = [...ofTheMoment, ...(way === "in place" ? [] : (changedByRestore[topic] ?? []))];
     const title = `${topic}: ${question.method} ${decodeURIComponent(question.path)}`;
-    expect.soft(essenceOf(await ask(question)), title).toMatchObject(without(free, answer));
+    expect.soft(essenceOf(await ask(question)), title).toMatchObject(patternOf(free, answer));
   }
 }
 

@@ -26,4 +26,7 @@ export const handlerOptions = {
   careful: { logs: "*/careful", state: account, onFailure: "stop" },
   /** It has no state. */
   billing: { logs: "*/orders" },
+  /** Each of these is paused in a replay. */
+  "replay-paged": { logs: "paged/events" },
+  "replay-logged": { logs: "logged/events" },
 } as const;

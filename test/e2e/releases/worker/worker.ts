@@ -38,10 +38,24 @@ handle("billing", handlerOptions.billing, ({ json, seq }, { emit, log }) => {
   failIfAsked(json as Order);
   emit(log.replace("orders", "invoices"), { json: { order: seq } });
 });
+for (const name of ["replay-paged", "replay-logged"] as const)
+  handle(name, handlerOptions[name], ({ seq }, { emit, log }) => emit(`${log}-seen`, { json: seq }));
+
+async function segmentsIn(bucket: R2Bucket | undefined): Promise<Record<string, string>> {
+  const segments: Record<string, string> = {};
+  for (const { key } of (await bucket?.list())?.objects ?? []) {
+    const bytes = (await (await bucket?.get(key))?.bytes()) ?? [];
+    segments[key] = btoa(String.fromCharCode(...bytes));
+  }
+  return segments;
+}
 
 export default {
-  fetch(...event: Parameters<typeof api.fetch>) {
-    if (new URL(event[0].url).pathname !== "/mend") return api.fetch(...event);
+  async fetch(...event: Parameters<typeof api.fetch>): Promise<Response> {
+    const [{ url }, env] = event;
+    const { pathname } = new URL(url);
+    if (pathname === "/segments") return Response.json(await segmentsIn(env.TIMBERLINE_ARCHIVE));
+    if (pathname !== "/mend") return api.fetch(...event);
     isMended = true;
     return new Response(null, { status: 204 });
   },
