@@ -1,9 +1,13 @@
 /** Deploys today's build gradually over each release whose data opens in place, under the load of chaos. */
 
 import { describe, expect, onTestFinished, test } from "vitest";
+import { refusalMessages } from "../../../../src/tools/strict/rules.ts";
 import { releasesWith } from "../../../support/releases/releases.ts";
 import { buildAt, currentBuild, formatsOf } from "./builds.ts";
 import { oneWay, outAndBack, runUpgrade } from "./run-upgrade.ts";
+
+/** The faults of a release's own code, which today's strict runtime finds now and then. */
+const ownFaults: Readonly<Record<string, readonly string[]>> = { ea7afac2: [refusalMessages.runningAlarm] };
 
 for (const { name, commit, schema, wire, duties } of releasesWith("open"))
   describe(`${name} in a gradual deployment`, () => {
@@ -16,6 +20,7 @@ for (const { name, commit, schema, wire, duties } of releasesWith("open"))
       expect(formatsOf(old)).toEqual({ storage: schema, wire });
       const seed = Number(process.env.PROPERTY_SEED ?? 1);
       const { findings, coverage } = await runUpgrade(old, next, seed, 60, rollsBack ? outAndBack : oneWay);
-      expect([findings, coverage.get("a node was upgraded")], `seed ${seed}`).toEqual([[], 3]);
+      const ours = findings.filter((finding) => !ownFaults[name]?.some((fault) => finding.endsWith(fault)));
+      expect([ours, coverage.get("a node was upgraded")], `seed ${seed}`).toEqual([[], 3]);
     });
   });

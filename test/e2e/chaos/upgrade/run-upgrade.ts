@@ -65,8 +65,11 @@ export async function runUpgrade(
   try {
     await cluster.start();
     const outcome = await outcomeInTime(scene, () => outcomeOf(scene, work));
-    if (outcome.findings.length === 0) await course.atEnd?.(cluster.url);
-    return runOf(scene, batches, outcome);
+    // The oracle still checks that a batch with this answer is not stored.
+    const isPause = (finding: string) => course.mayPause && finding.endsWith("was answered: unavailable");
+    const findings = outcome.findings.filter((finding) => !isPause(finding));
+    if (findings.length === 0) await course.atEnd?.(cluster.url);
+    return runOf(scene, batches, { ...outcome, findings });
   } finally {
     await cluster.stop();
     cluster.remove();

@@ -18,8 +18,13 @@ export function twoBuilds(old: Build, next: Build) {
     TimberlineNode: delegatingTo((name) => buildOf(name.split("/")[1]).TimberlineNode),
     TimberlineRunner: delegatingTo(() => buildOf("worker").TimberlineRunner),
     async fetch(request: Request, env: Env): Promise<Response> {
-      if (new URL(request.url).pathname !== "/chaos/upgraded")
-        return buildOf("worker").default.fetch(request, env);
+      const { pathname } = new URL(request.url);
+      // Each build only knows the runners that have started with its own code.
+      if (pathname === "/chaos/runners") {
+        await old.default.fetch(request, env);
+        return next.default.fetch(request, env);
+      }
+      if (pathname !== "/chaos/upgraded") return buildOf("worker").default.fetch(request, env);
       upgraded = await request.json();
       return new Response(null, { status: 204 });
     },
