@@ -32,7 +32,8 @@ export const stepsOf = (seed: number): readonly Step[] => [
   tests("unit", ["unit", "isolated"]),
   tests("e2e", ["cluster", "e2e"]),
   tests("chaos"),
-  tests("releases"),
+  // It needs no extra package.
+  { name: "releases", command: "npx vitest run --project releases", isTest: true },
   tests("package"),
   tests("workerd"),
   tests("browser"),
