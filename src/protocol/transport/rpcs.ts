@@ -93,9 +93,13 @@ export function linkToObject(
 /** Names a runner among those of its node. A handler's pool counts them from 0. */
 export const runnerName = (handler: string, number: number): string => `${handler}/${number}`;
 
-/** A link to a runner, which is placed beside its node. */
+/**
+ * A link to a runner, which is placed beside its node. Suppose that a new isolate guesses the node's region
+ * wrongly, and prestarts a runner that nobody has reached yet. That runner stays far from the node for good.
+ * So the name includes the region, and the node never uses such a runner.
+ */
 export function linkToRunner(runners: DurableObjectNamespace, node: NodeAddress, name: string): ObjectLink {
-  return linkToObject(runners, `${node.shard}/${node.id}/${name}`, node.region);
+  return linkToObject(runners, `${node.shard}/${node.id}/${node.region}/${name}`, node.region);
 }
 
 /** Starts an object with an RPC that has no effect. If it fails, the next real RPC finds out why. */

@@ -61,7 +61,7 @@ describe("an RPC to a runner", () => {
   it("goes to its object in the pool, and passes on each report, even an empty one", async () => {
     const idFromName = vi.fn((name: string) => name);
     expect(await reportsOf(trickling(bytes, "close"), idFromName)).toEqual([[], first, second]);
-    expect(idFromName).toHaveBeenCalledWith("main/1/bill/3");
+    expect(idFromName).toHaveBeenCalledWith("main/1/weur/bill/3");
   });
 
   it.each(["close", "error"] as const)("loses the unreported jobs at an early %s", async (end) => {
