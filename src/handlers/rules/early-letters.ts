@@ -1,6 +1,7 @@
 // Converts the dead letters of schemas 2 to 8, whose origin is their log's creation time.
 
 import { sortableNumber } from "../../base/sortable.ts";
+import type { LogState } from "../../log/types.ts";
 import type { Incarnation } from "../../log/view.ts";
 import type { Letter } from "./letters.ts";
 import { letterBaseFields } from "./results.ts";
@@ -20,11 +21,17 @@ export function currentOrigin(letter: Letter, version: number, log: Incarnation 
   const { epoch, origin, seq, failedAt } = letter;
   if (epoch !== undefined) return epoch;
   if (log === null) return origin;
-  const { createdAt, restored, epochs } = log.state;
-  if (version > log.id && origin === sortableNumber(createdAt))
+  if (version > log.id && origin === sortableNumber(log.state.createdAt))
     return letterBaseFields(log, seq, failedAt).origin;
-  // The letter's log may have been deleted and restored since, and then has an epoch with this origin for the
-  // records that came back. Schema 2 has no epochs, so there a restore looks just like a copy.
-  const mayBeRestored = restored !== null && epochs !== undefined && origin >= sortableNumber(createdAt);
-  return mayBeRestored ? origin : NO_EPOCH;
+  return mayBeRestoredWith(letter, log.state) ? origin : NO_EPOCH;
+}
+
+/** Whether a log that is newer than a letter may be the letter's own log, deleted and then restored. */
+function mayBeRestoredWith({ origin, failedAt }: Letter, { restored, createdAt, epochs }: LogState): boolean {
+  if (restored === null || origin < sortableNumber(createdAt)) return false;
+  // `isLetterOf` then looks for the origin among the epochs.
+  if (epochs !== undefined) return true;
+  // Schema 2 has none. But unless the log is a copy or an import, its `from` ends with its backup's time.
+  const [, backedUpAt = 0] = /^\S+@\d+\/(\d+)$/.exec(restored.from) ?? [];
+  return failedAt <= Number(backedUpAt);
 }
