@@ -421,3 +421,9 @@ test("the advice to roll back names the format that the earlier version must und
   expect(adviceWith(1)).toContain("deployed, roll back");
   expect(adviceWith(2)).toContain("understands format 2, roll back");
 });
+
+test("so it does with the format of the storage, if no earlier release reads that", () => {
+  const members = [member(1), member(2), member(3, { diverged: true })];
+  const { verdicts } = status(members, { rollback: { possible: false, format: 12 } });
+  expect(verdicts[0]?.advice).toContain("understands storage format 12, roll back");
+});

@@ -21,7 +21,7 @@ export const names = {
   control: "control-8.txt",
   rpcs: "rpcs-2.txt",
   maps: "maps-7.txt",
-  kept: "kept-4.txt",
+  kept: "kept-5.txt",
   clients: "clients-2.txt",
 } as const;
 

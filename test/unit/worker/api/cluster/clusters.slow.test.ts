@@ -311,6 +311,7 @@ describe("the status of a cluster", () => {
       commit_index: 4,
       asleep: false,
       storage_full: false,
+      rollback: { possible: true, format: 11 },
       follows_writers: true,
       last_transfer: { to: 2, cause: "request", at: transferredAt },
       configuration: {
