@@ -6,9 +6,6 @@ import type { Incarnation } from "../../log/view.ts";
 import type { Letter } from "./letters.ts";
 import { letterBaseFields } from "./results.ts";
 
-/** The origin of a letter that belongs to no log that exists. No epoch has this id. */
-const NO_EPOCH = sortableNumber(1);
-
 /**
  * The origin that a letter in a shard with early keys would have today. `version` is the index of the entry
  * that wrote the letter, and `log` is the newest incarnation of its log's name.
@@ -20,10 +17,12 @@ const NO_EPOCH = sortableNumber(1);
 export function currentOrigin(letter: Letter, version: number, log: Incarnation | null): string {
   const { epoch, origin, seq, failedAt } = letter;
   if (epoch !== undefined) return epoch;
-  if (log === null) return origin;
+  // The origin of an output or a timer begins with a tilde, and has always had today's meaning.
+  if (log === null || origin.startsWith("~")) return origin;
   if (version > log.id && origin === sortableNumber(log.state.createdAt))
     return letterBaseFields(log, seq, failedAt).origin;
-  return mayBeRestoredWith(letter, log.state) ? origin : NO_EPOCH;
+  // No epoch has a dot. The time stays, because it tells apart the letters of several earlier logs.
+  return mayBeRestoredWith(letter, log.state) ? origin : `0.${origin}`;
 }
 
 /** Whether a log that is newer than a letter may be the letter's own log, deleted and then restored. */

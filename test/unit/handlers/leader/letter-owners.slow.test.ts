@@ -4,6 +4,7 @@ import { type BackupContents, selectAllLogs, selectOneLog } from "../../../../sr
 import { sortableNumber } from "../../../../src/base/sortable.ts";
 import { handlerKeys } from "../../../../src/handlers/rules/keys.ts";
 import { letterId } from "../../../../src/handlers/rules/letters.ts";
+import { defineHandler, type HandlerContext } from "../../../../src/handlers/runner/definition.ts";
 import { LAYER_LOG } from "../../../../src/log/limits.ts";
 import { createCommand } from "../../../../src/log/state.ts";
 import { nullCodec, schema } from "../../../../src/log/state-machine/schema.ts";
@@ -150,6 +151,24 @@ describe("a letter of schema 8, whose origin is its log's creation time,", () =>
     await restore(app, await fileOf(original));
     return app;
   }
+
+  it("of an output or a timer keeps its origin in a restore, and so stays apart from the others", async () => {
+    const targets = ["out/1", "out/2", "out/3"];
+    const run = (_: unknown, { emit }: HandlerContext): void => {
+      for (const target of targets) emit(target, { json: 1 });
+      emit("out/1", { json: 2 }, { delay: 1_000 });
+    };
+    const [original, app] = [new Ledger({ nodes: 1 }), new Ledger({ nodes: 1 })];
+    for (const one of [original, app])
+      await one.deployAll([defineHandler("bill", { logs: "in/*" }, { form: "record", run })]);
+    for (const target of targets) original.do(createCommand(target, { closed: true }));
+    await original.add(1);
+    await original.until(() => original.letters().length === 4);
+    const letters = original.letters();
+    upgrade();
+    await restore(app, await fileOf(original));
+    expect(app.letters().map(letterId)).toEqual(letters.map(letterId));
+  });
 
   const refused = { added: 0, errors: [expect.stringContaining("log is deleted")] };
 
