@@ -20,7 +20,7 @@ import {
   type TargetLog,
   trimChange,
 } from "./decision.ts";
-import { earlyProducerOf, isEarlyFingerprint, sharedId } from "./early-batches.ts";
+import { earlyProducerOf, hasOwner, isEarlyFingerprint, sharedId } from "./early-batches.ts";
 import { epochBefore } from "./epochs.ts";
 import { BATCH_RECORDS_MAX, PRODUCER_MEMORY_MS } from "./limits.ts";
 import type { AlteredOutcome, AppendOutcome, Outcome, Refusal } from "./outcome.ts";
@@ -51,7 +51,7 @@ export function decideAppend(command: AppendCommand, subject: TargetLog): Decisi
   if (tooLarge !== null) return refuse(tooLarge);
   // Look for a retry before checking the conditions. If the first attempt succeeded and its answer was lost,
   // it has moved the tail, and the retry would fail its own `expectedSeq`.
-  const verdict = producer && checkProducer(asFirstSent(producer, command.records, subject), subject);
+  const verdict = producer && checkBatch(producer, command.records, subject);
   if (verdict !== null) return answerWith(verdict);
   const unmet = unmetCondition(command, subject);
   return unmet === null ? proposeAppend(command, subject) : refuse(unmet);
@@ -155,14 +155,20 @@ function appended(
   };
 }
 
-/** A retry's producer, as its first attempt had it. The two only differ for an early batch. */
-function asFirstSent(tuple: ProducerTuple, records: Uint8Array, subject: TargetLog): ProducerTuple {
-  const { view, incarnation } = subject;
-  if (incarnation.state.restored === null || tuple.fingerprint === undefined) return tuple;
-  const first = view.batch(incarnation.id, sharedId(tuple.id), tuple.epoch, tuple.seq);
-  const isEarly =
-    first !== null && isEarlyFingerprint(first.fingerprint) && !isBatchForgotten(first, subject);
-  return isEarly ? earlyProducerOf(tuple, records) : tuple;
+/** Like `checkProducer`, and also recognizes the retry of an early batch: see `early-batches.ts`. */
+function checkBatch(tuple: ProducerTuple, records: Uint8Array, subject: TargetLog): Outcome | null {
+  const verdict = checkProducer(tuple, subject);
+  const { view, incarnation, now } = subject;
+  if (incarnation.state.restored === null || tuple.fingerprint === undefined) return verdict;
+  const id = sharedId(tuple.id);
+  const isNewCall = verdict === null && id !== tuple.id;
+  const isMismatch = verdict?.kind === "refused" && verdict.refusal.reason === "batch-mismatch";
+  const first = isNewCall || isMismatch ? view.batch(incarnation.id, id, tuple.epoch, tuple.seq) : null;
+  if (first === null || !isEarlyFingerprint(first.fingerprint) || isBatchForgotten(first, subject))
+    return verdict;
+  // Any user may have made an early call, and may retry it. But an id like "1" must not be taken for ever.
+  if (hasOwner(tuple.id) && first.timestamp + PRODUCER_MEMORY_MS <= now) return verdict;
+  return checkProducer(earlyProducerOf(tuple, records), subject);
 }
 
 /**

@@ -47,6 +47,9 @@ export function isOfSchema2({ id, fingerprint }: ProducerTuple, records: Uint8Ar
 /** The id of a call without its owner: see `callProducerId`. Any other id is unchanged. */
 export const sharedId = (id: string): string => id.replace(/,.*/, "");
 
+/** Whether this is the id of a call by a user, or in somebody's name. */
+export const hasOwner = (id: string): boolean => /,./.test(id);
+
 /** The producer that schema 2 would have given to an append. Its calls did not name their callers. */
 export function earlyProducerOf(producer: ProducerTuple, records: Uint8Array): ProducerTuple {
   const id = sharedId(producer.id);

@@ -4,12 +4,13 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { convertFingerprint, isOfSchema2 } from "../../../src/log/early-batches.ts";
 import { withFingerprint } from "../../../src/log/fingerprint.ts";
-import { CALL_HEADER } from "../../../src/log/limits.ts";
+import { CALL_HEADER, PRODUCER_MEMORY_MS } from "../../../src/log/limits.ts";
 import { encodeRecords } from "../../../src/log/records.ts";
 import { appendCommand } from "../../../src/log/state.ts";
 import { type RestoreCommand, type RestoreStep, toSeq } from "../../../src/log/types.ts";
 import { callProducerId } from "../../../src/protocol/http/producer-id.ts";
 import { outcomeAfter } from "../../support/log/deciding.ts";
+import { Machine } from "../../support/log/state-machine/machine.ts";
 
 const oldFingerprint = (records: Uint8Array) =>
   Buffer.from(blake3(records, { dkLen: 21 })).toString("base64");
@@ -70,6 +71,17 @@ it("a call, whoever repeats it, and whatever its schema has made of it", () => {
       expect(outcomeAfter(restore, call("other", text))).toMatchObject({ start: 1, duplicate: false });
     }),
   );
+});
+
+it("a week later, only a trusted caller without a name still shares an early call's id", () => {
+  const records = recordOf("a", "bill");
+  const machine = new Machine();
+  for (const step of restoreOf(records, records, false)) machine.run(step);
+  machine.now = 10 + PRODUCER_MEMORY_MS;
+  const repeatAs = (owner: string) => machine.run(send(callProducerId("key", owner), records));
+  expect(repeatAs("")).toMatchObject(duplicate);
+  expect(repeatAs("digest")).toMatchObject({ start: 1, duplicate: false });
+  expect(repeatAs("digest")).toMatchObject({ start: 1, duplicate: true });
 });
 
 it("an import tells such a batch from a later one", () => {
