@@ -388,7 +388,7 @@ export class Node {
     if (status === null) return null;
     const layer = this.#member?.layer.status() ?? null;
     const recent = this.#host.history.status(status.clock);
-    const rollback = rollbackOf(status, this.#host.storage);
+    const rollback = rollbackOf(status, this.#host.storage, this.#member !== null);
     return { ...status, ...(layer !== null && { layer }), recent, rollback };
   }
 

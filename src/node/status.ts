@@ -104,10 +104,10 @@ export function buildNodeStatus(boot: BootState, member: Deps | null, clock: num
 
 /**
  * Whether the previous release can read a node's storage. A node that has joined an upgraded shard has the
- * schema of a new node, but has copied early keys. So the leader looks at its map too.
+ * schema of a new node, but has copied early keys. So a member looks at its map too.
  */
-export function rollbackOf({ role, configuration }: Status, storage: NodeTables): Rollback {
-  const map = role === "leader" && storage.schema === SCHEMA_VERSION ? storage.store.map : null;
+export function rollbackOf({ configuration }: Status, storage: NodeTables, isMember: boolean): Rollback {
+  const map = isMember && storage.schema === SCHEMA_VERSION ? storage.store.map : null;
   const format = map !== null && nullIfDamaged(() => hasEarlyKeys(map)) ? UPGRADED_SCHEMA : storage.schema;
   return { possible: format <= PREVIOUS.schema && configuration.format <= PREVIOUS.entries, format };
 }

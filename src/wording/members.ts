@@ -15,8 +15,8 @@ const ERRORS_MIN = 2;
 /** The shards that a status reports on: all shards, or the only one that it shows. */
 export function reportedShards(status: ClusterFacts): readonly ShardSummary[] {
   const { shard: id = "0", leader, term, commitIndex, asleep, storageFull, configuration, members } = status;
-  const { storageLost, split, overload, writes, erasure } = status;
-  const rare = { storageLost, split, overload, writes, erasure };
+  const { storageLost, split, overload, writes, erasure, rollback } = status;
+  const rare = { storageLost, split, overload, writes, erasure, rollback };
   return (
     status.shards ?? [{ id, leader, term, commitIndex, asleep, storageFull, ...rare, configuration, members }]
   );
