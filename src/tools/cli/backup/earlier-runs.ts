@@ -48,7 +48,9 @@ export async function findRestore(
   if (conflict !== undefined) throw conflictError(conflict, only);
   // Suppose that the restore of a cluster has only begun this log. If we finished it, all logs would be
   // whole, and that restore could never bring the others.
-  if (only !== null && !areWhole && from !== undefined && parseRestoreId(from).extent === "cluster")
+  // The id of an early restore is only its source, and does not say whether it was one of a cluster.
+  const isOfCluster = from !== undefined && from !== source && parseRestoreId(from).extent === "cluster";
+  if (only !== null && !areWhole && isOfCluster)
     throw new CliError(
       `Nothing was done: ${only} belongs to an unfinished restore of the cluster. To resume that, run the ` +
         "command without --log.",
