@@ -29,6 +29,8 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+          # A test compares the frozen files of each release with their first commit.
+          fetch-depth: 0
       # The lock files are made with npm 11, and Node 20 comes with npm 10.
       - run: npm install --global npm@11
       # The checkout belongs to the runner's user, so Git would refuse it to root.

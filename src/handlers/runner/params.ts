@@ -35,7 +35,8 @@ export function familyNamesOf(family: LogFamily): FamilyNames {
     if (other !== null)
       throw new SpellingError(
         `${log} has an id in the spelling "${other.spelling}", but the handler's family writes it as ` +
-          `${partOf(other.id, at)}. The records wait until the two agree. ${SPELLING_STEP}`,
+          `${partOf(other.id, at)}. The records wait until the two agree. ${SPELLING_STEP} ` +
+          "If the name was made by hand, give the handler a pattern with * instead of a family.",
       );
     throw new NonRetryableError(
       `${log} is not in the handler's family of logs, because of() writes "${part}" as ` +

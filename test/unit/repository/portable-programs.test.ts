@@ -7,7 +7,7 @@ import { expect, test } from "vitest";
 const root = join(import.meta.dirname, "../../..");
 
 /** Programs that are real executables wherever they exist. */
-const native = /^(process\.execPath|"(git|tail|prometheus|promtool)")$/;
+const native = /^(process\.execPath|"(git|tar|tail|prometheus|promtool)")$/;
 /** These start the native programs that the benchmark compares, which only runs on Linux. */
 const contenders = [
   "scripts/bench/compare.ts",
