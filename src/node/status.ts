@@ -1,6 +1,6 @@
 import { softInvariants } from "../base/soft-invariant.ts";
 import type { RateLimiter } from "../isolate/rate-limiter.ts";
-import { hasEarlyKeys } from "../log/state-machine/origin.ts";
+import { hasEarlyData } from "../log/state-machine/origin.ts";
 import type {
   CatchUpStatus,
   DifferingMember,
@@ -104,11 +104,12 @@ export function buildNodeStatus(boot: BootState, member: Deps | null, clock: num
 
 /**
  * Whether the previous release can read a node's storage. A node that has joined an upgraded shard has the
- * schema of a new node, but has copied early keys. So a member looks at its map too.
+ * schema of a new node, but has copied early keys. A restore can bring early batches. So a member looks at
+ * its map too.
  */
 export function rollbackOf({ configuration }: Status, storage: NodeTables, isMember: boolean): Rollback {
   const map = isMember && storage.schema === SCHEMA_VERSION ? storage.store.map : null;
-  const format = map !== null && nullIfDamaged(() => hasEarlyKeys(map)) ? UPGRADED_SCHEMA : storage.schema;
+  const format = map !== null && nullIfDamaged(() => hasEarlyData(map)) ? UPGRADED_SCHEMA : storage.schema;
   return { possible: format <= PREVIOUS.schema && configuration.format <= PREVIOUS.entries, format };
 }
 

@@ -3,14 +3,16 @@
 import type { MapChange } from "../../base/map-change.ts";
 import { invariant } from "../../raft/types.ts";
 import type { MapView } from "../../store/map/keys.ts";
+import { isEarlyFingerprint } from "../early-batches.ts";
 import { LAYER_LOG } from "../limits.ts";
+import { isBeingRestored } from "../state.ts";
 import { sweepDueAt } from "../sweep.ts";
 import type { LogEntry } from "../types.ts";
 import type { Incarnation } from "../view.ts";
 import { type EntryId, logOfEntry, tailOfEntry } from "./apply.ts";
 import { viewAfter } from "./derived.ts";
 import type { LayerKeys } from "./layer-keys.ts";
-import { originOf } from "./origin.ts";
+import { earlyBatchesKey, originOf } from "./origin.ts";
 import { MapReads } from "./reads.ts";
 import { schema } from "./schema.ts";
 import { usageChanges } from "./usage.ts";
@@ -27,11 +29,19 @@ export function withBookkeeping(entry: LogEntry, id: EntryId, latest: MapView, l
   const isFirstLog = entry.kind === "create" && originOf(latest) === 0;
   const changes = [
     ...(isFirstLog ? [schema.origin().put(entry.state.changedAt.incarnation)] : []),
+    ...(isFirstEarlyBatch(entry, log, latest) ? [earlyBatchesKey.put(null)] : []),
     ...(isIndexed ? layer.indexChanges(entry, latest) : []),
     ...usageChanges(entry, id.index, log, before, after, layer),
     ...sweepChanges(entry, log, before, after),
   ];
   return changes.length === 0 ? entry : { ...entry, derived: [...(entry.derived ?? []), ...changes] };
+}
+
+function isFirstEarlyBatch(entry: LogEntry, log: Incarnation, latest: MapView): boolean {
+  if (!isBeingRestored(log) || !("producer" in entry)) return false;
+  const batches = [entry, ...((entry.kind === "append" && entry.following) || [])];
+  const isEarly = batches.some(({ producer }) => isEarlyFingerprint(producer?.fingerprint));
+  return isEarly && latest.get(earlyBatchesKey.key) === null;
 }
 
 /** Moves a log's due key (decision 45). Its time follows from the log alone, and never from a clock. */

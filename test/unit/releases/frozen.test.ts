@@ -131,7 +131,11 @@ for (const release of releases)
     if (must("restore"))
       test("its backup restores", async () => {
         const frozen = readFrozen(release);
-        await expectSameAnswers(askOf(await restored(frozen)), frozen.evidence, "restore");
+        const api = await restored(frozen);
+        await expectSameAnswers(askOf(api), frozen.evidence, "restore");
+        // The release before this one would apply a repeated call of format 2 again.
+        const { json } = await api.send("GET", "/v1/cluster");
+        expect(json.rollback.possible).toBe(release.backup > 2);
       });
     else
       test("its backup is refused, with both formats and the way out", async () => {

@@ -11,6 +11,7 @@ import {
   selectOneLog,
 } from "../../../backup/contents.ts";
 import { generateRestoreSteps } from "../../../backup/replay.ts";
+import { SEE_UPGRADING } from "../../../base/other-format.ts";
 import type { Timberline } from "../../../client/timberline.ts";
 import { handlersOf, readBackup, suspectHandlers } from "../../../handlers/backup/read-backup.ts";
 import { shardIdOf } from "../../../log/slot.ts";
@@ -46,7 +47,7 @@ export async function restoreBackup(path: string, options: RestoreOptions): Prom
   const found = summaryOf(contents, selection);
   const warnings = warningsOf(found, selection, options);
   const text = (): string => [headline(found, backupTimeText(contents.shards)), ...warnings].join("\n");
-  if (verify) return printOutput(found, () => `${path} is intact. ${text()}`);
+  if (verify) return printOutput(found, () => `${path} is intact. ${text()}${formatText(found)}`);
   const { timberline, connection } = connect();
   if (log !== undefined) await confirmLostStates(timberline, selection, options);
   const source = `${nameOf(contents)}${as === log ? "" : ` ${log}`}`;
@@ -124,12 +125,14 @@ function summaryOf({ cluster, shards }: BackupContents, { targets }: RestoreSele
     .filter(({ head }) => head.salvagedFrom === "nobody")
     .map(({ head }) => shardIdOf(head.shard));
   const suspect = logs.filter(({ log }) => log.isSuspect).map(({ name }) => name);
+  const format = shards[0]?.head.earlyFormat;
   const facts = {
     logs: logs.length,
     records,
     incomplete,
     ...(lost.length > 0 && { lost }),
     ...(suspect.length > 0 && { suspect }),
+    ...(format !== undefined && { format }),
   };
   return { cluster, ...backupTimeJson(shards), ...facts };
 }
@@ -140,6 +143,12 @@ const restoredText = (name: string, { incomplete, lost, suspect }: Summary): str
   incomplete.length === 0 && !lost && !suspect
     ? `${name} is fully restored.`
     : `${name} now has everything in the backup.`;
+
+/** Builds with different formats have had the same version number, so a backup is how to tell them apart. */
+const formatText = ({ format }: Summary): string =>
+  format === undefined
+    ? ""
+    : `\nIt has the earlier backup format ${format}. Before you deploy over its cluster, ${SEE_UPGRADING}.`;
 
 const headline = ({ cluster, logs, records }: Summary, moment: string): string =>
   `${formatCount(logs, "log")} with ${formatCount(records, "record")} of ${cluster} as of ${moment}.`;
