@@ -6,8 +6,11 @@ import { releasesWith } from "../../../support/releases/releases.ts";
 import { buildAt, currentBuild, formatsOf } from "./builds.ts";
 import { oneWay, outAndBack, runUpgrade } from "./run-upgrade.ts";
 
-/** The faults of a release's own code, which today's strict runtime finds now and then. */
-const ownFaults: Readonly<Record<string, readonly string[]>> = { ea7afac2: [refusalMessages.runningAlarm] };
+/** The ends of findings that a release's own code causes now and then. */
+const ownFaults: Readonly<Record<string, readonly string[]>> = {
+  // A busy node can lose its alarm. A busy Worker can date an append before the creation of its log.
+  ea7afac2: [refusalMessages.runningAlarm, "was answered: overtaken"],
+};
 
 for (const { name, commit, schema, wire, duties } of releasesWith("open"))
   describe(`${name} in a gradual deployment`, () => {
