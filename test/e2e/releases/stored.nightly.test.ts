@@ -149,10 +149,10 @@ function testOpening(given: Case): void {
     newBackup = await user.backUp();
     await user.run("shards", "split");
     await expectWhole();
-    // All nodes of the new shard were made by today's build, but have copied the release's keys.
+    // Each shard has split. Today's build has made the new nodes, but they have copied the release's keys.
     const { shards } = await user.send(get("/v1/cluster"));
     const rollback = { possible: given.release.duties.includes("roll back") };
-    expect(shards).toMatchObject(Array(given.layout.shards + 1).fill({ rollback }));
+    expect(shards).toMatchObject(Array(2 * given.layout.shards).fill({ rollback }));
   });
 
   testWork(given, held);
