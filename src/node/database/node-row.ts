@@ -56,13 +56,15 @@ export function readSchema(sql: Sql): number {
   throw new StorageError("other-format", `the storage ${formats}. ${wayOut(version)}`);
 }
 
+/** The steps for the releases that don't open in place. Any other build's backups may be refused too. */
+const STEPS: Readonly<Record<number, string>> = {
+  1: "copy the cluster into a new one with scripts/copy-cluster.ts",
+  2: "take a backup with it, and restore that into a new cluster",
+};
+
 function wayOut(version: number): string {
   if (version > UPGRADED_SCHEMA) return "Deploy a newer version";
-  const step =
-    version === 1
-      ? "copy the cluster into a new one with scripts/copy-cluster.ts"
-      : "take a backup with it, and restore that into a new cluster";
-  return `To upgrade, run the old version, and ${step}: ${SEE_UPGRADING}`;
+  return `To upgrade, run the old version, and ${STEPS[version] ?? "export its logs"}: ${SEE_UPGRADING}`;
 }
 
 /** Call this before a write of Raft. Returns the version that the tables have from then on. */

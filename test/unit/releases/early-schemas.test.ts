@@ -42,3 +42,9 @@ test("a forgotten time without an index expires no cursor", () => {
 test("a difference without copies counts against both nodes", () => {
   expect(differencesCodec.read([[1, 3]])).toEqual([{ low: 1, high: 3, copies: [] }]);
 });
+
+test.each([3, 4, 5, 7, 9, 10])("the refusal of the unlisted schema %i advises exports", (version) => {
+  const database = new NodeDatabase();
+  database.sql.exec(`CREATE TABLE schema_version (version); INSERT INTO schema_version VALUES (${version})`);
+  expect(() => storageOn(database).load()).toThrow(new RegExp(`has format ${version}, .* export its logs`));
+});
